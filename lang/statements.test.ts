@@ -9,7 +9,7 @@ function evaluate(text: string, parameters: Readonly<Record<string, Value>> = {}
   return new Memory().run(text, parameters).value
 }
 
-/** Returns the result as JSON text, which distinguishes ints from floats. */
+/** Runs a program and formats its return value as JSON, so that tests can tell the int `1` from the float `1.0`. */
 function evaluateToJson(text: string): Value {
   return evaluate(text.replace(/return (.*)$/, 'return text($1)'))
 }

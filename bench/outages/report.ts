@@ -6,7 +6,7 @@ import type { Calls } from './callers.ts'
 import { FAULTS, type Fault, FOLLOWER_MS_MAX, PASS_RATE_MIN, RETURN_MS_MAX, type Role } from './faults.ts'
 import type { PhaseOutages, Trial } from './trial.ts'
 
-/** The trials that ran against one system with one setting of `calls`. */
+/** The trials that ran against one system. All of them used the same number of calls per increment. */
 export interface Pass {
   readonly system: string
   readonly calls: Calls
@@ -137,7 +137,7 @@ function distributionTable(pass: Pass): Table {
  * - the wait limit `max` (null means no limit)
  * - how many waits stayed within the limit
  *
- * The result is flagged if too few waits stayed within the limit. `withinMin` is the required fraction.
+ * `withinMin` is the fraction of waits that must stay within the limit. If fewer do, the last cell says "too few".
  */
 export function distributionCells(waits: readonly number[], max: number | null, withinMin = 0): Cells {
   const { count, min, median, p95, max: longest } = distributionOf(waits)

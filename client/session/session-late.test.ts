@@ -78,7 +78,8 @@ test('calls that are too close to their deadlines do not hold up new calls', asy
   const refused = run(3_000)
   await vi.advanceTimersByTimeAsync(50)
   expect(await refused).toMatchObject({ end: 'overloaded none' })
-  // Use up the in-flight limit with 16 calls. Hold them for more than half of their timeout, then redirect them.
+  // Send 16 calls to reach the in-flight limit. The server waits for more than half of their timeout, and then responds
+  // with redirects.
   const held: Answer[] = []
   serve = (_, answer) => held.push(answer)
   const late = Array.from({ length: 16 }, () => run(3_000))
@@ -128,8 +129,8 @@ test('a call is sent when an outage ends, even shortly before its deadline', asy
 test('acked does not advance past a call with an unknown outcome, even as later calls complete', async () => {
   let programs = 0
   serve = (request, answer) => {
-    // Respond only to programs 2 through 1,499. Outcome queries get no response either, so the first call's outcome
-    // stays unknown.
+    // Respond only to programs 2 through 1,499. The first call's outcome stays unknown, because the server ignores both
+    // that call and all outcome queries.
     if (request.kind?.$case === 'program' && ++programs > 1 && programs < 1_500) answer(committed({}))
   }
   const unanswered = run(500)

@@ -5,13 +5,13 @@ import type { WatchBatch, WatchChange } from './options.ts'
 import type { WholeBatch } from './parts.ts'
 
 /**
- * Caches the decoded changes of batches that are shared by several watches. Applications receive copies, which they are
- * free to modify.
+ * When several watches receive the same batch, this cache lets them decode it only once. Each watch gives the
+ * application a copy, which the application may modify.
  */
 const DECODED = new WeakMap<WholeBatch, readonly WatchChange[]>()
 /**
- * Caches large changes individually. Lagging watches combine their queued batches, so the same change can end up in
- * several different batches, and would otherwise be decoded once for each.
+ * Ensures that a large change is decoded only once, even if it appears in several batches. That can happen because each
+ * lagging watch merges its queued batches into a new batch.
  */
 const DECODED_LARGE = new WeakMap<KeyChange, WatchChange>()
 const LARGE_BYTES = 512

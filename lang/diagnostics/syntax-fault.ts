@@ -25,8 +25,8 @@ export function syntaxErrorFromMatch(text: string, match: MatchResult, tokens: T
   const hint = syntaxHint([...span(at - CONTEXT_TOKENS), '@', ...span(at)].join(' '), expected)
   const what = describeToken(found, expected)
   if (!expected.has('"="')) {
-    // If there is no specific hint, point the user to docs/tour.md. Omit the pointer if the error is at a separator or
-    // closing bracket, because the user has then simply left something out.
+    // If there is no specific hint, recommend docs/tour.md. The exception is an error at a separator or closing
+    // bracket: the user has simply left something out, so the tour would not help.
     const advice = hint ?? (/^[;,)\]}]?$/.test(found) ? undefined : TOUR)
     const sentence = `expected ${describeExpected(expected)}, found ${what}`
     return new TokenError('syntax_error', advice === undefined ? sentence : `${sentence}; ${advice}`, at)

@@ -1,7 +1,10 @@
 import { TokenError } from '../errors.ts'
 import { LanguageError } from '../index.ts'
 
-/** Returns the LanguageError that `act` throws. The test fails if it throws anything else or nothing. */
+/**
+ * Calls `act` and returns the LanguageError that it throws. Fails the test if `act` succeeds or throws a different
+ * error.
+ */
 export function errorOf(act: () => unknown): LanguageError {
   return thrown(act, LanguageError)
 }

@@ -8,9 +8,9 @@ import { reasonOf } from '../shared/reason.ts'
 /**
  * Encodes a response without its request number.
  *
- * If the response contains a value that is nested too deeply, an error is encoded instead. The error's outcome is
- * `none` if the program aborted. Otherwise it is `unknown`, because this function cannot tell whether the program wrote
- * anything. In practice, only read-only programs should get this error, since writing such a value fails earlier.
+ * If a value in the response is nested too deeply, encodes an error instead. In practice, only read-only programs
+ * should get this error, because a write fails at an earlier stage. However, this function cannot tell whether a
+ * committed program wrote anything. The error's `outcome` is therefore `unknown`, unless the program aborted.
  */
 export function encodeResponse(response: Response): Uint8Array {
   if (response.type === 'opened') {

@@ -23,12 +23,12 @@ export interface Page {
 const PAGE_BYTES = 1024 * 1024
 /** Per-entry overhead in a message, excluding key, owner and value. */
 const ENTRY_BYTES = 48
-/** Converts value sizes to a cost in rows: reading this many bytes takes about as long as reading one small row. */
+/** Reading this many bytes of a value takes about as long as reading one small row, so it counts as one row of work. */
 const ROW_BYTES = 1_024
 
 /**
- * Incrementally reads one page of entries from a `PastState`. If the query asks for a count, it also counts the
- * matching keys beyond the page.
+ * Incrementally reads one page of entries from a `PastState`. If the query asks for a count, the reader continues past
+ * the end of the page to count all matching keys.
  */
 export class PageReader implements Page {
   readonly entries: Keyed<PatchEntry>[] = []
@@ -68,8 +68,8 @@ export class PageReader implements Page {
         if (entry !== undefined && marked.has(entry.owner ?? key)) return 'half deleted'
         rows += entry === undefined ? 1 : this.#add(key, entry)
         if (this.more && !this.#query.count) return 'done'
-        // Stop this scan at the row limit, or when the page has just filled up. Once the page is full, a new scan can
-        // count the remaining keys without reading their values.
+        // Interrupt the scan after `rowsMax` rows. Also interrupt it when the page fills up, because the remaining keys
+        // only need to be counted, and a new scan can skip their values.
         if (rows < rowsMax && this.#isFull === wasFull) continue
         this.#ranges.push(isReverse ? [prefix, from, key, true] : [prefix, successorKey(key), to])
         break

@@ -1,7 +1,7 @@
 /**
- * Catches SIGTERM and SIGINT from the moment it is constructed. In a container, PID 1 ignores signals that have no
- * handler. Without this class, a signal during startup would be lost, and the container would be killed after its grace
- * period.
+ * Catches SIGTERM and SIGINT during startup, and queues them until `listen` is called. This matters in a container,
+ * where PID 1 ignores signals that have no handler. The server would miss an early stop signal, and the container
+ * runtime would eventually kill it.
  */
 export class StopSignals {
   #early: NodeJS.Signals[] = []

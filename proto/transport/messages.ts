@@ -7,8 +7,8 @@ import { Unread } from './http2/unread.ts'
 export const PREFIX_BYTES = 5
 
 /**
- * Returns a copy of the message with the gRPC prefix added. The first `reservedBytes` bytes of the result are left for
- * the caller to fill.
+ * Returns a new buffer that contains `reservedBytes` uninitialized bytes, then the gRPC prefix, and then the message.
+ * The caller must fill in the reserved bytes.
  */
 export function frameMessage(message: Uint8Array, reservedBytes = 0): Buffer {
   const framed = Buffer.allocUnsafe(reservedBytes + PREFIX_BYTES + message.length)
@@ -29,7 +29,10 @@ export class InvalidMessage {
   }
 }
 
-/** Splits the data of a stream into messages, in linear time. The messages that it returns are never overwritten. */
+/**
+ * Splits a byte stream into messages, in linear time. Callers may keep a returned message, because the reader never
+ * reuses that memory.
+ */
 export class MessageReader {
   readonly #messageBytesMax: number
   readonly #unread = new Unread()

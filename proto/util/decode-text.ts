@@ -1,4 +1,4 @@
-/** The text of a file, with an encoder for the same encoding. */
+/** A file's decoded text, and a function that converts text back to the file's encoding. */
 export interface DecodedText {
   /** The decoded text, without the byte-order mark. */
   readonly text: string
@@ -19,7 +19,7 @@ const BYTE_ORDER_MARKS: readonly (readonly [mark: Uint8Array, encoding: string])
 ]
 const NO_MARK = new Uint8Array()
 
-/** How the bytes of a text are encoded. */
+/** The character encoding of a text file. */
 export interface Encoding {
   /** An encoding name that `TextDecoder` accepts. */
   readonly name: string
@@ -47,8 +47,8 @@ export function detectEncoding(bytes: Uint8Array, encoding = 'utf-8'): Encoding 
   ]
   if (marked === 'utf-32') throw new Error('is UTF-32')
   const name = new TextDecoder(marked ?? encoding).encoding
-  // Detect UTF-16 without a byte-order mark, in which one of the two bytes of each ASCII character is zero. Decoding
-  // such text as UTF-8 would put a control character between the letters.
+  // Reject UTF-16 that has no byte-order mark. Such text is recognizable because UTF-16 pairs each ASCII byte with a
+  // zero byte. Decoding it as UTF-8 would put NUL characters between the letters.
   const isHalfEmpty = bytes.length > 1 && (bytes[0] === 0) !== (bytes[1] === 0)
   if (isHalfEmpty && !name.startsWith('utf-16')) throw new Error('is UTF-16 without a byte-order mark')
   return { name, mark }

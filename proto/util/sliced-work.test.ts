@@ -2,8 +2,8 @@ import { expect, test } from 'vitest'
 import { SlicedWork } from './sliced-work.ts'
 
 /**
- * Creates a `SlicedWork` with a fake clock. The returned `slice` function creates a task that takes 2 ms but reports a
- * cost of only one unit.
+ * Creates a `SlicedWork` with a fake clock. The returned `slice` function creates a task that understates its cost: the
+ * task takes 2 ms, but reports almost no work.
  */
 function slowWork() {
   const turns: (() => void)[] = []

@@ -2,7 +2,10 @@ import { BinaryWriter } from '@bufbuild/protobuf/wire'
 
 /** Minimum size of a writer's buffer. */
 const BUFFER_BYTES = 16 * 1024
-/** Messages larger than this are copied out of the shared buffer. At that size, the allocation is relatively cheap. */
+/**
+ * `finishShared` copies a message into a new array if the message is larger than this. For a large message, allocating
+ * the array is cheap compared with encoding.
+ */
 const SHARED_BYTES_MAX = 2 * 1024
 /**
  * ASCII strings up to this length are written with a loop, which is faster than a native call. The limit is high enough
@@ -14,9 +17,9 @@ const VARINT_BYTES_MAX = 10
 type Long = string | number | bigint
 
 /**
- * A faster drop-in replacement for `BinaryWriter`: it produces the same bytes and rejects the same values. The base
- * class allocates off-heap memory for each message and a bigint for each 64-bit number, which dominates the cost of
- * encoding a small message.
+ * A faster drop-in replacement for `BinaryWriter`: it produces the same bytes and rejects the same values.
+ * `BinaryWriter` allocates off-heap memory for each message and a bigint for each 64-bit number. For a small message,
+ * these allocations take most of the encoding time.
  *
  * The base class's buffer is private, so every method that writes to it is overridden here.
  */
@@ -32,7 +35,7 @@ export class WireWriter extends BinaryWriter {
   /** A fallback writer that validates and encodes the uncommon values for which this class has no fast path. */
   readonly #fallback = new BinaryWriter()
 
-  /** Returns a copy of the message, and begins the next one. */
+  /** Returns a copy of the encoded message, and resets the writer for the next message. */
   override finish(): Uint8Array<ArrayBuffer> {
     const message = this.#message().slice()
     this.discard()

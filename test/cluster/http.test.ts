@@ -121,7 +121,7 @@ describe('three nodes with --http', () => {
     })
     expect(refused.retryAfter).toBe('1')
     expect(refused.tookMs).toBeLessThan(2_000)
-    // A request with a longer timeout waits for the nodes to return.
+    // A request with a longer timeout is not rejected. It succeeds once the other nodes have restarted.
     const patient = read(60_000)
     for (const [address] of others) cluster.start(address)
     expect((await patient).status).toBe(200)

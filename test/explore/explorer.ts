@@ -7,12 +7,17 @@ import { indexOf } from './names.ts'
 import { Int32List, Visited } from './visited.ts'
 import { Worlds } from './world.ts'
 
-/** Why the search ended: everything within the bounds was explored, a bound was reached, or a violation was found. */
+/**
+ * Why the search ended:
+ * - `exhausted`: no unexplored states remain.
+ * - `depth`, `states` or `minutes`: the search reached the limit of that name.
+ * - `violation`: the search found a violation.
+ */
 export type StopReason = 'exhausted' | 'depth' | 'states' | 'minutes' | 'violation'
 
 export interface Report {
   readonly end: StopReason
-  /** The number of distinct cluster states. Symmetric states count once. */
+  /** The number of distinct cluster states. States that differ only in node names count as one (see `symmetry.ts`). */
   readonly states: number
   /** The number of transitions taken, including those that led to an already visited state. */
   readonly steps: number
@@ -21,7 +26,7 @@ export interface Report {
   /** Number of states found at the last depth and not explored further. */
   readonly frontier: number
   readonly seconds: number
-  /** The numbers of distinct node states, messages (`letters`) and vote histories. */
+  /** The number of distinct node states. Likewise, `letters` counts messages, and `histories` counts vote histories. */
   readonly nodeStates: number
   readonly letters: number
   readonly histories: number

@@ -237,8 +237,8 @@ describe('a node with TLS', () => {
     expect(await greet(node, '127.0.0.1:9')).toMatchObject({ code: status.OK })
     expect(await greet(node, '127.0.0.2:9')).toMatchObject(refusal('127.0.0.2'))
     expect(await greet(alice, '127.0.0.1:9')).toMatchObject(refusal('127.0.0.1'))
-    // A client certificate must not authenticate a peer, even if the certificate's name matches the peer's host.
-    // Clients can choose any name.
+    // A client can choose any name, including a node's host name. A client certificate must therefore never
+    // authenticate a peer, even if the names match.
     const client = await ours.certify('db1', { type: 'client', name: 'db1' })
     expect(await greet(client, 'db1:9')).toMatchObject(refusal('db1'))
   })

@@ -41,9 +41,12 @@ interface ModuleCall {
 }
 
 /**
- * Simulates an operator and a service. The operator repeatedly deploys and removes a module, and replaces an access
- * token. The service calls the module with that token. It also resends calls to random nodes, including calls that were
- * already answered. `ModuleTruth` checks what the calls write, and this class checks the responses.
+ * Simulates two users of a module:
+ * - An operator repeatedly deploys and removes the module, and replaces an access token.
+ * - An application uses that token to call the module. The application also resends calls to random nodes, even after
+ *   receiving a response.
+ *
+ * This class checks the responses, and `ModuleTruth` checks what the calls write.
  */
 export class ModuleCallers {
   readonly #world: World
@@ -67,7 +70,7 @@ export class ModuleCallers {
     this.#confirmed = this.#truth.current
   }
 
-  /** Starts the operator and the service, which run until fault injection ends. */
+  /** Starts changing the module and calling it. Both activities continue until fault injection ends. */
   begin(): void {
     this.#operator.secure(() =>
       this.#grant(() => {

@@ -35,7 +35,9 @@ export class TestAuthority {
     return new TestAuthority(directory, ca, await authorityOf(new X509Certificate(certificate), createPrivateKey(key)))
   }
 
-  /** Issues a certificate, replacing any earlier one with that name. `fromMs` is its creation time. */
+  /**
+   * Issues a certificate as if the current time were `fromMs`. Creates or overwrites `<name>.pem` and `<name>-key.pem`.
+   */
   async certify(name: string, owner: CertificateSubject, days = 30, fromMs = Date.now()): Promise<CertificateFiles> {
     const { certificate, key } = await createCertificate(owner, this.#authority, days, fromMs)
     const files = {

@@ -2,8 +2,8 @@ import type { Random } from '../support/random.ts'
 import type { Workload, WorkloadCall } from './workload.ts'
 
 /**
- * The number of structurally different programs. It is kept small, because parsing them is the most expensive part of a
- * run.
+ * The number of structurally different large programs. Keep this number small, because parsing is the most expensive
+ * part of a test run.
  */
 const SHAPES = 8
 

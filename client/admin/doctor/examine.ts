@@ -12,7 +12,7 @@ import * as settings from './settings.ts'
 import { standstill } from './standstill.ts'
 import type { Rule, View } from './view.ts'
 
-/** All diagnostic rules. Every export of these modules is treated as a rule, so they must export nothing else. */
+/** All diagnostic rules. The modules listed below must export only rules, because every export is called as one. */
 const RULES: readonly Rule[] = [data, machines, membership, nodes, settings].flatMap((rules) => Object.values(rules))
 
 /** The delay before fetching the status a second time, to distinguish lasting problems from transient ones. */
@@ -29,8 +29,11 @@ export interface Examination {
 }
 
 /**
- * Looks for problems in the cluster. If a `backups` directory is given, also checks the scheduled backups in it. If
- * anything seems wrong, checks again a second later. Throws a DecreeError if the directory cannot be read.
+ * Looks for problems in the cluster. If anything seems wrong, repeats the check a second later to rule out transient
+ * problems.
+ *
+ * If `backups` is given, also checks the scheduled backups in that directory. Throws a DecreeError if the directory
+ * cannot be read.
  */
 export async function examine(
   access: ClusterAccess,
@@ -56,8 +59,8 @@ export function examinationOf(servers: readonly ServerStatus[], findings: readon
 export function findingsOf(view: View): readonly Finding[] {
   const why = assessHealth(view.servers).standstill
   const isCluster = why === null || why === 'no-majority' || why === 'no-leader'
-  // `standstill` explains why a cluster is unavailable, and always runs. The other rules compare the members of one
-  // cluster, so skip them if no cluster, or more than one, was found.
+  // Always apply `standstill`, the rule that explains why a cluster is unavailable. The other rules compare the members
+  // of a cluster, so apply them only if exactly one cluster was found.
   const found = [standstill, ...(isCluster ? RULES : [])].flatMap((rule) => rule(view))
   const codes = Object.keys(FINDINGS)
   return found

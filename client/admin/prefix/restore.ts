@@ -19,15 +19,21 @@ export interface PrefixDifferences {
   readonly missing: number
   /** Entries whose values, expiry times or owners differ from those in the backup. */
   readonly different: number
-  /** Entries that exist in the cluster but not in the backup. */
+  /** The number of entries that exist in the cluster but not in the backup. */
   readonly added: number
-  /** The number of missing entries that cannot be restored, because their owner key is absent or unusable. */
+  /**
+   * The number of missing entries that cannot be restored because of a problem with their owner key. For example, the
+   * owner may no longer exist, or the access token may not cover it.
+   */
   readonly owned: number
 }
 
 /** The result of restoring a prefix. */
 export interface PrefixRestore extends PrefixDifferences {
-  /** The number of entries written or deleted. Entries written concurrently by other clients are left unchanged. */
+  /**
+   * The number of entries that the restore wrote or deleted. The restore skips any entry that another client changes
+   * concurrently.
+   */
   readonly written: number
   /**
    * The number of entries that an `exact` restore could not replace or delete. This happens if an entry owns other
@@ -36,9 +42,9 @@ export interface PrefixRestore extends PrefixDifferences {
   readonly kept: number
 }
 
-/** Controls which entries a prefix restore writes. By default, it writes only missing entries. */
+/** Controls which entries a prefix restore writes. The default is to write only the entries that the cluster lacks. */
 export interface PrefixMode {
-  /** Only count the differences. */
+  /** If true, performs a dry run that counts the differences and writes nothing. */
   readonly check?: boolean | undefined
   /** Also replace entries that are different, and delete those that the backup does not have. */
   readonly exact?: boolean | undefined
@@ -60,8 +66,10 @@ export interface PrefixRestored extends PrefixRestore {
 }
 
 /**
- * Opens the backup and restores a prefix through the `BulkRunner` that `use` provides. Throws a DecreeError. Errors
- * from `confirm` propagate.
+ * Restores a prefix from the backup file at `path`. `use` supplies the connection to the cluster: it must call `act`
+ * with a `BulkRunner`.
+ *
+ * Throws a DecreeError if the restore fails. If `confirm` throws, its error propagates unchanged.
  */
 export async function restorePrefixFrom(
   path: string,
@@ -111,8 +119,8 @@ async function confirmSuspiciousBackup(
 const ENTRIES_PER_PROGRESS_REPORT = 1_000
 
 /**
- * Restores the backup's entries under `prefix` while the cluster remains in use. Entries that have expired since the
- * backup count as absent. Deletions never cascade from an owner to its owned keys.
+ * Restores the backup's entries under `prefix` while the cluster remains in use. Backup entries that have since expired
+ * are ignored. An `exact` restore does not delete a key that still owns other keys, because they would be deleted too.
  *
  * Safe to interrupt and repeat. `onProgress` receives the number of keys compared so far. Throws a DecreeError on
  * failure.
@@ -179,8 +187,8 @@ export async function restorePrefix(
   }
   await ownedPuts.flush()
 
-  // Retry deleting the keys that were skipped because they owned other keys. By now, the owned keys may have been
-  // deleted or returned to their original owners.
+  // The first pass could not delete keys that owned other keys. Try again, because the restore may since have deleted
+  // the owned keys or attached them to different owners.
   for (const write of undeleted.splice(0)) await deletions.add(write)
   await deletions.flush()
   return { ...found, missing: found.missing - found.owned, kept: found.kept + undeleted.length }

@@ -15,7 +15,7 @@ import {
   parseSubject,
 } from './sign.ts'
 
-/** A certificate to issue. `file` is the base name of its files. */
+/** A certificate to issue. It is written to `<file>.pem`, and its private key is written to `<file>-key.pem`. */
 export interface CertificateRequest {
   readonly file: string
   readonly owner: CertificateSubject
@@ -34,7 +34,10 @@ interface WrittenCertificate extends CertificateFiles {
   readonly expires: Date
 }
 
-/** Creates the CA in the current directory. Returns the text to print. Throws `UsageError`. */
+/**
+ * Creates a CA in the current directory, and returns the text to print. Throws `UsageError` if a CA already exists
+ * there, or if the files cannot be written.
+ */
 export async function init(json: boolean): Promise<string> {
   const earlier = [CA_FILES.certificate, CA_FILES.key].find((path) => existsSync(path))
   if (earlier !== undefined) {
@@ -46,8 +49,9 @@ export async function init(json: boolean): Promise<string> {
 }
 
 /**
- * Issues or renews certificates with the CA in the current directory. Returns the text to print. Calls `warn` if some
- * applications will reject the certificates. Throws `UsageError`.
+ * Issues or renews certificates, and returns the text to print. The CA must be in the current directory. Calls `warn`
+ * if a node certificate is valid for longer than macOS and iOS allow. Throws `UsageError` if the CA is unusable or a
+ * file cannot be written.
  */
 export async function issue(
   requests: readonly CertificateRequest[],
@@ -100,8 +104,8 @@ function withExistingNames(owner: CertificateSubject, { certificate, key }: Cert
 }
 
 /**
- * Writes a certificate and its key. The key is written first, so a process that reloads on certificate changes finds a
- * matching pair. For less than a millisecond, the new key coexists with the old certificate. A reader that sees this
+ * Writes a certificate and its key. The key is written first, so that it is already in place when another process
+ * notices the new certificate. The two files therefore disagree for less than a millisecond. A process that sees this
  * mismatch must reread both files.
  */
 function write(place: CertificateFiles, { certificate, key, expires }: CertificateWithKey): WrittenCertificate {
@@ -125,10 +129,10 @@ function formatResult(written: readonly WrittenCertificate[], use: string, json:
   return [...lines, use].join('\n')
 }
 
-/** The CA's certificate and key files, relative to the current directory. */
+/** The names of the CA's two files in the current directory. */
 const CA_FILES = { certificate: 'ca.pem', key: 'ca-key.pem' } as const
 
-/** Reads the CA in the current directory. Throws `UsageError` if there is none, or if it cannot sign at this time. */
+/** Reads the CA from the current directory. Throws `UsageError` if the CA is missing, invalid or expired. */
 async function readAuthority(nowMs: number): Promise<Authority> {
   const certificate = parse(CA_FILES.certificate, 'certificate', (text) => new X509Certificate(text))
   const key = parse(CA_FILES.key, 'private key without a passphrase', (text) => createPrivateKey(text))

@@ -19,7 +19,10 @@ import type { DataSource } from './data-source.ts'
 /** A store that `copy` can read from or write to. */
 export interface CopyTarget extends DataSource {
   readonly write: SendRestoreChunk
-  /** Whether the store uses the PostgreSQL backend, which does not support key ownership. Default false. */
+  /**
+   * Whether the store uses the PostgreSQL backend, which does not support key ownership. Other backends may omit this
+   * method.
+   */
   isPostgres?(): Promise<boolean>
 }
 
@@ -30,7 +33,7 @@ export async function openSource(
   patienceMs: number,
 ): Promise<DataSource> {
   const kind = kindOf(text)
-  // Check that the directory exists first, because opening it would create it.
+  // Reject a missing source directory here, because `openCopyTarget` would create an empty one.
   if (kind === 'directory' && !existsSync(text)) throw new UsageError(`copy: there is no directory ${text}.`)
   if (kind !== 'etcd') return openCopyTarget(text, credentials, patienceMs)
   const { openEtcd } = await import('./etcd/source.ts')
@@ -76,7 +79,7 @@ function kindOf(text: string): 'etcd' | 'postgres' | 'directory' | 'nodes' {
 }
 
 export async function openDirectory(path: string): Promise<CopyTarget> {
-  // Imported lazily, because it loads the server's code, which other commands do not need.
+  // Import `local-data.ts` lazily, so that other commands do not have to load the server's code.
   const { openLocalData } = await import('../../local-data.ts')
   const data = await openLocalData(path)
   return {

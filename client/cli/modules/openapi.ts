@@ -67,7 +67,10 @@ function committedSchema({ result }: ExportedProgram): object {
   return object({ status: literal('committed'), revision, value }, { complete })
 }
 
-/** Where a type is used. Records may contain undeclared fields in a result, but not in an argument. */
+/**
+ * Whether a type describes an argument or a result. The schemas differ, because only a returned record may have fields
+ * that its type does not declare.
+ */
 type Use = 'argument' | 'result'
 
 function schemaOf(type: Type, use: Use): object {

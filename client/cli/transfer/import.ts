@@ -110,8 +110,8 @@ async function beginProgress(
 }
 
 /**
- * Writes the source's entries. Errors are returned in the result. `onStored` receives the number of entries stored so
- * far.
+ * Copies the entries from `source` into the cluster. If the copy fails, the result's `error` field holds the cause.
+ * `onStored` receives the number of entries stored so far.
  */
 async function transfer(
   connection: ClusterConnection,
@@ -174,7 +174,7 @@ function resultJson({ stored, resumed, rejected, error }: ImportResult): string 
   return JSON.stringify({ status: 'error', code, message: error.message, outcome, ...numbers })
 }
 
-/** Maximum number of rejected lines reported individually. */
+/** The import prints a separate message for each rejected input line, up to this many messages. */
 const SHOWN_MAX = 20
 /**
  * After the first `SHOWN_MAX` rejected lines, the rest are only counted, grouped by reason. This is the maximum number
@@ -183,8 +183,8 @@ const SHOWN_MAX = 20
 const REASONS_MAX = 10
 
 /**
- * Reports rejected lines through `say`, and saves them to `file` in UTF-8. Throws `UsageError` if the file cannot be
- * written.
+ * Creates a log of the input lines that could not be imported. The log calls `say` to tell the user about them. If
+ * `file` is given, the log also saves the lines there as UTF-8. Throws `UsageError` if the file cannot be written.
  */
 function createRejectLog(say: (line: string) => void, file: string | undefined) {
   const trying = <T>(act: () => T): T => {
@@ -201,8 +201,8 @@ function createRejectLog(say: (line: string) => void, file: string | undefined) 
   const others = new Map<string, number>()
   return {
     /**
-     * Records a rejected line. For CSV and TSV input, also writes the header, so that the rejects file is itself a
-     * valid table. Throws `UsageError` if the disk is full.
+     * Records a rejected line. For CSV and TSV input, the header row is copied to the rejects file before the first
+     * rejected row, so that the file is a valid table. Throws `UsageError` if the disk is full.
      */
     add({ name, found: { line, raw }, head }: Origin, why: string): void {
       count += 1
@@ -217,7 +217,10 @@ function createRejectLog(say: (line: string) => void, file: string | undefined) 
       trying(() => writeFileSync(descriptor, text))
       lastHead = head
     },
-    /** Reports the counts of lines that were not shown. Returns the total number of rejected lines. */
+    /**
+     * Closes the log, and returns the total number of rejected lines. If more than `SHOWN_MAX` lines were rejected,
+     * prints a summary of the rest, grouped by reason.
+     */
     end(): number {
       for (const [reason, more] of others) say(`${formatCount(more)} more lines: ${reason}`)
       if (descriptor !== null) closeSync(descriptor)

@@ -26,7 +26,7 @@ function load(): readonly string[] {
   return Array.isArray(programs) ? programs.filter((program) => typeof program === 'string') : []
 }
 
-/** The last run of a program. */
+/** The state of the most recent attempt to run a program. */
 export type Run =
   | { readonly is: 'none' }
   | { readonly is: 'running'; readonly stop: () => void }

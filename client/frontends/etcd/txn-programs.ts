@@ -75,19 +75,19 @@ for condition in $conditions {
 const INLINE = 'found += [[k, entry(k)]];'
 
 /**
- * Like `INLINE`, but delivers the value in the result's `reads` field. This prevents a deeply nested value from pushing
- * the return value over the nesting limit.
+ * Like `INLINE`, but delivers the key's value in the result's `reads` field. A deeply nested value could otherwise make
+ * `found` exceed the nesting limit.
  *
- * Values written by this transaction are still returned inline, because `reads` contains only the values from before
- * the transaction. That is safe, since etcd clients write only strings and bytes.
+ * If this transaction wrote the key, the value still goes into `found`, because `reads` holds only the values from
+ * before the transaction. Such a value is never nested, since etcd clients write only strings and bytes.
  */
 const BY_READS = 'e = entry(k); if !contains(replaced, k) { get k; e.value = null; } found += [[k, e]];'
 
 /**
  * Builds the program fragment that reads the entries for the operation `o`.
  *
- * Only ASCII keys count towards `o.limit`. Decree and etcd may sort non-ASCII keys differently, so the program returns
- * all of those and leaves it to the caller to sort them and apply the limit.
+ * The program applies `o.limit` only to ASCII keys. It returns every matching non-ASCII key, because Decree and etcd
+ * may sort these keys differently. The caller must then sort the entries and apply the limit.
  */
 const read = (addEntry: string) => `
   k = o.key;
@@ -123,8 +123,10 @@ const WRITE = `
   }`
 
 /**
- * Builds a complete transaction program from the fragment that runs one operation. A failed range read aborts the
- * program only after all operations have run, because etcd reports put errors in preference to range errors.
+ * Builds a complete transaction program. `operation` is the body of the loop over the transaction's operations.
+ *
+ * If both a range read and a put fail, etcd reports the put's error. To match this behaviour, a failed range read
+ * aborts the program only after all operations have run.
  */
 const textOf = (operation: string) => `${COMPARE}
 results = [];

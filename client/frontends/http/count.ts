@@ -16,7 +16,7 @@ const SCHEMA = {
   response: responses({ 200: jsonResponse('The number of keys.', object({ count: INTEGER })) }, ['410']),
 } as const
 
-/** Adds the route that counts the keys with a prefix. */
+/** Adds the route `GET /v1/count`, which counts the keys that start with a given prefix. */
 export function addCountRoute(app: Api, sessions: SessionPool): void {
   app.get('/v1/count', { schema: SCHEMA }, async (request, reply) => {
     const { prefix, after, at } = request.query

@@ -27,9 +27,11 @@ return items;
 `
 
 /**
- * The program that lists keys grouped by a delimiter, like a directory listing. Each loop iteration produces one item:
- * a key or a group. A key belongs to a group if it contains the delimiter after the prefix, and the group's name is the
- * key up to that delimiter. The scan skips the group's remaining keys, so large groups cost no more than small ones.
+ * The program that lists keys like the contents of a directory. For example, with the prefix `a/` and the delimiter
+ * `/`, the keys `a/b/1` and `a/b/2` are listed as the single group `a/b/`.
+ *
+ * Each loop iteration produces one key or one group. The scan reads only the first key of a group, so large groups cost
+ * no more than small ones.
  */
 const GROUPED_LIST_PROGRAM = `
 items = [];
@@ -102,7 +104,8 @@ export function addListRoute(app: Api, sessions: SessionPool): void {
       ['410'],
     ),
   }
-  // Check for conflicting parameters before validation fills in the defaults.
+  // Check for conflicting parameters before validation runs. Validation fills in defaults, which would hide which
+  // parameters the client actually sent.
   const preValidation = async ({ query }: FastifyRequest) => {
     const given = Object.keys(query as object)
     if (given.includes('raw') && !given.includes('key')) {
@@ -143,9 +146,7 @@ interface Items {
   readonly at: bigint
 }
 
-/**
- * Lists a page of up to `most` items. If the page exceeds the program limits, retries with fewer items until it fits.
- */
+/** Lists a page of up to `most` items. Whenever `list` fails with `limit_exceeded`, tries again with fewer items. */
 async function listWithinLimits(most: number, list: (count: number) => Promise<Items>): Promise<Items> {
   for (let count = most; ; count = Math.ceil(count / 4)) {
     try {

@@ -14,9 +14,12 @@ import type { ServingLog } from './options.ts'
 const RELOAD_MS = 2_000
 
 /**
- * Loads the server's certificates and reloads them periodically, so that renewing them needs no restart. If client
- * certificates are required, calls `refuse` for each new connection without a valid certificate, and `dismiss` for each
- * open connection whose certificate is no longer valid. Throws a `TlsError` if a file is missing or invalid.
+ * Loads the server's certificates and reloads them periodically, so that renewal needs no restart. Throws a `TlsError`
+ * if a file is missing or invalid at startup.
+ *
+ * If clients must present certificates, two callbacks enforce that requirement:
+ * - `refuse` is called when a client connects without a valid certificate.
+ * - `dismiss` is called when a connected client's certificate stops being valid.
  */
 export function renewIdentity(
   server: Server,

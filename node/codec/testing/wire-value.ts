@@ -5,7 +5,10 @@ import type { WireValue } from '../../../proto/wire/wire-value.ts'
 import { writeValue } from '../value-writer.ts'
 import { checkFinite, inKeyOrder } from '../values.ts'
 
-/** Encodes a value. Returns a `Buffer`, to match the field type in messages that were decoded from a `Buffer`. */
+/**
+ * Encodes a value as a `Buffer`. Decoded messages hold their values as `Buffer`s too, so tests can compare the two
+ * directly.
+ */
 export function encodeValue(value: Value): WireValue {
   return Buffer.from(encodedBy((writer) => writeValue(writer, value)))
 }

@@ -193,8 +193,8 @@ describe('a segmented log', () => {
     for (let n = 0; n < 4; n++) await append(before, `old ${n}`)
     const files = new MemoryFiles()
     await begin(files)
-    // Simulate a reused segment file. Its stale frames have plausible sequence numbers and offsets, but its header now
-    // belongs to a different segment.
+    // Simulate a reused segment file by writing a new segment's header and frames over an old segment. The leftover
+    // frames still have plausible sequence numbers and offsets.
     const reused = old.read(1).slice()
     const log = await resume(files)
     for (let n = 0; n < 12; n++) await append(log, 'x'.repeat(40))
@@ -255,7 +255,7 @@ describe('a damaged log', () => {
     }
   })
 
-  /** Whether this byte is part of the segment header or of a frame. */
+  /** Whether the byte at offset `at` belongs to the segment's header or to a frame. */
   function isUsed(segment: number, at: number): boolean {
     if (at < HEAD_BYTES) return at < 56
     const framing = new Framing(STORE, segment)

@@ -11,7 +11,10 @@ import { completions } from './completion.ts'
 import { indentation } from './indentation.ts'
 import { toDiagnostics } from './mistakes.ts'
 
-/** The id of the element that shows the program's error. Screen readers announce it with the editor. */
+/**
+ * The id of the element that shows the program's error. The editor refers to this id in `aria-describedby`, so that
+ * screen readers announce the error.
+ */
 export const ERROR_ELEMENT_ID = 'program-mistake'
 
 function command(act: () => unknown): () => boolean {
