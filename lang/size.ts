@@ -30,8 +30,8 @@ export const DECODED_RATIO_MAX = 5
 /**
  * Returns `bytes` plus the size of `value`.
  *
- * For speed, keep the loops over lists and maps out of this function. V8 deoptimizes the function when it encounters a
- * new type of value, and a loop inside it would take a long time to be optimized again.
+ * For speed, keep the loops over lists and maps in separate functions. Each new type of value makes V8 deoptimize this
+ * function. If the loops were here, they would then run unoptimized for a long time.
  */
 function addValueBytes(bytes: number, value: Value, depth: number, bytesMax: number, asDecoded: boolean): number {
   if (value === null) return bytes + 2
@@ -52,7 +52,7 @@ function addValueBytes(bytes: number, value: Value, depth: number, bytesMax: num
       if (value instanceof Uint8Array) return bytes + FIELD_BYTES + value.byteLength
       if (depth >= limits.valueNestingMax && !isEmpty(value)) return Number.POSITIVE_INFINITY
       if (isList(value)) return addListBytes(bytes + FIELD_BYTES, value, depth + 1, bytesMax, asDecoded)
-      // The value may be an unsupported object, because parameters are measured before their types are checked.
+      // Parameters are measured before they are validated, so `value` may be an object that is not a valid `Value`.
       return isMap(value) ? addMapBytes(bytes + FIELD_BYTES, value, depth + 1, bytesMax, asDecoded) : bytes
   }
 }
@@ -87,9 +87,10 @@ function addMapBytes(
 }
 
 /**
- * Charges for reading a value from the store, and returns the value that the program should use. An encoded list or map
- * initially costs as much as a string of the same size. The program is charged again each time it decodes a nesting
- * level.
+ * Charges the program for reading a value from the store, and returns the value that the program should use.
+ *
+ * An encoded list or map initially costs as much as a string of the same size. It is decoded on demand, one nesting
+ * level at a time, and each level adds a further charge.
  */
 export function spendRead(value: Value, spend: Spend): Value {
   if (!(value instanceof Encoded)) {
@@ -97,8 +98,8 @@ export function spendRead(value: Value, spend: Spend): Value {
     if (bytes >= costs.bytesReadPerUnit) spend(Math.floor(bytes / costs.bytesReadPerUnit))
     return value
   }
-  // Carry uncharged bytes over to the next charge. Decoding one level usually costs less than one unit, which would
-  // otherwise round down to zero.
+  // Charges are rounded down to whole units, so decoding a small list or map would be free. To prevent that, carry the
+  // remainder over to the next charge.
   let unpaidBytes = 0
   const pay = (bytes: number): void => {
     unpaidBytes += bytes

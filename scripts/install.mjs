@@ -2,8 +2,8 @@
 import { logProgress, readIfExists, run } from './steps.mjs'
 
 /**
- * An environment variable that we set while running `npm install`. npm then calls the `prepare` script, which would
- * otherwise start a second build.
+ * An environment variable that tells the `prepare` script to do nothing. The build sets it when running `npm install`,
+ * because npm calls `prepare`, and `prepare` would start a second build.
  */
 const NESTED_INSTALL = 'DECREE_BUILD_IS_INSTALLING'
 
@@ -17,7 +17,11 @@ export function installPackages() {
   run('npm', ['install', ...overrides, ...quiet], { [NESTED_INSTALL]: '1' })
 }
 
-/** Whether npm called `prepare` during our own install, or during a production install, which lacks the build tools. */
+/**
+ * Whether the `prepare` script should skip the build. There are two such cases:
+ * - `installPackages` started npm, so a build is already running.
+ * - npm is installing only production dependencies, so the build tools are missing.
+ */
 export function shouldSkipPrepare() {
   if (process.env[NESTED_INSTALL] !== undefined) return true
   const { npm_command: command, npm_config_omit: omit = '', npm_config_include: include = '', NODE_ENV } = process.env

@@ -51,7 +51,7 @@ export const START_COMMAND = process.env.npm_lifecycle_event === 'start' ? 'npm 
 export class LocalServers {
   readonly #running = new Map<string, ChildProcess>()
   readonly #recentOutput = new Map<string, string>()
-  /** For each server, the size of its log file when it was started. */
+  /** For each server, the offset in the log file at which the output of the current run begins. */
   readonly #logStartOffsets = new Map<string, number>()
   readonly #onDeath: (server: LocalServer, why: string) => void
   #stopping = false
@@ -88,7 +88,7 @@ export class LocalServers {
     // Ignore errors from writing to a server that has just exited.
     child.stdin?.on('error', () => {})
     child.on('error', (error) => this.#onExit(server, error.message))
-    // Listen for `close` rather than `exit`, which can fire before the server's final output has been read.
+    // The `exit` event can fire before the server's final output has been read, so listen for `close` instead.
     child.on('close', (code, signal) =>
       this.#onExit(server, signal === null ? `exit status ${code}` : `signal ${signal}`),
     )
@@ -142,9 +142,7 @@ export function logFiles(dataDirectory: string): readonly [present: string, olde
   return [`${dataDirectory}.log`, `${dataDirectory}.old.log`]
 }
 
-/**
- * Opens a server's log in append mode, so that users can still find out why a node exited after it has been restarted.
- */
+/** Opens a server's log in append mode, so that a restart does not erase the reason for the previous exit. */
 function openLog(dataDirectory: string): { readonly descriptor: number; readonly bytes: number } {
   const [file, older] = logFiles(dataDirectory)
   mkdirSync(dirname(file), { recursive: true })

@@ -140,7 +140,8 @@ function handleEvent(step: Step, event: Event): void {
   const { state } = step
   switch (event.type) {
     case 'message':
-      // Ignore network messages that claim to come from this node. Its own promises and votes are delivered internally.
+      // A node delivers its own promises and votes internally, so ignore network messages that claim to come from this
+      // node.
       return event.message.from === state.id ? undefined : receive(step, event.message)
     case 'tick': {
       state.tick += 1
@@ -187,9 +188,9 @@ function receive(step: Step, { cluster, from, to, body }: Message): void {
   const { state } = step
   if (cluster !== state.config.cluster) return
   if (to !== state.id) {
-    // The message is meant for a node that previously had this address. If the sender has been removed from the
-    // cluster, reply with the configuration anyway. All the nodes that the sender knows may be gone, so it may have no
-    // other way to learn of its removal.
+    // The message is meant for a node that previously had this address. If the sender is no longer in the cluster,
+    // reply with the configuration anyway. The sender's former peers may all have been replaced, in which case only
+    // this reply can tell it that it was removed.
     const asks = body.type === 'preVote' || body.type === 'config'
     if (asks && !membersAndLearner(state.config).some(({ id }) => id === from)) sendConfig(step, from)
     return

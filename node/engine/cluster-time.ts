@@ -3,8 +3,8 @@ import type { Distances } from '../distance/index.ts'
 /** A period without a leader counts as an outage if it lasts longer than this many ms. Elections are shorter. */
 const LEADERLESS_MS_MAX = 1_000
 /**
- * A clock jump of up to this many ms is considered normal. It may be due to a clock correction or to the permitted
- * clock skew.
+ * The cluster clock may jump forward by this many ms before the jump counts as an outage. Smaller jumps can result from
+ * clock corrections or from the permitted clock skew.
  */
 const CLOCK_JUMP_MS_MAX = 2_000
 /** All nodes detect a clock jump within this many ms. Until then, the uptime that a peer reports cannot be trusted. */
@@ -12,11 +12,11 @@ const JUMP_DETECTION_MS = 2_000
 
 /**
  * Tracks the cluster's time and uptime. The time comes from the members' clocks. The uptime is how long the cluster has
- * been available for writes, as far as this node knows. It is used to delay key expiry after an outage, so that clients
- * can renew their keys.
+ * been available for writes, as far as this node knows. After an outage, the leader suspends key expiry until the
+ * cluster has been up long enough for clients to renew their keys.
  *
- * Uptime is measured in ms on the monotonic clock. Every node tracks it, because any node can become the next leader. A
- * node that has just started learns the uptime from its peers.
+ * Uptime is measured in ms on the monotonic clock. Every node tracks the uptime, because any node can become the next
+ * leader. A node that has just started learns the uptime from its peers.
  */
 export class ClusterTime {
   readonly #clock: Distances['clock']
@@ -45,7 +45,8 @@ export class ClusterTime {
   }
 
   /**
-   * How far this machine's clock is ahead of most members' clocks, in ms. Returns 0 if they agree to within a second.
+   * How far this machine's clock is ahead of the cluster's time, in ms. A difference of up to a second is reported as
+   * 0.
    */
   get aheadMs(): number {
     return this.#clock.aheadMs
@@ -75,12 +76,12 @@ export class ClusterTime {
   }
 
   /**
-   * Records a peer's report of how long the cluster has been available (`servedMs`). `askedAtMs` is the time at which
-   * this node sent the ping.
+   * Handles a peer's response to a ping that this node sent at `askedAtMs`. `servedMs` is the cluster's uptime
+   * according to the peer.
    */
   onPong(servedMs: number, askedAtMs: number): void {
     const nowMs = this.#nowMs()
-    // Ignore a delayed response, because an outage may have occurred since it was sent.
+    // Ignore a late response, because an outage may have occurred while the response was in transit.
     const isLate = nowMs - askedAtMs > LEADERLESS_MS_MAX
     if (servedMs === 0 || isLate || nowMs - this.#lastAvailableAtMs > LEADERLESS_MS_MAX) return
     if (nowMs - this.#jumpedAtMs < JUMP_DETECTION_MS) return
@@ -95,8 +96,8 @@ export class ClusterTime {
   }
 
   /**
-   * Treats a forward jump of the cluster clock as an outage. Such a jump means that the machines were suspended: their
-   * wall clocks kept running while monotonic time stood still.
+   * Treats a forward jump of the cluster clock as an outage. Such a jump means that the cluster's machines were
+   * suspended, because a suspended machine's wall clock advances while its monotonic clock does not.
    */
   #detectClockJump(nowMs: number): void {
     const clockMs = this.#clock.read(nowMs)

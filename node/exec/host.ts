@@ -13,8 +13,8 @@ export interface LaggingMember {
   readonly address: string
   readonly isOutdated: boolean
   /**
-   * True if the member has been unresponsive for a long time. The cluster then stops waiting to learn its version, and
-   * allows the feature.
+   * True if the member has been unresponsive for a long time. Clients may then use new features even though this
+   * member's version is unknown.
    */
   readonly isAway?: boolean
 }
@@ -29,17 +29,17 @@ export type MemberBelow = (level: number) => LaggingMember | string | null
 /** The node operations that an executor uses. None of them may call back into the executor synchronously. */
 export interface ExecutorHost {
   /**
-   * The time according to the members' clocks, in ms since 1970; null if too few members have reported theirs. Unlike
-   * the time that programs see, this value may go backwards.
+   * The time according to the members' clocks, in ms since 1970. Null if too few members have sent clock readings.
+   * Unlike the time that programs see, this value may go backwards.
    */
   clockMs(): number | null
   /** How long, in ms, the cluster has had a leader without significant interruption, as far as this node knows. */
   servedMs(): number
-  /** Finds a member that does not support a given feature level. Used to decide whether a feature is available. */
+  /** Checks whether all members support a feature level. The executor calls this before it allows a new feature. */
   readonly memberBelow: MemberBelow
   /**
-   * Whether the caller presented the admin secret from a member's data directory, which grants full access. Default:
-   * false.
+   * Whether the caller presented a member's admin secret. That secret is kept in the member's data directory and grants
+   * full access. Default: false.
    */
   isLocalAdmin?(caller: Caller): boolean
   /**
@@ -59,9 +59,9 @@ export interface ExecutorHost {
   readonly workClock?: WorkClock | undefined
   /** Called every few milliseconds while a program runs, so that the node can show that it is alive. */
   keepAlive?(): void
-  /** Logs failure details that were withheld from the client. */
+  /** Logs the full details of a failure for which the client received only a redacted error. */
   logRedacted?(failure: RedactedFailure): void
-  /** A new UUID for each call. */
+  /** Generates a new UUID. */
   uuid(): string
   /**
    * Parses a program on another thread and reports the result by calling `Executor.parsed`. The executor submits one
@@ -77,11 +77,14 @@ export interface ExecutionContext extends Pick<AccessRules, 'isLocalAdmin'>, Red
   isBackedBy(backing: Backing): boolean
   isStorageSlow(): boolean
   answer(respond: Respond, response: Response): void
-  /** Responds to a read that does not have to wait. */
+  /** Responds to a read immediately, without waiting for a heartbeat round to confirm this node's leadership. */
   answerRead(respond: Respond, response: Response): void
-  /** The time for the decree being built, never before `lastMs`. */
+  /** Returns the timestamp for the decree being built. The result is at least `lastMs`. */
   timeMs(lastMs: number): number
-  /** The reason for rejecting writes that need more storage; null if they are accepted. */
+  /**
+   * Describes the current storage shortage, or is null if there is none. During a shortage, writes that need more space
+   * are rejected.
+   */
   readonly shortage: string | null
   readonly memberBelow: MemberBelow
   /** Called periodically during long work, so that the node can show that it is alive. See `ExecutorHost.keepAlive`. */
@@ -96,12 +99,15 @@ export interface ExecutionContext extends Pick<AccessRules, 'isLocalAdmin'>, Red
  */
 export interface ChangeContext extends AccessRules {
   readonly batchBytesMax: number
-  /** The reason for rejecting writes that need more storage; null if they are accepted. */
+  /**
+   * Describes the current storage shortage, or is null if there is none. During a shortage, writes that need more space
+   * are rejected.
+   */
   readonly shortage: string | null
   readonly memberBelow: MemberBelow
 }
 
-/** A sealed batch, to be proposed. */
+/** A finished batch of transactions that is ready to be proposed. */
 export interface Batch {
   /** The body of the decree: an encoded patch. */
   readonly body: Uint8Array

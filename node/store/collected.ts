@@ -7,14 +7,14 @@ interface Sample {
 }
 
 /**
- * Tracks the revision up to which tombstones may have been dropped. Tombstones are dropped up to a slot (the floor),
- * but watchers specify revisions, so this class converts the floor to a revision. The result may be too high, but is
- * never too low.
+ * Tracks the revision up to which tombstones may have been dropped. The store drops tombstones up to a slot (the
+ * floor), but watchers specify revisions, so this class converts the floor to a revision. The conversion may
+ * overestimate the revision, but never underestimates it.
  */
 export class CollectedRevision {
   /**
-   * A sparse mapping from merged slots to the last revision assigned as of each slot. The samples are in ascending
-   * order and at least `#distance` slots apart.
+   * A lookup table that converts a slot to the last revision assigned up to that slot. To save memory, the table holds
+   * only a sample of the merged slots. The samples are in ascending order and at least `#distance` slots apart.
    */
   #samples: Sample[] = []
   #distance = 1
@@ -22,15 +22,15 @@ export class CollectedRevision {
   #revision: number
 
   /**
-   * `revision` is the revision up to which tombstones may already have been dropped. `latest` is the highest revision
-   * assigned by any merged decree.
+   * Starts by assuming that deletions at or before `revision` may have lost their tombstones. `latest` is the highest
+   * revision assigned by any merged decree.
    */
   constructor(revision: number, latest: number) {
     this.#revision = revision
     this.#latest = latest
   }
 
-  /** Tombstones of transactions up to this revision may have been dropped. */
+  /** If a key was deleted at or before this revision, its tombstone may have been dropped. */
   get revision(): number {
     return this.#revision
   }
@@ -38,8 +38,8 @@ export class CollectedRevision {
   /** Records that the decree of `slot` was merged. */
   merged(slot: number, revision: number): void {
     this.#latest = Math.max(this.#latest, revision)
-    // Do not sample a slot that arrives out of order or is too close to the previous sample. This is safe because
-    // lookups then use the next sample, which can only overestimate the revision.
+    // Skip a slot that arrives out of order or is too close to the previous sample. A lookup of a skipped slot uses a
+    // later slot's revision instead. That is safe, because overestimates are allowed.
     if (slot < (this.#samples.at(-1)?.slot ?? 0) + this.#distance) return
     this.#samples.push({ slot, revision })
     if (this.#samples.length <= SAMPLES_MAX) return
@@ -47,7 +47,7 @@ export class CollectedRevision {
     this.#samples = this.#samples.filter((_, index) => index % 2 === 1)
   }
 
-  /** Records that a snapshot delivered rows from transactions up to this revision. */
+  /** Records that the store received snapshot rows whose revisions are at most `revision`. */
   received(revision: number): void {
     this.#latest = Math.max(this.#latest, revision)
   }

@@ -51,7 +51,7 @@ export interface RowChange {
 export interface TableBytes {
   /** Space used by rows, including page overhead. */
   readonly used: number
-  /** Free space inside the file, which is reused before the file grows. */
+  /** Free space inside the file. New rows fill this space before the file grows. */
   readonly reusable: number
 }
 
@@ -78,11 +78,11 @@ export interface Tables {
   /** The storage's name in error messages. */
   readonly place: string
   /**
-   * Returns a committed row, whose bytes are valid only until the next call. Throws a StoreError `corrupt` if the row
-   * is damaged.
+   * Returns a committed row. The next call to this `Tables` object may overwrite the returned bytes. Throws a
+   * StoreError `corrupt` if the row is damaged.
    */
   get(table: Table, key: Uint8Array): Uint8Array | undefined
-  /** Number of committed rows. May take a millisecond. */
+  /** Counts the committed rows. Avoid frequent calls, because each one can block for a millisecond. */
   count(table: Table): number
   /** Returns the space that the committed rows use, without reading any rows. */
   bytes(): TableBytes

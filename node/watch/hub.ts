@@ -28,7 +28,8 @@ export interface MergeProgress {
 
 /**
  * Delivers the changes of chosen decrees to watches, in slot order. The hub learns that a decree is chosen when the
- * node merges it. By default, the hub is inactive while there are no watches.
+ * node merges it. After `quietTicksMax` ticks without any watches, the hub stops tracking decrees until a watch is
+ * opened.
  */
 export class WatchHub {
   readonly options: WatchOptions
@@ -41,7 +42,7 @@ export class WatchHub {
   revision = 0
   ticks = 0
   readonly #soon: (run: () => void) => void
-  /** The node's latest merge progress. The hub can fall behind this point while it is reading large decrees. */
+  /** How far the node has got in merging decrees. The hub can lag behind the node while reading large decrees. */
   #merged: MergeProgress = { complete: 0, shown: 0, body: null, isKnown: false }
   /** The paused `#dispatchChanges` generator, or null if it has finished. */
   #steps: Steps | null = null
@@ -85,7 +86,10 @@ export class WatchHub {
     return this.#watches.size
   }
 
-  /** Starts a watch; see `Watch`. `merged` is the node's current state. The caller must eventually call `close`. */
+  /**
+   * Starts a watch (see `Watch`). `merged` tells the hub which decrees the node has merged so far. The caller must
+   * eventually pass the watch to `close`.
+   */
   open(prefix: string, after: number | null, merged: MergeProgress, wake: () => void, detail: WatchDetail = {}): Watch {
     if (!this.isActive) {
       this.isActive = true
@@ -134,7 +138,7 @@ export class WatchHub {
     this.#steps = null
   }
 
-  /** Notifies the hub that the decree of `slot` was merged. Call `proceed` next. */
+  /** Queues a decree that the node has merged. Call `proceed` afterwards to deliver the changes to the watches. */
   add(slot: number, body: Uint8Array): void {
     if (slot <= this.recent.slot || this.#pendingDecrees.has(slot)) return
     this.#pendingDecrees.set(slot, body)

@@ -41,8 +41,8 @@ export class Watch {
   readonly #wantsAll: boolean
   readonly #detail: WatchDetail
   /**
-   * A read from the history can stop partway through a transaction. This is the number of that transaction's changes to
-   * skip when reading resumes.
+   * If the last read from the history stopped partway through a transaction, this counts the changes that were already
+   * read from that transaction. The next read skips them.
    */
   #skipped = 0
   #isIdle = false
@@ -62,8 +62,8 @@ export class Watch {
    * `after` is the last revision that the client has seen. Pass 0 to receive all existing entries first, or null to
    * receive only future changes.
    *
-   * A watch for future changes must start at the node's latest revision, but `source` may not have caught up with the
-   * node yet. In that case, pass the node's latest revision as `unreadRevision`. Otherwise, pass 0.
+   * `unreadRevision` is normally 0. If the hub (`source`) lags behind the node, pass the node's latest revision
+   * instead. A watch for future changes then starts at that revision, and does not report older changes as new.
    */
   constructor(
     prefix: string,
@@ -83,7 +83,7 @@ export class Watch {
     this.#openedTick = source.ticks
   }
 
-  /** Whether the client has received its first batch but is not up to date. */
+  /** Whether the watch has a backlog of changes to send. Always false until it has sent at least one batch. */
   get isBehind(): boolean {
     return !this.#isNew && !this.#isIdle
   }
@@ -185,8 +185,8 @@ export class Watch {
   }
 
   #readHistory({ window }: History, cursor: Cursor, bytesMax: number): Progress {
-    // Positions in the history window are revisions, so the slot is not needed. If the watch later falls too far behind
-    // to use the window, `#next` recomputes the slot from the revision.
+    // The history is indexed by revision, so stop tracking the slot. If the watch later needs changes that are older
+    // than the history, `#next` recomputes the slot from the revision.
     this.#slot = null
     if (cursor.revision >= window.revision) return this.#becomeIdle(cursor.revision)
     const { prefix } = this
@@ -225,8 +225,8 @@ export class Watch {
     // same grace period as a client that stayed connected.
     const behindTicks = ticks - Math.max(decree.tick, this.#openedTick)
     const isLagging = behindTicks >= options.lagTicks && recent.revision - known >= options.lagRevisions
-    // Replaying every transaction is affordable for one lagging watch, but not for many. So if a watch is the only one
-    // on its prefix, it receives every transaction that is still in memory, however far behind it is.
+    // Collapse a lagging watch's backlog only if other watches have the same prefix, or if the values are no longer in
+    // memory. The node can afford to replay every transaction for one watch, but not for many.
     if (this.#isBatchOpen || (decree.hasValues && !(isLagging && this.#source.isShared(this.prefix)))) return false
     // Merge only if the client has seen none of the changes in the current block. A merged batch always starts at a
     // block boundary, so the client would otherwise receive some changes twice.

@@ -11,7 +11,7 @@ import { NO_PROGRESS } from '../command-result.ts'
 import { copy, copyEntries, verifyCopy } from './copy.ts'
 import { type CopyTarget, openCopyTarget } from './place.ts'
 
-/** More entries than fit in one request. */
+/** The number of test entries. It is large enough that a copy needs several requests. */
 const COUNT = 2_500
 
 let directory: string
@@ -152,7 +152,10 @@ describe('client copy', () => {
 })
 
 describe('verification after a copy', () => {
-  /** Runs a copy and then verifies it. During verification, `change` alters each chunk read from the source. */
+  /**
+   * Copies the source store to the target, and then compares the two. To simulate differences, the comparison passes
+   * each chunk from the source through `change`.
+   */
   const compared = (change: (piece: BackupPiece) => BackupPiece) =>
     withStores(async (source, target) => {
       const copied = await copyEntries(source, target, ignoreProgress)

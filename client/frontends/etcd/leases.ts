@@ -49,9 +49,9 @@ export const leases = {
   async leaseGrant(call, { ID, TTL }) {
     const seconds = TTL < SECONDS_MIN ? SECONDS_MIN : TTL
     if (seconds > SECONDS_MAX) throw leaseTooLong()
-    // If the client did not choose an id, generate a random one. It has only 49 bits, so that JavaScript and JSON
-    // clients can represent it exactly. If you change this format, beware that CoreDNS interprets the id's low 32 bits
-    // as a time value.
+    // If the client did not choose an id, generate a random one. Use only 49 bits, so that JavaScript and JSON clients
+    // can represent the id exactly. Changing this format can affect CoreDNS, which interprets the low 32 bits of a
+    // lease id as a time value.
     const id = ID === 0n ? BigInt(randomBytes(6).readUIntBE(0, 6)) + (1n << 48n) : ID
     const answer = await run(call, GRANT, { lease: leaseKey(id), seconds }, LEASE_ACCESS)
     if (answer.$case === 'aborted') throw leaseExists()

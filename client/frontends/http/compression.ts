@@ -3,9 +3,9 @@ import type { FastifyRequest } from 'fastify'
 const GZIP_MAGIC = 0x1f8b
 
 /**
- * Disables compression for a response whose body starts with a gzip or zlib header (RFC 1952, RFC 1950).
- * `@fastify/compress` would send such a body unchanged but still set `Content-Encoding`, so the client would wrongly
- * try to decompress the stored value.
+ * Disables compression if the response body already looks compressed, meaning that it starts with a gzip or zlib header
+ * (RFC 1952, RFC 1950). `@fastify/compress` would send such a body unchanged but still set `Content-Encoding`. The
+ * client would then try to decompress the body instead of using the bytes as they are.
  */
 export function exemptIfAmbiguous(request: FastifyRequest, body: Buffer): void {
   if (body.length < 2) return

@@ -27,7 +27,7 @@ interface Rival {
   /** Whether the node believes that it is the leader. */
   leads: boolean
   isEstablished: boolean
-  /** The latest slot that the node knows to be chosen in its ballot. */
+  /** The latest slot for which the node has learned that its own proposal was chosen. */
   heard: number
   /** The decree that the node has in flight. */
   flight: Decree | null
@@ -175,7 +175,7 @@ export class RivalNodes {
   merge(node: number, count: number): void {
     const rival = this.#rival(node)
     const { view, executor } = rival
-    // A leader merges only what it knows to be chosen in its ballot.
+    // A leader must not merge beyond the last slot for which it has learned that its own proposal was chosen.
     this.#mergeThrough(rival, Math.min(view.applied + count, rival.leads ? rival.heard : this.chosen.length))
     executor.merged(view.applied)
   }
@@ -252,7 +252,7 @@ function revisionOf(response: Response): number {
   return response.type === 'opened' ? response.session : 0
 }
 
-/** The results that a decree records, by `session/number`. */
+/** Extracts the request results from a decree. The map's keys have the form `<session id>/<request number>`. */
 export function recordedIn(body: Uint8Array): Map<string, Uint8Array> {
   const recorded = new Map<string, Uint8Array>()
   for (const [id, { results }] of decodePatch(body).sessions) {

@@ -1,10 +1,11 @@
-// These types have a separate file so that the package's type declarations do not depend on lmdb's.
+// These types are in a separate file so that Decree's published type declarations do not import the lmdb package.
 
 /**
- * Called when compaction begins to copy the data file, which may take seconds. `reusableBytes` is the space that
- * compaction reclaims. Called again with `failure` if the copy fails, in which case the data file is unchanged.
+ * Called when compaction starts. Compaction copies the data file, so it may take seconds. `reusableBytes` is the space
+ * that will be reclaimed. If the copy fails, the data file is left unchanged, and the callback is called again with
+ * `failure`.
  */
 export type OnCompaction = (reusableBytes: number, failure: unknown) => void
 
-/** Receives the progress of a conversion: the number of rows copied so far, and the total. */
+/** Called while the store is being converted to the current format. `done` out of `all` rows have been copied. */
 export type OnConversion = (done: number, all: number) => void

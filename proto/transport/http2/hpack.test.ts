@@ -22,7 +22,7 @@ describe('HPACK', () => {
   })
 
   it('resolves references to earlier headers until the table evicts them', () => {
-    // The table fits two entries of 34 bytes.
+    // Each entry takes 34 bytes, so the table has room for two.
     const table = new HeaderTable(70)
     expect(decode('40 0161 0131 40 0162 0132', table)).toEqual({ a: '1', b: '2' })
     expect(decode('bf 7e 0133', table)).toEqual({ a: '1', b: '3' })

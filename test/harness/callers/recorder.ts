@@ -26,8 +26,8 @@ const UNEXPECTED_CODES: readonly ErrorCode[] = [
 ]
 
 /**
- * A statement that is prepended to every program that writes. It puts a unique marker key, so that the data on disk at
- * the end of the run shows which calls were executed, and at which revisions.
+ * A statement that writes a unique marker key. The recorder prepends it to every program that contains a `put`. At the
+ * end of the run, the markers on disk show which calls took effect, and at which revisions.
  */
 const MARK = 'put $mark true; '
 
@@ -49,8 +49,8 @@ export class Recorder {
   readonly counts = { calls: 0, committed: 0, refused: 0, unknown: 0 }
   readonly #file: number
   /**
-   * The operations with an unknown outcome, by process name. Each entry holds the operation's marker key (see `MARK`)
-   * and its error code.
+   * The operations with an unknown outcome, keyed by the name of the calling process. Each entry holds the operation's
+   * error code and marker key (see `MARK`).
    */
   readonly #unknown = new Map<string, { readonly mark: string | null; readonly code: string }>()
   #marks = 0

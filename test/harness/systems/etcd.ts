@@ -12,7 +12,7 @@ const STATUS_MS_MAX = 2_000
 /** A raised storage quota, because a benchmark writes more than etcd's default limit of 2 GiB. */
 const QUOTA_BYTES = 8 * 1024 ** 3
 
-/** Returns the version of etcd, or null if it is not installed. */
+/** Returns etcd's version, or null if etcd is not installed. */
 export function etcdVersion(): string | null {
   const { status, stdout } = spawnSync('etcd', ['--version'], { encoding: 'utf8' })
   return status === 0 ? (/etcd Version: (\S+)/.exec(stdout)?.[1] ?? 'of unknown version') : null
@@ -71,7 +71,7 @@ export async function startEtcd(version: string): Promise<WatchableSystem> {
     addresses: [await stopOnError(nodes, () => nodes.leader())],
     died: nodes.died,
     processes: () => nodes.addresses.map((address) => runningPid(nodes.pid(address))),
-    // Watch through the leader. With 100 watchers, it delivers 50% more changes than a follower does.
+    // Connect the watchers to the leader. With 100 watchers, the leader's throughput is 50% higher than a follower's.
     watchersAddresses: async () => [await nodes.leader()],
     progress: async () => {
       const { raftIndex, raftTerm } = await statusOf(await nodes.leader())
