@@ -260,11 +260,11 @@ function abbreviatePath(path: string): string {
 const PATH_SHOWN_MAX = 60
 
 /**
- * Evaluates to `T` if the library accepts it as a value. Parts that cannot be stored, such as functions, become
- * `never`. Object members may be undefined, as in JSON.
+ * Checks at compile time that values of type `T` can be stored. The result is `T` with every unsupported part, such as
+ * a function, replaced by `never`. Object properties may be undefined, because encoding omits such properties.
  *
- * This type is needed for objects described by an `interface`. TypeScript does not consider them assignable to `Input`,
- * because an interface can be extended elsewhere.
+ * `Input` alone would not be enough. An `interface` can be extended elsewhere, so TypeScript does not treat interface
+ * types as assignable to `Input`.
  */
 export type Storable<T> = T extends Input
   ? T
@@ -274,5 +274,5 @@ export type Storable<T> = T extends Input
       ? { readonly [Index in keyof T]: Storable<T[Index]> }
       : { readonly [Key in keyof T]: Storable<T[Key]> | Extract<T[Key], undefined> }
 
-/** Like `Storable`, but for a program's parameters object. Parameters cannot be undefined. */
+/** Like `Storable`, but for the object that holds a program's parameters. No parameter may be set to undefined. */
 export type StorableParameters<T> = T extends Input ? T : { readonly [Name in keyof T]: Storable<T[Name]> }

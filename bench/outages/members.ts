@@ -35,7 +35,7 @@ const GROWN_SIZE = 5
 const SHRUNK_SIZE = 3
 /** The first three nodes count as the original members. The scenario removes or replaces all of them. */
 const ORIGINAL_MEMBERS = 3
-/** The total number of nodes needed: the largest cluster, plus a replacement for each original member. */
+/** The number of nodes that the run needs: enough to reach `GROWN_SIZE` and to replace each original member. */
 const NODES = GROWN_SIZE + ORIGINAL_MEMBERS
 /** How long to observe the cluster before the first membership change and after each change, in ms. */
 const OBSERVE_MS = 1_000
@@ -49,7 +49,7 @@ export interface Step {
   /** Number of members after the change. */
   readonly members: number
   readonly tookMs: number
-  /** `pauseMs` is the longest period in which no call completed. `callMs` is the latency of the slowest call. */
+  /** The longest period in which no call completed. By contrast, `callMs` is the latency of the slowest single call. */
   readonly pauseMs: number
   readonly callMs: number
   /**
@@ -62,9 +62,7 @@ export interface Step {
 export interface MembershipResult {
   readonly steps: readonly Step[]
   readonly calls: number
-  /**
-   * Descriptions of all other problems: node failures, failed membership changes, and violations found by the checkers.
-   */
+  /** One message for each call that failed or whose outcome is unknown. */
   readonly failures: readonly string[]
   /** Messages describing violations found by the checkers, node failures and failed membership changes. */
   readonly problems: readonly string[]
@@ -247,7 +245,10 @@ function failuresIn(events: readonly (Event | EndEvent)[]): readonly string[] {
   )
 }
 
-/** Whether all calls succeeded with correct results and no pause was too long, discounting machine stalls. */
+/**
+ * Whether all calls succeeded with correct results and no pause exceeded `PAUSE_MS_MAX`. Time during which the whole
+ * machine was stalled does not count towards a pause.
+ */
 export function areWithinBounds({ steps, failures, problems }: MembershipResult): boolean {
   return failures.length + problems.length === 0 && steps.every((step) => clusterPauseMs(step) <= PAUSE_MS_MAX)
 }

@@ -22,9 +22,9 @@ const NOTES = [
     'prefers; with etcd from the leader, which is faster than a follower.',
 ]
 
-/** Write rate for measuring latency on an unloaded system. */
+/** The write rate used to measure latency under light load, in writes per second. */
 const LOW_WRITE_RATE = 100
-/** How long the last changes may take to reach all watchers, in ms. */
+/** Once writing stops, all watchers must receive the final change within this many ms, or the run fails. */
 const CONVERGE_MS_MAX = 120_000
 
 /** A system under test that supports watches. */
@@ -57,8 +57,8 @@ interface WatchRun {
    */
   readonly merged: number
   /**
-   * How long a change takes to reach the slowest watcher. `sinceSent` starts when the write is sent, and
-   * `sinceResponse` starts when the write is acknowledged.
+   * How long a change takes to reach the slowest watcher. `sinceSent` is measured from when the write was sent, and
+   * `sinceResponse` from when it was acknowledged.
    */
   readonly sinceSent: Latency
   readonly sinceResponse: Latency
@@ -138,8 +138,11 @@ async function runWatches(
 }
 
 /**
- * Computes how long writes took to reach the watchers. A write counts as delivered when the first batch with the same
- * or a later revision arrives. `writes` is sorted by revision. `arrivals` contains pairs of revision and time.
+ * Computes how long writes took to reach the watchers. A write counts as delivered once the slowest watcher has reached
+ * or passed the write's revision.
+ *
+ * `writes` must be sorted by revision. `arrivals` records the slowest watcher's progress as `[revision, time, revision,
+ * time, ...]`.
  */
 export function latenciesOf(
   writes: readonly TimedCall[],

@@ -12,8 +12,9 @@ export function hasFaults(servers: readonly ServerStatus[]): boolean {
 }
 
 /**
- * Describes a node's data faults. Returns one message for each peer whose data differs from the node's. The message's
- * `other` field identifies that peer. Unreadable records get a separate message with an empty `other` field.
+ * Describes the faults that a node has found in its data. The result contains:
+ * - One message for each peer that holds different data. `other` identifies the peer.
+ * - One message for the unreadable records, if there are any. `other` is empty.
  */
 export function faultRemarks(node: StatusResponse): readonly { readonly other: string; readonly text: string }[] {
   const { address, faults } = node
@@ -41,8 +42,8 @@ export function storageRemarks(servers: readonly ServerStatus[]): readonly strin
 }
 
 /**
- * Explains which node is delaying the cleanup of tombstones and expired sessions. Returns an empty string if nothing is
- * being held back.
+ * Explains which node is delaying the cleanup of tombstones and expired sessions. Returns an empty string if there is
+ * no delay or nothing to clean up.
  */
 export function delayRemark(held: HeldStatus, delay: DelayStatus | undefined): string {
   if (delay === undefined) return ''
@@ -87,8 +88,8 @@ export function clockFault(server: ServerStatus): readonly string[] {
 }
 
 /**
- * Returns cluster time minus wall-clock time, in ms. Cluster time is what `now()` returns in a program. A difference of
- * up to one second is reported as 0.
+ * Returns how far cluster time is ahead of wall-clock time, in ms. Returns 0 unless it is more than one second ahead.
+ * Cluster time is what `now()` returns in a program.
  */
 export function timeAheadMs(servers: readonly ServerStatus[]): number {
   return Math.max(0, ...servers.map((server) => (server.reached ? (server.status.timeAheadMs ?? 0) : 0)))
@@ -107,7 +108,7 @@ export function timeFault(servers: readonly ServerStatus[]): readonly string[] {
   ]
 }
 
-/** Returns a warning if the node's certificate has expired or expires soon. */
+/** Returns a warning if the node's certificate has expired or will expire within 14 days. */
 export function certificateFault(server: ServerStatus, nowMs: number = Date.now()): readonly string[] {
   const tls = server.reached ? server.status.process?.tls : undefined
   if (tls === undefined || !expiresSoon(tls.expiresMs, nowMs)) return []

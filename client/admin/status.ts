@@ -5,9 +5,9 @@ import { assessHealth, type Health, highestApplied } from './health.ts'
 import { changeOf } from './member-list.ts'
 import { hasFaults } from './remarks.ts'
 
-/** The state of a cluster. Serializes to the same JSON as `client status --json` and `GET /v1/status`. */
+/** The state of a cluster. Its JSON form matches the output of `client status --json` and `GET /v1/status`. */
 export interface ClusterStatus extends Omit<Health, 'isHealthy' | 'standstill'> {
-  /** Whether programs can run, and no node has found a fault in its data. */
+  /** True if the cluster can run programs and no node has found a data fault. */
   readonly healthy: boolean
   /** The membership change in progress, or null. */
   readonly change: OwnStatus['change']
@@ -44,7 +44,10 @@ export interface NodeStatus extends Pick<OwnStatus, CopiedField> {
   readonly held: OwnStatus['held'] | null
   /** When the node last checked its data against other nodes, in ms since 1970. Null before the first check. */
   readonly comparedMs: number | null
-  /** The hexadecimal SHA-256 of the node's data, and the slot at which it was computed. Requires the `hash` option. */
+  /**
+   * The hexadecimal SHA-256 hash of the node's data, and the slot at which the hash was computed. Null unless the
+   * status was requested with the `hash` option and the node returned a hash.
+   */
   readonly state: { readonly hash: string; readonly slot: number } | null
   /** If a hash was requested but the node did not return it, this is the reason. */
   readonly unhashed?: string

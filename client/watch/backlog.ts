@@ -2,8 +2,8 @@ import { LIMITS } from '../limits.ts'
 import { BatchAssembler, type WholeBatch } from './parts.ts'
 
 /**
- * A single batch, or several consecutive batches merged into one. `count` and `bytes` are the number and total size of
- * the batches before merging.
+ * A single batch, or several consecutive batches merged into one. `count` is the number of original batches, and
+ * `bytes` is their total size.
  */
 interface Span {
   readonly batch: WholeBatch
@@ -89,8 +89,8 @@ export class Backlog {
   }
 
   /**
-   * Switches this reader to `list`. The reader first consumes its unread batches, then the batches added to `list` from
-   * now on. All readers of the current list must switch together.
+   * Switches this reader to `list`. The reader finishes the old list first, and then reads the batches that were added
+   * to `list` after the switch. All readers of the old list must switch together.
    */
   join(list: BatchList): void {
     this.#list.end.forward = list.end
@@ -99,8 +99,8 @@ export class Backlog {
   }
 
   /**
-   * Moves this reader to another list, which must be empty, and copies its unread batches there. The reader keeps no
-   * reference to the old list, so batches added to that list later can be garbage-collected.
+   * Copies this reader's unread batches to `list`, and moves the reader there. `list` must be empty. The reader drops
+   * all references to the old list, so it does not keep the old list's future batches in memory.
    */
   moveTo(list: BatchList): void {
     const first = list.end

@@ -51,7 +51,8 @@ test('updating in place produces the same result as copying', () => {
         const text = `${before} ${statements.map((each) => each[form]).join(' ')} ${after}`
         return outcomeOf(text)
       })
-      // Copying costs more, so skip cases in which the copying form exceeds a limit.
+      // Copying costs more than updating in place, so it may exceed a limit that the update does not. The results
+      // cannot be compared in that case.
       fc.pre(copied !== 'limit_exceeded')
       expect(changed).toEqual(copied)
     }),

@@ -20,8 +20,8 @@ export function tickElection(step: Step): void {
   const { phase } = state
   if (phase.type === 'preparing') {
     const waited = state.tick - phase.since
-    // Abandon the candidacy on timeout. A candidate waits first for its own promise to become durable, and then for the
-    // other members' promises. `since` is reset in between, so each wait gets the full timeout.
+    // Abandon the candidacy on timeout. A candidate first waits for its own promise to become durable. It then resets
+    // `phase.since` and waits for the other members' promises, so each wait gets the full timeout.
     if (waited >= options.suspectTicksMin * backoffFactor(step)) becomeFollower(step, null)
     else if (waited > 0 && waited % options.heartbeatTicks === 0) askForPromises(step, phase)
   } else if (state.tick >= state.electionAt) {
@@ -80,8 +80,8 @@ function grantsPreVote(step: Step, from: NodeId, credentials: Credentials): bool
   if (state.tick - state.leaderHeardAt < options.suspectTicksMin) return false
   const isBetter = compareCredentials(ownCredentials(step), state.id, credentials, from) > 0
   if (!isBetter) return true
-  // This node is the better candidate, so it refuses the pre-vote and starts its own election soon. But if it cannot
-  // win, refusing forever could leave the cluster without a leader, so it gives way after `suspectTicksMax` ticks.
+  // This node is the better candidate, so refuse the pre-vote and start an election soon. However, stop refusing after
+  // `suspectTicksMax` ticks. Otherwise, a node that is unable to win could block the other candidates forever.
   if (state.deferUntil === 0) state.deferUntil = state.tick + options.suspectTicksMax
   if (state.tick >= state.deferUntil) return true
   if (state.phase.type === 'follower') state.electionAt = Math.min(state.electionAt, state.tick + 1)
@@ -103,8 +103,8 @@ export function onPreVoteReply(step: Step, from: NodeId, message: Body<'preVoteR
  */
 export function onHandoff(step: Step, from: NodeId, { ballot }: Body<'handoff'>): void {
   const { state } = step
-  // Also accept a ballot above the one that this node has promised. The node may have missed the leader's election
-  // because messages were lost.
+  // The leader's ballot may be higher than the one that this node has promised, because this node may have missed the
+  // election messages. The handoff is still valid in that case.
   const isFromLeader = ballot.node === from && compareBallots(ballot, state.promised) >= 0
   if (!isFromLeader || state.phase.type !== 'follower') return
   state.counter = Math.max(state.counter, ballot.counter)
@@ -112,8 +112,8 @@ export function onHandoff(step: Step, from: NodeId, { ballot }: Body<'handoff'>)
 }
 
 /**
- * Called when the stream to `node` has failed permanently, which suggests a crash or a network partition. If we were
- * handing leadership to `node`, we abandon the handoff. If `node` was our leader, we start an election.
+ * Called when the stream to `node` has broken and could not be reopened, which suggests a crash or a network partition.
+ * Abandons any leadership handoff to `node`. Starts an election if `node` is the leader.
  */
 export function onUnreachable(step: Step, node: NodeId): void {
   const { state } = step

@@ -8,7 +8,10 @@ export interface Message {
   readonly body: MessageBody
 }
 
-/** Describes how up to date a candidate is. Elections favour the candidate that has accepted and merged the most. */
+/**
+ * Describes how up to date a candidate is. Elections favour the candidate with the highest `acceptedSlot`. Ties are
+ * broken by `acceptedBallot`, and then by `complete`.
+ */
 export interface Credentials {
   readonly acceptedSlot: number
   readonly acceptedBallot: Ballot
@@ -36,8 +39,8 @@ export type MessageBody =
       readonly origin: Ballot
       readonly decree: Decree
       /**
-       * Whether to send the vote to all members rather than only to the leader. Each member can then count the votes
-       * and learn that the slot is chosen.
+       * Whether the receiver should send its vote to all members rather than only to the leader. This lets each member
+       * count the votes and learn that the slot is chosen.
        */
       readonly votesToAll: boolean
     }
@@ -45,8 +48,9 @@ export type MessageBody =
   | { readonly type: 'voted'; readonly ballot: Ballot; readonly slot: number }
   /**
    * Reports that the sender lacks the decree for `slot`. There are two cases:
-   * - The sender was asked to accept the next slot, but needs this decree first. It has written nothing (rule A3).
-   * - The sender received the slot's data in a snapshot, and snapshots contain no decrees.
+   * - The sender was asked to accept a decree for `slot + 1`, but needs the missing decree first. The sender has
+   *   written nothing in response to that request (rule A3).
+   * - The sender received the data for `slot` in a snapshot, and snapshots contain no decrees.
    */
   | { readonly type: 'missing'; readonly ballot: Ballot; readonly slot: number; readonly complete: number }
   /** Rejects a request because its ballot or slot is outdated (rules A1 and B). */
@@ -78,7 +82,7 @@ export type MessageBody =
       readonly round: number
       readonly complete: number
       readonly applied: number
-      /** Whether the sender can catch up from nodes that have dropped tombstones. False for version 0.1.0. */
+      /** Whether the sender can catch up from nodes that have dropped tombstones. False if it runs Decree 0.1.0. */
       readonly collects: boolean
       /**
        * The sender's configuration version. Always 0 if the sender runs Decree 0.1.0, which does not support membership
@@ -87,12 +91,13 @@ export type MessageBody =
       readonly configVersion: number
     }
   /**
-   * Carries the sender's latest configuration to a member that may have missed a change. A non-member also sends this
-   * message, to find out whether it is still outside the cluster. If the configuration excludes the receiver, the
-   * receiver's removal is complete and it can shut down.
+   * Carries the sender's latest configuration to a member that may have missed a change. If the configuration excludes
+   * the receiver, the receiver has been removed and can shut down.
+   *
+   * A non-member also sends this message to check its own status, because the members reply with their configurations.
    */
   | { readonly type: 'config'; readonly config: Config }
-  /** Asks whether the receiver would support the sender in an election. It does not change any durable state. */
+  /** Asks whether the receiver would support the sender in an election. A pre-vote changes no durable state. */
   | { readonly type: 'preVote'; readonly nonce: number; readonly credentials: Credentials }
   | {
       readonly type: 'preVoteReply'
@@ -104,7 +109,7 @@ export type MessageBody =
   | { readonly type: 'handoff'; readonly ballot: Ballot }
   /** Delivers the decree that was chosen for `slot`. */
   | { readonly type: 'chosen'; readonly slot: number; readonly decree: Decree }
-  /** Requests all data written after slot `after`. To request a full copy (a whole snapshot), `after` is 0. */
+  /** Requests all data written after slot `after`. If `after` is 0, the request covers the whole store. */
   | {
       readonly type: 'syncRequest'
       readonly nonce: number
@@ -117,14 +122,15 @@ export type MessageBody =
        */
       readonly everything: boolean
       /**
-       * Requests a full copy of the rows. The source must not send cached decrees instead. Because `after` is 0, those
-       * would start at the first slot, and the requester already has most of them.
+       * Requires the source to send a full copy of the rows, even if it could answer with cached decrees. Decrees would
+       * be wasteful here: `after` is 0, so the source would start at the first slot and mostly send decrees that the
+       * requester already has.
        */
       readonly whole: boolean
       /**
-       * Set only when the sender wants the rows in order to compare them with its own copy, rather than to catch up.
-       * The rows must reflect at least this slot. The receiver may read them straight from disk if the data there is
-       * that recent. The host answers these requests itself, so the core never sees them.
+       * If set, the requester wants to compare the source's rows with its own, rather than to catch up. The value is a
+       * slot number, and the rows must be at least as recent as that slot. The source may read them straight from disk
+       * if the data there is recent enough. The host answers comparison requests itself, so the core never sees them.
        */
       readonly compares?: number
     }
@@ -138,17 +144,17 @@ export type MessageBody =
       readonly type: 'syncChunk'
       readonly nonce: number
       readonly after: number
-      /** Where the next chunk starts; empty if this is the last one. */
+      /** The cursor with which to request the next chunk. Empty in the final chunk. */
       readonly cursor: string
-      /** The source had durably merged all slots up to this one before it read the chunk. */
+      /** The slot up to which the source had durably merged every decree before it read the chunk. */
       readonly upTo: number
       /**
-       * The chunk may lack tombstones from slots up to this one. This is the source's `Marks.floor` after it read the
-       * chunk.
+       * The source's `Marks.floor`, recorded after the chunk was read. The chunk may lack tombstones from slots up to
+       * `floor`.
        */
       readonly floor: number
       readonly chunk: Uint8Array
     }
 
-/** The body of a message of this type. */
+/** The variant of `MessageBody` whose `type` is `T`. */
 export type Body<T extends MessageBody['type']> = Extract<MessageBody, { type: T }>

@@ -1,12 +1,15 @@
 import type { Marks } from '../core/index.ts'
 
-/** How long tombstones are retained for disconnected watchers, in ticks: one hour. */
+/** Tombstones are retained for one hour, so that disconnected watchers can resume. */
 const RETENTION_TICKS = 360_000
-/** Above this count, the oldest tombstones are no longer retained for watchers. */
+/** The maximum number of tombstones to retain for watchers. If there are more, the oldest may be dropped early. */
 const TOMBSTONES_MAX = 500_000
-/** How often the node samples its log position and tombstone count, in ticks. This is once per second. */
+/** The node samples its log position and tombstone count once per second. */
 const SAMPLE_TICKS = 100
-/** After a restart, a node retains tombstones for a minute, so that clients have time to resume their watches. */
+/**
+ * For one minute after a restart, a node retains tombstones even if it knows of no watchers. This gives clients time to
+ * resume their watches.
+ */
 const RECONNECT_GRACE_TICKS = 6_000
 
 /** Limits on the age and number of tombstones retained for reconnecting watchers. */
@@ -24,8 +27,10 @@ interface Sample {
 
 /**
  * Decides which tombstones the cluster retains for watchers. Without tombstones, a reconnecting client would have to
- * fetch all entries to learn what was deleted. Only the leader makes the decision, but every node collects the
- * necessary samples in case it becomes the leader.
+ * fetch all entries to learn what was deleted.
+ *
+ * The decision is based on periodic samples of the log position and the tombstone count. Only the leader decides, but
+ * every node takes samples in case it becomes the leader.
  */
 export class Retention {
   readonly #options: RetentionOptions
@@ -38,8 +43,8 @@ export class Retention {
   #tombstones = 0
 
   /**
-   * The first argument is the node's merge progress at startup. The age of existing tombstones is unknown, so their
-   * retention period starts now.
+   * Takes the node's `Marks` as of startup. Existing tombstones are treated as newly created, because their real age is
+   * unknown.
    */
   constructor({ complete, floor }: Marks, options: Partial<RetentionOptions> = {}) {
     this.#options = { keptTicks: RETENTION_TICKS, tombstonesMax: TOMBSTONES_MAX, ...options }
@@ -64,11 +69,12 @@ export class Retention {
     this.#tombstones = tombstones
     const samples = [...this.#samples, { tick, slot, made: this.#made }]
     const { keptTicks, tombstonesMax } = this.#options
-    // Choose the cutoff for dropping tombstones: normally the newest sample that is at least `keptTicks` old. If there
-    // are too many tombstones, move the cutoff forward until at most half of `tombstonesMax` remain.
+    // Choose a sample as the cutoff. Tombstones created before the cutoff may be dropped. Normally, choose the newest
+    // sample that is at least `keptTicks` old. If there are too many tombstones, choose a sample recent enough that at
+    // most `tombstonesMax / 2` remain.
     //
-    // To find out how many would remain, count those created since the sample. The `tombstones` total is no use for
-    // this, because it includes dropped tombstones until the next checkpoint.
+    // Use `made` to work out how many would remain. The `tombstones` total would be misleading, because it includes
+    // dropped tombstones until the next checkpoint.
     const old = samples.findLastIndex((sample) => tick - sample.tick >= keptTicks)
     const isCut = tombstones > tombstonesMax
     const half = isCut ? samples.findIndex(({ made }) => this.#made - made <= tombstonesMax / 2) : 0

@@ -21,9 +21,9 @@ export interface PreparationHost {
  * Prepares requests for execution: compiles their programs, and rejects requests that are invalid regardless of the
  * stored data.
  *
- * If a program's shape (its text without the literals) is new and large, the request waits while another thread parses
- * it. This does not block other requests, even in the same session, because concurrent requests may be executed in any
- * order.
+ * A program's shape is its text without the literals. If the shape is large and not yet cached, it is parsed on another
+ * thread while the request waits. Other requests can proceed meanwhile, even in the same session, because concurrent
+ * requests may be executed in any order.
  */
 export class Preparation {
   readonly #compiler: Compiler
@@ -31,7 +31,7 @@ export class Preparation {
   readonly #host: PreparationHost
   readonly #parked: ParkedWork
 
-  /** Requests that wait for the parser count towards the limits of `room`. */
+  /** `room` limits the number and total size of waiting requests, including those that wait for the parser. */
   constructor(compiler: Compiler, room: WaitingRoom, host: PreparationHost) {
     this.#compiler = compiler
     this.#room = room
@@ -44,7 +44,10 @@ export class Preparation {
     return this.#compiler.stats
   }
 
-  /** Compiles and validates a request. Returns null if the request was already answered or must wait for the parser. */
+  /**
+   * Compiles and validates a request. Returns null if the request must wait for the parser. If the request is rejected,
+   * responds with the error and also returns null.
+   */
   prepare(request: Request, respond: Respond): Work | null {
     const { kind } = request
     let program: Program | null = null
@@ -60,7 +63,10 @@ export class Preparation {
     return this.#validate({ request, respond, program })
   }
 
-  /** Like `prepare`, for a request that has waited in the queue. */
+  /**
+   * Finishes preparing a request that has waited in the executor's queue. The result has the same meaning as in
+   * `prepare`.
+   */
   resume(waiting: WaitingWork, nowMs: number): Work | null {
     const { request, respond, program, named, parsed } = waiting
     const { kind } = request
@@ -113,7 +119,7 @@ export class Preparation {
     this.#startNextJob()
   }
 
-  /** Gives the parser its next job if it is idle. */
+  /** Starts the next parse job, unless the parser is busy. */
   #startNextJob(): void {
     const job = this.#parked.begin()
     if (job !== null) this.#host.parse(job)
@@ -128,8 +134,8 @@ export class Preparation {
 }
 
 /**
- * Wraps `respond` to add the compiler's notes about the program to the response. The notes are not part of the recorded
- * result.
+ * Wraps `work.respond` so that the response includes the compiler's notes about the program. The notes are only sent to
+ * the client. They are not stored with the request's result.
  */
 function withNotes(work: Work): Work {
   const { respond, program } = work

@@ -2,8 +2,8 @@ import { setImmediate } from '../../proto/util/timers.ts'
 import type { Network, Traffic } from './network.ts'
 
 /**
- * A network between nodes of one process. Messages arrive in the order in which they were sent, in a later turn of the
- * event loop.
+ * A network between nodes in the same process. Messages are delivered asynchronously. Within each traffic class, a
+ * node's messages arrive in the order in which it sent them.
  */
 export function createMemoryNetwork(): Network {
   const nodes = new Map<string, Receiver>()
@@ -11,7 +11,7 @@ export function createMemoryNetwork(): Network {
     connect: (address, events) => {
       if (nodes.has(address))
         throw new Error(`There is already a node at ${address}. Each cluster needs a separate network.`)
-      /** Messages that are sent but not yet delivered, in order. */
+      /** The messages that await delivery, oldest first. */
       const inFlight: { readonly [T in Traffic]: Message[] } = { liveness: [], bulk: [] }
       /** The last known reachability of each peer. */
       const reachable = new Map<string, boolean>()

@@ -127,26 +127,27 @@ export function outgoingStream(
   return {
     isOpen: (): boolean => state === 'open',
     /**
-     * Sends an encoded `PeerFrame` with one message. Drops the frame if the peer is known to be unreachable or the send
-     * queue is full.
+     * Sends `part`, an encoded `PeerFrame` that contains one message. Drops the frame if the peer is known to be
+     * unreachable or the send queue is full.
      */
     send: (part: Uint8Array): void => {
       if (state === 'failing' || state === 'closed') return
       if (queue.bytes + part.length > bufferBytesMax) return
-      // If there is a backlog, queue a copy. A small frame shares its buffer with other messages, and would keep that
-      // whole buffer alive while it waits.
+      // A small frame shares its buffer with other messages, so queuing the frame keeps the whole buffer in memory. If
+      // there is a backlog, the wait may be long, so queue a copy instead.
       queue.add(queue.bytes > BACKLOG_BYTES ? unshared(part) : part)
       if (state !== 'open') return
       if (isLiveness) queue.flush()
       else if (!isFlushDue) {
-        // Defer the flush, so that messages sent in the same event loop turn share a frame.
+        // Defer the flush until the running code has finished, so that any further messages it sends can share the
+        // frame.
         isFlushDue = true
         queueMicrotask(flush)
       }
     },
     /**
-     * Called when the peer has just connected to this node and is therefore reachable. Abandons the current attempt or
-     * backoff delay and reconnects.
+     * Reconnects a failing stream without waiting for the connection timeout or the backoff delay. Called when the peer
+     * has just connected to this node and is therefore reachable.
      */
     retry: (): void => {
       if (state !== 'failing') return
@@ -181,7 +182,7 @@ export function outgoingStream(
   }
 }
 
-/** These statuses mean that the peer rejected the stream. Any other status is a network failure. */
+/** The gRPC status codes with which a peer rejects a stream. Any other code is treated as a network failure. */
 const REJECTION_STATUSES: ReadonlySet<status> = new Set([
   status.INVALID_ARGUMENT,
   status.FAILED_PRECONDITION,
@@ -190,15 +191,18 @@ const REJECTION_STATUSES: ReadonlySet<status> = new Set([
 ])
 
 /**
- * Maximum number of unfinished writes on the liveness stream. Several must be allowed, because heartbeats are sent even
- * while the event loop is busy (see `KeepAlive`), and no write completes until the loop's next turn.
+ * Maximum number of unfinished writes on the liveness stream. While the event loop is busy, no write completes, but
+ * `KeepAlive` still sends heartbeats. A limit of one would therefore block every heartbeat after the first.
  */
 const LIVENESS_PENDING_WRITES_MAX = 16
 
 /** A queue larger than this means that the peer is not keeping up. */
 const BACKLOG_BYTES = 16 * 1024
 
-/** The backoff range between attempts to open a stream, in ms. The first attempt after a stream breaks is immediate. */
+/**
+ * The minimum and maximum delay between attempts to open a stream, in ms. The first attempt after a stream breaks is
+ * immediate.
+ */
 const BACKOFF_MS_MIN = 100
 const BACKOFF_MS_MAX = 1_000
 

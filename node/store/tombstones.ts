@@ -5,15 +5,15 @@ import { type Row, type RowChange, type Table, type Tables, walk } from './table
 /** Minimum number of obsolete tombstones that justifies a checkpoint just to delete them. */
 const SWEPT_MIN = 10_000
 /**
- * A checkpoint stops looking for obsolete tombstones after examining this many, because a long checkpoint can delay
- * writes. The limit is approximate, since tombstones are read in chunks.
+ * The maximum number of tombstones that `sweep` examines per checkpoint. There is a limit because a long checkpoint can
+ * delay writes. Tombstones are read in chunks, so the last chunk may overshoot the limit.
  */
 const EXAMINED_MAX = 100_000
 
 /**
- * Manages one table's on-disk tombstones. A checkpoint writes a tombstone to disk only if it is still needed. There are
- * usually few, because all members merge a deletion within moments. While a member is unavailable, however, every
- * deleted key adds a tombstone.
+ * Manages one table's on-disk tombstones. A checkpoint writes only the tombstones that are still needed. Normally, all
+ * members merge a deletion within moments, so few tombstones reach the disk. While a member is unavailable, however,
+ * every deleted key adds one.
  */
 export class Tombstones {
   readonly #tables: Pick<Tables, 'get' | 'scan' | 'count'>
@@ -26,12 +26,12 @@ export class Tombstones {
   /** The highest slot among the tombstones that this process has written. */
   #writtenSlotMax = 0
   /**
-   * The progress of an unfinished sweep, which resumes at the next checkpoint. `after` is the last key examined, and
-   * `newest` is the highest slot among the tombstones kept so far. Null if no sweep is in progress.
+   * Where the next checkpoint resumes the sweep, or null if no sweep is in progress. `after` is the last key examined.
+   * `newest` is the highest slot among the tombstones kept so far.
    */
   #sweepProgress: { after: Uint8Array; newest: number } | null = null
 
-  /** `applied` is the highest merged slot. */
+  /** `applied` is the highest slot merged so far. It serves as an upper bound on the slots of existing tombstones. */
   constructor(tables: Pick<Tables, 'get' | 'scan' | 'count'>, table: Table, applied: number) {
     this.#tables = tables
     this.#table = table
@@ -73,9 +73,11 @@ export class Tombstones {
   }
 
   /**
-   * Deletes the tombstones of slots up to `floor`. A sweep has to read all tombstones, so it is spread over several
-   * checkpoints. It begins only when all tombstones can be deleted, or when their number has doubled since the last
-   * sweep. `isChanging` identifies the keys that the checkpoint itself writes, which the sweep skips.
+   * Deletes the tombstones from slots up to `floor`. Skips a key if `isChanging` reports that the current checkpoint
+   * already writes that key.
+   *
+   * A sweep has to read all tombstones, so the work may be spread over several checkpoints. A new sweep begins only
+   * when all tombstones can be deleted, or when their number has at least doubled since the last sweep.
    */
   *sweep(floor: number, isChanging: (key: string) => boolean): Iterable<RowChange | undefined> {
     if (this.size === 0) this.#sweepProgress = null

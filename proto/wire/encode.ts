@@ -10,13 +10,16 @@ type Write = (writer: BinaryWriter) => unknown
 
 /**
  * Encodes a message. All calls share one writer, because creating a writer takes longer than encoding a small message.
- * The writer's buffer grows to fit the largest message and never shrinks.
+ * The trade-off is that the writer permanently keeps a buffer big enough for the largest message so far.
  */
 export function encoded<T>(codec: Codec<T>, message: T): Uint8Array {
   return encodedBy((writer) => codec.encode(message, writer))
 }
 
-/** Like `encoded`, but `write` produces the data. `write` must not call this module's encoding functions. */
+/**
+ * Passes the shared writer to `write`, and returns a copy of the bytes written. `write` must not call this module's
+ * encoding functions, because the writer is already in use.
+ */
 export function encodedBy(write: Write): Uint8Array {
   return writeOrDiscard(COPYING_WRITER, write).finish()
 }

@@ -60,7 +60,7 @@ describe('the Admin page', () => {
     await dialog.getByRole('button', { name: 'Add' }).click()
     await page.getByRole('heading', { name: 'The secret of ops' }).waitFor()
     const secret = (await dialog.locator('.secret').textContent()) ?? ''
-    // The secret is shown only once, so neither Escape nor navigating back may close the dialog.
+    // The secret is shown only once, so the dialog must stay open when the user presses Escape or navigates back.
     await page.keyboard.press('Escape')
     await page.keyboard.press('Escape')
     await page.goBack()

@@ -18,7 +18,8 @@ import { randomCase, randomCases } from './random-tree.ts'
  * The grammars of earlier releases. Existing programs must keep their meaning, so if an old grammar accepts a program,
  * the current grammar must produce the same tree.
  *
- * For each release, `newer` lists keywords that were added later. The release treats them as ordinary identifiers.
+ * `newer` lists keywords that were added after the release, and are therefore ordinary identifiers in its grammar.
+ * `words` lists keywords that the release already had, and that `renamed` must not replace.
  */
 const RELEASES = [
   { file: '1.ohm', newer: ['ttl', 'expires'], words: ['after', 'limit'] },
@@ -37,16 +38,16 @@ type Release = (typeof RELEASES)[number]
 type Tree = string | readonly Tree[]
 
 /**
- * Whether the node only groups its children, and so is left out of the compared trees. This applies to repetitions,
- * optional parts, and the rules that list the forms of a key.
+ * Whether a parse tree node only groups its children, as a repetition or an optional part does. Such a node is replaced
+ * by its children before trees are compared.
  */
 function isTransparent(node: ohm.Node): boolean {
   return node.isIteration() || node.ctorName === 'Key' || node.ctorName === 'PlainKey'
 }
 
 /**
- * Returns a function that parses a text with the given grammar. Its result is a tree of rule names with tokens as
- * leaves, or null on a syntax error.
+ * Creates a parser for the given grammar. The parser returns null on a syntax error. Otherwise it returns a tree of
+ * rule names, with tokens as leaves.
  */
 function parserFor(of: ohm.Grammar): (text: string) => Tree | null {
   const semantics = of.createSemantics()
@@ -57,7 +58,7 @@ function parserFor(of: ohm.Grammar): (text: string) => Tree | null {
       return this.sourceString
     },
     _nonterminal(...children) {
-      // Older grammars have an inline semicolon instead of this rule.
+      // Older grammars use a literal `;` instead of the `Stop` rule. Return only the token, so that the trees match.
       if (this.ctorName === 'Stop') return this.sourceString
       // The names of lexical rules start with a lowercase letter.
       if (/^[a-z]/.test(this.ctorName)) return [this.ctorName, this.sourceString]
@@ -119,7 +120,7 @@ describe.each(RELEASES)('the current grammar, compared with the released grammar
       .flatMap(({ program }) =>
         [...newer.map((name) => [name]), mixed].map((names) => renamed(release, program, names)),
       )
-    // Remove duplicates, because renaming does not change a program that has no identifiers.
+    // If a program has no identifiers, all its renamed versions are identical. Check each distinct text only once.
     const kept = new Map([...new Set(texts)].map((text) => [text, keepsItsTree(release, text)]))
     expect(texts.filter((text) => kept.get(text)).length).toBeGreaterThan(1_000)
   })

@@ -16,7 +16,7 @@ import type { Witness } from './witness.ts'
 
 /** The current behaviour of a disk. */
 export interface DiskBehavior {
-  /** Mean duration of a write in ms. The actual duration varies by up to 50%. */
+  /** Mean duration of a write, in ms. Each write takes between 0.5 and 1.5 times as long. */
   commitMs: number
   /** How the next write fails, or null if it succeeds. */
   failure: DiskFailure | null
@@ -108,7 +108,10 @@ export class SimDisk {
     }
   }
 
-  /** Wraps a log so that recovery reports coverage events, such as replayed or torn records. */
+  /**
+   * Wraps a log to track which recovery cases the simulation covers, such as replaying records or dropping a torn
+   * record.
+   */
   #withCoverage(log: SegmentLogPlace): LogPlace {
     return {
       hasRecords: () => log.hasRecords(),
@@ -157,8 +160,8 @@ export class SimDisk {
     checkpoint: <T>(act: () => T) => Promise<T>,
   ): Promise<void> {
     this.#files.close()
-    // Run two checkpoints back to back. The second starts as soon as the first ends, so the simulator knows exactly
-    // which writes the second one contains.
+    // `user.saving()` must be called just as a checkpoint starts, so that the simulator knows exactly which writes are
+    // saved. To arrange this, run two checkpoints back to back and make the call between them.
     const { tables, log, saved } = await checkpoint(() => {
       const saved = user.saving()
       return checkpoint(() => ({ ...this.#copy(), saved }))

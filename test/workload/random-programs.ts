@@ -37,7 +37,8 @@ const STATEMENTS = [
   'put $a $x;',
   'put $b $y;',
   'put $a get $b;',
-  // Fails if one value is a string and the other a number. The failure is recorded, too.
+  // The addition fails if one operand is a string and the other is a number. This is deliberate, so that the history
+  // also contains failed programs.
   'put $a get $a + $x;',
   'put $b get $a + get $b;',
   'v = get $a; put $b v;',
