@@ -48,7 +48,7 @@ export async function listTokens(access: ClusterAccess, timeoutMs = ADMIN_RETRY_
   }))
 }
 
-/** Adds a token. The servers only learn the hash of its secret. */
+/** Adds a token. The secret is generated locally, and the servers store only a hash of it. */
 export async function addToken(
   access: ClusterAccess,
   { name, read = [], write = [], call = [], admin = false, expires = null }: NewToken,
@@ -61,8 +61,8 @@ export async function addToken(
   const expiresMs = expires?.getTime() ?? 0
   const token = { name, read: [...read], write: [...write], call: [...call], admin, expiresMs, createdMs: 0 }
   const request = { token, hash: hashOfSecret(secret) }
-  // Use a separate RPC for tokens with `call` grants. A leader running an older version would accept `addToken` and
-  // silently drop the grants.
+  // Use a separate RPC for a token with `call` grants, because an older leader would accept `addToken` and silently
+  // drop those grants.
   const method = call.length === 0 ? 'addToken' : 'addTokenWithGrants'
   const add: AdminRpc<TokensResponse> = (client, ...rest) => client[method](request, ...rest)
   const { tokens } = await callLeader(access, patienceMs, add).catch((error: unknown) => {

@@ -100,10 +100,7 @@ function splitAtSeparator(text: string, separator: string, partsMax: number, cal
   return parts
 }
 
-/**
- * Joins a non-empty list of strings. The result's size is computed first, and an error is thrown as soon as the running
- * total exceeds the size limit.
- */
+/** Joins a non-empty list of strings. If the result would exceed the size limit, throws without building it. */
 function joinStrings(strings: readonly Value[], separator: string, call: BuiltinCall): string {
   const meter = call.meter()
   meter.add(separator.length)

@@ -68,7 +68,7 @@ it('a node without --join warns immediately that it is not part of the cluster',
   const { logged, met, receive, wait } = newcomer(false)
   receive(CONFIG)
   wait(200)
-  // The node redirects its clients to this member.
+  // The node redirects its clients to `b:1`, the member that sent the configuration.
   expect(met).toEqual(['b:1'])
   expect(logged).toEqual([expect.stringMatching(/^This node has no data, but a:1 is already a member/)])
 })

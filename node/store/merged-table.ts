@@ -35,7 +35,7 @@ type TableDisk = Pick<Tables, 'place' | 'get' | 'scan' | 'scanBack' | 'count'>
  * The table combines three sources:
  * - The live rows on disk.
  * - The in-memory changes since the last checkpoint.
- * - The tombstones from slots above `Marks.floor`, which are used only for merging.
+ * - The tombstones from slots above `Marks.floor`. Tombstones are needed only for merging.
  */
 export class MergedTable<T extends { readonly slot: number }> {
   readonly #tables: TableDisk
@@ -51,7 +51,8 @@ export class MergedTable<T extends { readonly slot: number }> {
   #floor: number
   /**
    * The slot up to which all changes are on disk (the stored value of `Marks.complete`). Some later changes may be on
-   * disk too. Crash recovery replays only the decrees after this slot, so it needs only the tombstones after this slot.
+   * disk too. Crash recovery replays the decrees after this slot, so it does not need tombstones from this slot or
+   * earlier.
    */
   storedThrough: number
   /** The value that `storedThrough` will have once the running checkpoint completes. */
@@ -83,7 +84,10 @@ export class MergedTable<T extends { readonly slot: number }> {
     return bytes === undefined ? undefined : this.#read(key, bytes, decode)
   }
 
-  /** Like `get`, but also returns tombstones. Merging uses this method to find the existing row. */
+  /**
+   * Like `get`, but also returns tombstones. A merge needs them to tell whether an incoming row is older than a
+   * deletion.
+   */
   getIncludingDeleted(key: string, decode = this.#kind.decode): T | undefined {
     const held = this.#overlay.get(key)
     if (held !== undefined) return held
@@ -102,7 +106,7 @@ export class MergedTable<T extends { readonly slot: number }> {
     else this.#overlay.forget(key, row.slot)
   }
 
-  /** Drops the tombstones of all slots up to `floor`. No cluster member needs them any longer. */
+  /** Drops the tombstones of all slots up to `floor`, because no cluster member needs those tombstones any longer. */
   collect(floor: number): void {
     this.#floor = floor
     for (let first = this.#dead.first; first !== undefined && first.slot <= floor; first = this.#dead.first) {
@@ -112,11 +116,11 @@ export class MergedTable<T extends { readonly slot: number }> {
   }
 
   /**
-   * Scans the keys in the range, in key order or in reverse. A row that is deleted but still on disk is yielded as
-   * undefined. The scan is lazy, so do not call `set` while iterating.
+   * Yields the rows in `range`, in the direction that `range` specifies. A row that is deleted but still on disk is
+   * yielded as undefined. The scan is lazy, so do not call `set` while iterating.
    *
-   * `substitute` can supply a replacement row for a key, which avoids reading the stored row. Throws a StoreError
-   * `corrupt` if a row is unreadable.
+   * If `substitute` returns a row for a key, the scan yields that row without reading the one on disk. Throws a
+   * StoreError `corrupt` if a row is unreadable.
    */
   scan(range: ScanRange, substitute?: (key: string) => T | undefined): IterableIterator<Keyed<T | undefined>> {
     return mergeScans<T | undefined>(
@@ -126,8 +130,8 @@ export class MergedTable<T extends { readonly slot: number }> {
   }
 
   /**
-   * Like `scan`, but covers all keys starting at `from` and yields only a part of each row. `ofBytes` extracts the part
-   * from an encoded row, and `ofRow` from a decoded row.
+   * Like `scan`, but covers all keys starting at `from` and yields only a part of each row. To extract that part, it
+   * calls `ofRow` for a row in memory and `ofBytes` for an encoded row on disk.
    */
   protected scanParts<R>(from: string, ofRow: (row: T) => R, ofBytes: (bytes: Uint8Array) => R) {
     const living = this.#overlay.living('', from)
@@ -222,8 +226,8 @@ export class MergedTable<T extends { readonly slot: number }> {
    * Deletes the local rows that are missing from another node's full snapshot. Only the given key range is affected,
    * and `rows` holds the snapshot's rows in that range.
    *
-   * Normally, a tombstone deletes a row only if the tombstone has the higher slot. Here, a tombstone simply counts as a
-   * missing row. Its slot is ignored, because the key may really have been deleted later:
+   * A tombstone in `rows` counts as a missing row, even if the local row has a higher slot. This differs from a normal
+   * merge, because a snapshot's tombstone can carry an earlier slot than the actual deletion:
    * - The sender may have dropped a newer tombstone for the key.
    * - The sender may have created the tombstone with this method, which reuses the deleted row's slot.
    */
@@ -238,8 +242,8 @@ export class MergedTable<T extends { readonly slot: number }> {
   }
 
   /**
-   * An extra row count that is added to `changes` to trigger a checkpoint sooner. It gives more weight to deleted rows
-   * that are still on disk, because every scan has to skip them until a checkpoint removes them.
+   * The store adds this number to `changes` when it decides whether a checkpoint is due. The number grows with the
+   * deleted rows that are still on disk, because those rows slow down scans until a checkpoint removes them.
    */
   get urgency(): number {
     const isSweepDue = this.#tombstones.isWorthSweeping(Math.min(this.#floor, this.storedThrough))
@@ -262,8 +266,8 @@ export class MergedTable<T extends { readonly slot: number }> {
 
   *#changesOf(rows: Frozen<T>['inOrder'], floor: number): FrozenRows['changes'] {
     const { table, encode, isDead } = this.#kind
-    // Tombstones up to the floor slot can be dropped. Use the floor from when the checkpoint began, not the current
-    // one. A later increase could be lost in a crash, and the tombstones in between would then be needed again.
+    // Drop tombstones only up to the floor that was in effect when the checkpoint began. The floor may have risen since
+    // then, but a crash could reset it to the old value, and the store would then need the newer tombstones again.
     const sweepable = Math.min(floor, this.storedThrough)
     for (const { key, value, isStored } of rows) {
       const isLiving = !isDead(value)
@@ -298,11 +302,11 @@ export class MergedTable<T extends { readonly slot: number }> {
 const SWEEP_WEIGHT = 10
 
 /**
- * Makes deletions trigger a checkpoint sooner than other changes. A changed row counts as 1 toward the checkpoint
- * threshold, and this weight is added if the row is deleted but still on disk.
+ * Makes deletions trigger a checkpoint sooner than other changes. Normally, a changed row counts as 1 toward the
+ * checkpoint threshold. A row that is deleted but still on disk counts as `1 + DELETED_ROW_WEIGHT`.
  *
- * With the default threshold, 10,000 such rows trigger a checkpoint. Removing them takes about 20 ms, roughly as long
- * as a single scan takes to skip them.
+ * With the default threshold, 10,000 deleted rows trigger a checkpoint. Removing them takes about 20 ms, roughly as
+ * long as a single scan takes to skip them.
  */
 const DELETED_ROW_WEIGHT = 9
 

@@ -6,8 +6,8 @@ interface EntryAttributes {
 }
 
 /**
- * The format required if an entry has an expiry time, so that older versions cannot mistake the entry for a permanent
- * one.
+ * The format required if an entry has an expiry time. Older versions must reject such an entry, because they would
+ * treat it as permanent.
  */
 const EXPIRING_FORMAT = 2
 /**

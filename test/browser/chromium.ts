@@ -12,7 +12,7 @@ const QUIET_FLAGS = [
   '--disable-sync',
 ]
 
-/** A headless browser. The executable is `DECREE_CHROMIUM`, or `chromium` by default. */
+/** A headless browser. Runs `chromium`, unless the environment variable `DECREE_CHROMIUM` names another executable. */
 export class Chromium {
   readonly #browser: Browser
   readonly #errors: string[] = []
@@ -34,7 +34,7 @@ export class Chromium {
     page.setDefaultTimeout(30_000)
     page.on('pageerror', (error) => this.#errors.push(String(error)))
     page.on('console', (message) => {
-      // Ignore failed requests. The page displays those errors, and the tests check them there.
+      // Ignore console errors about failed requests. Tests detect failed requests by checking what the page displays.
       const isRequest = /Failed to load resource|net::ERR/.test(message.text())
       if (message.type() === 'error' && !isRequest) this.#errors.push(message.text())
     })

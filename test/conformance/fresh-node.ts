@@ -30,8 +30,9 @@ export async function startFreshNode(): Promise<FreshNode> {
     throw new Error(why, { cause: error })
   }
   const server = new Server(SERVER_OPTIONS)
-  // The node must advertise the address that it listens on. A client that knows a second address resends slow requests
-  // there, and then has to report the outcome of a compile error as unknown.
+  // The node must advertise the address that it listens on. Otherwise the client would see two addresses, and would
+  // resend a slow request to the second one. With one attempt unanswered, even a compile error would then have the
+  // outcome `unknown`.
   const address = await listen(server)
   const store = await openMemoryStore()
   const { peers } = await connectPeers(createMemoryNetwork(), address)

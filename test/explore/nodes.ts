@@ -22,8 +22,8 @@ export interface NodeState {
   readonly isLeader: boolean
   readonly canAsk: boolean
   /**
-   * Cached transitions from this state. `byLetter` holds deliveries by message number, and `byKey` holds all other
-   * actions.
+   * Cached transitions from this state. `byLetter[n]` is the result of delivering the message with id `n`. `byKey`
+   * holds the results of all other actions.
    */
   readonly byLetter: (Transition | undefined)[]
   readonly byKey: Map<number, Transition>
@@ -58,8 +58,8 @@ export interface Transition {
   /** Whether the node's state is unchanged. */
   readonly isPure: boolean
   /**
-   * The ids of the messages that the node queued for sending after a disk write. Null unless queuing them was the only
-   * change to its state.
+   * Some events only queue messages, which the node sends once a disk write completes. For such an event, this holds
+   * the ids of those messages. For any other event, it is null.
    */
   readonly gain: readonly number[] | null
 }
@@ -172,8 +172,9 @@ export class Nodes {
     if (known !== undefined) return known
     const message = this.#letters.at(letter)
     const transition = this.#run(state, { type: 'deliver', message })
-    // A leader uses heartbeat responses to confirm reads and to advance membership changes. Once neither is needed, the
-    // responses merely keep the leader from stepping down, so the search can ignore them without losing coverage.
+    // A leader uses heartbeat responses to confirm reads and to advance membership changes. If no reads or membership
+    // changes remain, a response merely keeps the leader from stepping down. The search can then ignore the response
+    // without losing coverage.
     const isIrrelevant =
       !needsFollowerProgress(this.#bounds) &&
       message.body.type === 'heartbeatAck' &&

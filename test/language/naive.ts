@@ -49,8 +49,9 @@ export type Outcome =
 /**
  * A reference interpreter, kept as simple as possible: it walks the tree at every step, copies whole states and caches
  * nothing. It was written from the language specification alone, for comparison with the production interpreter. It
- * does not model costs or sizes. For coverage checks, it records the language constructs and rules that it exercises in
- * `reached`.
+ * does not model costs or sizes.
+ *
+ * `reached` collects the language constructs and rules that the run exercises, so that tests can check their coverage.
  */
 export function runNaively(given: Case, reached = new Set<string>()): Outcome {
   const facts = check(given.program, given.literals)
@@ -136,7 +137,10 @@ class Run {
    * fails if the counter increases while its operand is evaluated.
    */
   #nullsAdded = 0
-  /** Tracks which variables depend on the result of adding null to a string. */
+  /**
+   * For each variable, whether its value was derived from adding null to a string. Reading such a variable increments
+   * `#nullsAdded`.
+   */
   #withNull = new Map<string, boolean>()
   #variables = new Map<string, Value>()
   readonly #read: Set<string>
@@ -188,8 +192,8 @@ class Run {
   }
 
   /**
-   * Runs one of the module's programs. `sources` contains the argument expressions at the call site, which provide
-   * error positions. It is empty if the arguments come from the client's request.
+   * Runs one of the module's programs. If another program made the call, `sources` holds the argument expressions, so
+   * that an error can point to the offending argument. If the client made the call, `sources` is empty.
    */
   #invoke(
     { parameters, result, body, end }: Declaration,
@@ -290,8 +294,8 @@ class Run {
   }
 
   /**
-   * Returns a copy of `old` with the assignment applied to one nested element. `left` lists the indexes that lead to
-   * that element.
+   * Evaluates an assignment such as `x.a[0] = 5`, and returns the variable's new value. In this example, `old` is the
+   * current value of `x`, `left` is `["a", 0]`, and `right` is 5.
    */
   #applyAssignment(old: Value, left: readonly Value[], right: Value, statement: Assignment): Value {
     const [index, ...rest] = left

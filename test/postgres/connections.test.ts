@@ -73,7 +73,7 @@ test('reads and watches follow a database that moves to another server', async (
       if (seen.has('new')) return
     }
   })()
-  // Advance the watch's revision past that of every stored entry. Revisions derive from transaction ids, so it is
+  // Move the watch to a higher revision than any stored entry has. Revisions derive from transaction ids, so it is
   // enough to run many empty transactions on the old server.
   const { revision } = await db.put('old', true)
   await waitFor('the watch', () => seen.has('old'))

@@ -16,16 +16,15 @@ interface Group {
   readonly owner: string
   /** The prefix of the owned keys. */
   readonly seats: string
-  /** When a caller first observed that the group existed. */
+  /** The sequence number of the first event which showed that the owner or one of its keys existed. */
   seenAt: number
-  /** When a caller first observed that the owner or any of its keys had been deleted. */
+  /** The sequence number of the first event which showed that the owner or one of its keys had been deleted. */
   goneAt: number
 }
 
 /**
  * Tests keys that own other keys. Programs renew the owners, delete them or let them expire. An owner and its keys must
- * disappear together. Once a caller has found any key of the group deleted, later callers must find the entire group
- * deleted.
+ * disappear together: once a call shows that one of them was deleted, no later call may find any of them.
  */
 export function ownersWorkload(): Workload {
   const recent: Group[] = []
@@ -35,7 +34,8 @@ export function ownersWorkload(): Workload {
   const saw = (group: Group, exists: boolean, begunAt: number): void => {
     if (exists && begunAt > group.goneAt) throw new Error(`a part of ${group.owner} exists after another was deleted`)
     if (exists) group.seenAt = Math.min(group.seenAt, moments.now)
-    // A missing key counts as deleted only if the call began after the group was known to exist.
+    // A key can also be missing because it has not been created yet. So count it as deleted only if the group had
+    // already been seen when this call began.
     else if (begunAt > group.seenAt) group.goneAt = Math.min(group.goneAt, moments.now)
   }
 

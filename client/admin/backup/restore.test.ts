@@ -5,7 +5,7 @@ import { DecreeError, type Outcome } from '../../errors.ts'
 import { encodeValue } from '../../value.ts'
 import { restoreBackup, retryRestoreRequest } from './restore.ts'
 
-/** More entries than fit in one request. */
+/** Restoring this many entries takes more than one request. */
 const MANY = 1_500
 const NO_TOKEN = 'a:1: This cluster can only be used with an access token.'
 const HINT = /^.* If no token was required before, the backup has probably been restored, .* to make sure\.$/
@@ -55,10 +55,11 @@ it('reports an unknown outcome if a request times out without a response', async
 
 it('adds no hint to other rejections', async () => {
   const error = refusal(NO_TOKEN, 'unknown')
-  // The error is unchanged if the rejected request is not the last one, or if the backup contains no tokens.
+  // The hint applies only if the backup contains tokens and the last request was rejected. Each of these two cases
+  // breaks one condition.
   await expect(restore(MANY, 0, error)).rejects.toBe(error)
   await expect(restore(MANY, 1_000, error, 'a')).rejects.toBe(error)
-  // If the very first attempt is rejected, the cluster must have required a token before the restore.
+  // The outcome `none` shows that the request had no effect, so the restore cannot be what turned authentication on.
   const first = refusal(NO_TOKEN, 'none')
   await expect(restore(2, 0, first)).rejects.toBe(first)
   const invalid = new DecreeError('invalid_argument', 'the access tokens are damaged')

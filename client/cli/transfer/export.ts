@@ -24,7 +24,10 @@ interface Formatter {
   readonly end: string
 }
 
-/** Prints the entries whose keys start with `prefix`. Returns the exit status. Throws `UsageError`. */
+/**
+ * Prints the entries whose keys start with `prefix`, and returns the exit status. Throws `UsageError` if the options
+ * are invalid.
+ */
 export async function exportEntries(
   prefix: string,
   options: ExportCommandOptions,
@@ -46,7 +49,8 @@ export async function exportEntries(
   }
   try {
     await withSource(prefix, async (source) => {
-      // Add the expiry column only if some entry expires, because applications that read the file may not expect it.
+      // An extra column could confuse applications that read the file, so add the expiry column only if some entry
+      // expires.
       const hasExpiry = isTable(options.format) && (await source.hasExpiring())
       const { begin, entry: textOf, end } = createFormatter(options, hasExpiry, stdout.isTTY === true)
       await print(begin)
@@ -109,8 +113,8 @@ function createTableFormatter(
 ): Formatter {
   const delimiter = format === 'csv' ? ',' : '\t'
   /**
-   * Whether a string needs escaping. There are two risks: a spreadsheet could run the string as a formula, or a
-   * terminal could interpret its control characters.
+   * Whether a string needs escaping. Formulas are unsafe because a spreadsheet could run them. Control characters are
+   * unsafe if the output goes to a terminal.
    */
   const isUnsafe = (text: string) => (!plain && isFormula(text)) || (isTerminal && escapeInvisible(text) !== text)
   const rowOf = (cells: readonly string[]) => {
@@ -137,7 +141,7 @@ function createTableFormatter(
     const cells = columns === undefined ? [formatCell(value, isUnsafe)] : fieldsOf(key, value, columns)
     if (hasExpiry) cells.push(expiresMs === 0 ? '' : new Date(expiresMs).toISOString())
     const row = rowOf([formatText(key, isUnsafe), ...cells])
-    // If the row is identical to the header, quote its key. Otherwise an import would skip it as a repeated header.
+    // An import skips rows that are identical to the header. If this row is one, quote the key to make the row differ.
     return `${row === head ? `"${key}"${row.slice(key.length)}` : row}\n`
   }
   return { begin: `${head}\n`, entry, end: '' }

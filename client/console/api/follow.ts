@@ -48,8 +48,8 @@ export async function follow({ next, hear, onOpen, onLost, signal }: FollowOptio
       isOpen = true
       onOpen?.()
       if (body !== null && (await receive(body, onEvent, lifetimeMs))) {
-        // If the stream timed out without an event, keep the next stream open twice as long. A large first event may
-        // need more time to arrive.
+        // A large first event may take longer to arrive than a stream stays open. So if no event arrived, keep the next
+        // stream open twice as long.
         if (!hasEvent) lifetimeMs *= 2
         continue
       }
@@ -91,8 +91,8 @@ export interface ServerEvent {
 }
 
 /**
- * Receives server-sent events until the stream closes or `lifetimeMs` elapses. If an event is still arriving at that
- * time, waits for the rest of it. Resolves with true if the time ran out, and throws if the connection breaks.
+ * Receives server-sent events until the stream closes or `lifetimeMs` elapses. The time limit never cuts off a partly
+ * received event. Resolves with true if the time ran out, and throws if the connection breaks.
  *
  * The browser's `EventSource` is unsuitable because it cannot send the access token.
  */

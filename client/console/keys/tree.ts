@@ -18,7 +18,10 @@ const FOLDER_READS_MAX = 50_000
 const PARTIAL_RESULTS_DELAY_MS = 300
 const FOUND_MAX = 1_000
 
-/** One level of the tree: the direct children of a folder, or the results of a search. It may be only partly loaded. */
+/**
+ * One level of the tree: the direct children of a folder, or the results of a search. Levels are loaded a page at a
+ * time, so `items` may be incomplete.
+ */
 interface Level {
   readonly items: Map<string, Item>
   /** The searches that must still run to finish loading this level. The first one is in progress. */
@@ -36,7 +39,7 @@ export type Row = { readonly parent: string; readonly depth: number } & (
       readonly type: 'item'
       readonly item: Item
       readonly isOpen: boolean
-      /** The time of the last change if the row should still be highlighted, otherwise 0. */
+      /** When the item last changed. This is 0 unless the change is recent enough to be highlighted. */
       readonly changedMs: number
     }
   /** A placeholder row for keys that are not loaded yet. */
@@ -46,8 +49,8 @@ export type Row = { readonly parent: string; readonly depth: number } & (
 /** How long a changed row is highlighted, in ms. Must match page.css. */
 export const HIGHLIGHT_MS = 1_500
 /**
- * Deleting a key may leave its folder empty, and finding out takes a request. One call to `update` checks at most this
- * many folders, and leaves the rest to later calls.
+ * After a key is deleted, the tree sends a request to check whether the key's folder is now empty. One call to `update`
+ * checks at most this many folders, and leaves the rest to later calls.
  */
 const EMPTY_CHECKS_MAX = 5
 
@@ -160,8 +163,8 @@ export class Tree {
   }
 
   /**
-   * Finds the subfolders among the keys that are not loaded yet. The tree lists folders first, so it needs them before
-   * the remaining keys.
+   * Scans beyond the loaded keys to find more subfolders. The tree displays folders above keys, so subfolders cannot
+   * wait for later pages.
    */
   async #findFolders(level: Level, search: Search): Promise<void> {
     let place: SearchCursor | null = level.place
@@ -174,7 +177,9 @@ export class Tree {
     }
   }
 
-  /** Returns the offset just after the search text in the key, or null if the key does not contain it. */
+  /**
+   * Finds the search text in `key`, and returns the offset at which the match ends. Returns null if there is no match.
+   */
   #endOfText(key: string): number | null {
     if (key.startsWith(this.text)) return this.text.length
     const at = key.toLowerCase().indexOf(this.text.toLowerCase())
@@ -189,7 +194,7 @@ export class Tree {
       for (const { items } of this.#levels.values()) items.delete(folder)
       this.#levelChanges.value += 1
     } catch (error) {
-      // Ignore a failed request. The folder then stays visible until the tree is reloaded.
+      // Ignore a failed request. At worst, an empty folder stays visible until the tree is reloaded.
       if (!(error instanceof Problem) && !this.#stop.signal.aborted) throw error
     }
   }
@@ -285,8 +290,8 @@ export class Tree {
 }
 
 /**
- * Adds an item to a level or updates it, and returns true. Returns false for a new item beyond the loaded range, which
- * will arrive with a later page.
+ * Adds or updates an item in a level. A new item is skipped if it sorts after the loaded range, because a later page
+ * will include it. Returns false if the item was skipped.
  */
 function put({ items, searches, place }: Level, item: Item): boolean {
   const isLoaded = searches.length === 0 || (place.after !== null && item.name <= place.after)

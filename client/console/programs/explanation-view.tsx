@@ -5,7 +5,7 @@ import { withoutPosition } from './editor/mistakes.ts'
 
 const SHOWN: ReadonlySet<string> = new Set(['program', 'kind', 'reads', 'scans', 'writes', 'cost'])
 
-/** Shows what the draft program would do, or its error. */
+/** Shows what the draft program would do. If the program is invalid, shows the error instead. */
 export function ExplanationView() {
   const { text, mistake, explanation } = examined.value
   return (

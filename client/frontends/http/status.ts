@@ -68,7 +68,7 @@ const CLUSTER = {
   members: INTEGER,
 } as const
 
-/** The fields reported for every node. For an unreachable node, the only additional field is `why`. */
+/** The fields reported for every node. An unreachable node has only these fields and `why`. */
 const NODE = { address: ADDRESS, reached: BOOLEAN } as const
 const WHY = { why: text('Why the node could not be reached.') } as const
 
@@ -104,7 +104,7 @@ export const STATUS = {
   }),
 } as const
 
-/** Transaction rates per second and latency percentiles. Each field is null if unknown. */
+/** Latency percentiles, and the number of transactions per second for each outcome. Each field is null if unknown. */
 const RATES = {
   committed: NUMBER_OR_UNKNOWN,
   aborted: NUMBER_OR_UNKNOWN,

@@ -14,7 +14,7 @@ export interface Shape {
   readonly unknown: number
 }
 
-/** An operation that has begun. `answer` is set when it has been executed. */
+/** An operation in progress. `answer` is undefined until the store executes the operation. */
 interface Running {
   readonly steps: readonly MicroOperation[]
   readonly program: string

@@ -42,7 +42,7 @@ export class Kubernetes extends Processes {
     this.store = store
   }
 
-  /** Returns the client of an API server, selected round-robin by `number`. */
+  /** Returns the client of the API server at index `number`. The index wraps around after the last server. */
   client(number = 0): KubeClient {
     const client = this.clients[number % this.clients.length]
     if (client === undefined) throw new Error('no API server has been started')
@@ -91,9 +91,10 @@ export class Kubernetes extends Processes {
         'bind-address': hostOf(address),
         'advertise-address': hostOf(address),
         'secure-port': String(portOf(address)),
-        // Disable the reconciler, because Kubernetes endpoints cannot have loopback addresses.
+        // Stop the API server from publishing its own address as an endpoint, because Kubernetes endpoints cannot have
+        // loopback addresses.
         'endpoint-reconciler-type': 'none',
-        // Service IP addresses are only recorded in Kubernetes objects. No traffic is sent to them.
+        // This range need not be routable, because no traffic is ever sent to a service IP address.
         'service-cluster-ip-range': '10.96.0.0/24',
         'tls-cert-file': serving.cert,
         'tls-private-key-file': serving.key,
@@ -119,7 +120,7 @@ export class Kubernetes extends Processes {
     this.#run(CONTROLLERS, join(programs, 'kube-controller-manager'), {
       kubeconfig: this.#write('kubeconfig', JSON.stringify(kubeconfig)),
       'secure-port': '0',
-      // With leader election enabled, the controller manager would exit after an outage of ten seconds.
+      // With leader election enabled, the controller manager would exit if the store were unavailable for ten seconds.
       'leader-elect': 'false',
       'service-account-private-key-file': accountsKey,
       // Override the default, so that the controller manager does not create a system directory.

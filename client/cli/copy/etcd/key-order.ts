@@ -1,16 +1,17 @@
 import { compareKeys } from '../../../../lang/values.ts'
 import type { BackupEntry } from '../../../../proto/gen/decree/v1/store.ts'
 
-/** An etcd entry. `isPlain` means that its key is text and sorts the same way in Decree and etcd. */
+/** An entry read from etcd. `isPlain` is true for a plain text key, which sorts the same way in Decree and etcd. */
 export interface SortableEntry {
   readonly entry: BackupEntry
   readonly isPlain: boolean
 }
 
 /**
- * Merges etcd's entries with `others` and yields them in Decree's key order. Plain text keys sort the same way in both
- * systems. All other keys sort later in Decree than in etcd, so they arrive too early and are buffered in memory until
- * their turn.
+ * Converts `pages` from etcd's key order to Decree's. `others` holds extra entries to merge in, such as leases.
+ *
+ * Plain text keys sort the same way in both systems. A key that is not plain text sorts later in Decree, so its entry
+ * is buffered in memory until the output reaches that key.
  */
 export async function* inKeyOrder(
   others: readonly BackupEntry[],
