@@ -7,7 +7,10 @@ const MiB = 1024 * KiB
 export const LIMITS = {
   /** Maximum size of a gRPC message, in both directions. The server has the same limit. */
   messageBytesMax: 8 * MiB,
-  /** Maximum size of a request, which leaves room for the rest of the message. The server's own limits are lower. */
+  /**
+   * Maximum size of a request. This is below the gRPC message limit, to leave space for the enclosing frame. The server
+   * applies stricter limits to programs and parameters.
+   */
   requestBytesMax: 7 * MiB,
   /** Maximum size of a frame that batches several requests. Smaller frames let the server start processing sooner. */
   frameBytesMax: 1 * MiB,

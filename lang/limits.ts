@@ -83,7 +83,10 @@ export const costs = {
   step: 1,
   /** The fixed cost of a function call, excluding work that grows with its arguments. */
   call: 4,
-  /** The number of parameters and variables that can be set up for one cost unit when one program calls another. */
+  /**
+   * The cost of calling another program grows with its number of parameters and variables. One cost unit covers this
+   * many of them.
+   */
   variablesPerUnit: 8,
   /**
    * The cost of reading a key with `get`, `exists`, `version`, `revision` or `expires`. A `get` whose key is a literal

@@ -6,7 +6,7 @@ import { onAbort } from './cancellation.ts'
 /** Maximum delay of Node's timers: 24.8 days. */
 export const TIMER_MS_MAX = 2 ** 31 - 1
 
-/** The deadline of a multi-request call, including the waits between requests. */
+/** A deadline shared by all requests of one call. Time spent waiting between requests counts toward the timeout. */
 export class Deadline {
   readonly timeoutMs: number
   readonly #signal: AbortSignal | undefined

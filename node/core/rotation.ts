@@ -23,7 +23,7 @@ const ROTATION_PAUSE_FACTOR = 10
  * wait is longer than for a periodic rotation, because that member may be on a high-latency link.
  */
 const REQUESTED_HANDOFF_TIMEOUT_FACTOR = 3
-/** How late a heartbeat response may be, in ticks. */
+/** A member still counts as responsive if it has been silent for one heartbeat interval plus this many ticks. */
 const LATE_TICKS = 2
 
 /**

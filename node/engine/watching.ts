@@ -122,7 +122,7 @@ function* mergedDecrees(writes: readonly Write[]): Iterable<{ readonly slot: num
   for (const write of writes) if (write.type === 'merge') yield { slot: write.slot, body: write.decree.body }
 }
 
-/** Members report twice a second whether they have watchers. A report expires after this many ticks. */
+/** How long a member's report that it has watchers stays valid: three seconds. Members report twice a second. */
 const REPORT_EXPIRY_TICKS = 300
 
 /** Tracks whether any node in the cluster has watchers. */

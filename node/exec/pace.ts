@@ -9,7 +9,7 @@
  * The estimate applies to one ballot. A new leader assumes no wait until its first measurement.
  */
 export class WaitEstimator {
-  /** Milliseconds per response in the last period; 0 before the first measurement. */
+  /** The average interval between responses in the previous measurement period, or 0 before the first measurement. */
   #msPerResponse = 0
   /** Maximum number of requests in progress in the last period. */
   #lastPeak = 0

@@ -76,8 +76,9 @@ export class History {
   }
 
   /**
-   * Tries to start recording history after `slot` (see `HistoryWindow.open`). The store must first merge its pending
-   * decrees. If that takes more than one step, this call does not start the recording.
+   * Tries to start recording history after `slot` (see `HistoryWindow.open`). Recording can start only when the store
+   * has merged all pending decrees. Each call merges a limited number of rows, so the caller must keep calling until
+   * recording has started.
    */
   open(slot: number, revision: number): void {
     if (this.mergePending()) this.window.open(slot, revision)

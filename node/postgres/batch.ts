@@ -93,7 +93,7 @@ const TOMBSTONE_RETENTION_MS = 600_000
 /** Rows in the first page of a scan. Each subsequent page is four times as large. */
 const PAGE_ROWS = 64
 const PAGE_GROWTH = 4
-/** The time budget for running programs. Once it is spent, the remaining requests are deferred to the next batch. */
+/** How long one batch may spend executing programs. Any remaining requests are deferred to the next batch. */
 const RUN_MS_MAX = 30
 /** Disables the executor's per-turn read limit, which is unnecessary because the rows are already in memory. */
 const EXECUTOR_OPTIONS = { ...DEFAULT_EXECUTOR_OPTIONS, headsBytesMax: Number.POSITIVE_INFINITY }

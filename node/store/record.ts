@@ -50,7 +50,10 @@ export function encodeWrite(write: Write | IdentityWrite, accepted: Accepted | n
   }
 }
 
-/** Decodes one write. `accepted` is the accepted decree at the time of the write. Throws an Error on invalid input. */
+/**
+ * Decodes one write. Throws an Error on invalid input. To save space, a write can omit a decree that the node had
+ * already accepted. The decree is then taken from `accepted`.
+ */
 export function decodeWrite({ write }: LogWrite, accepted: Accepted | null): Write | IdentityWrite {
   if (write === undefined) throw new Error('a write of an unknown type')
   switch (write.$case) {

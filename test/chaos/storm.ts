@@ -12,7 +12,7 @@ export interface FaultContext {
   readonly network: Network
   readonly clients: JudgedClients
   readonly random: Random
-  /** True once the fault injection phase is ending. Active faults must then repair what they have broken. */
+  /** True when fault injection must stop. Every fault that is still active must then be reverted. */
   readonly isOver: boolean
   /** Waits for `ms`, but returns early if the fault injection phase ends. */
   pause(ms: number): Promise<void>

@@ -54,8 +54,11 @@ export class Truth {
   readonly #membersChanged: (before: Config, after: Config) => void
 
   /**
-   * `lookAtClocks` is called for each chosen slot. `membersChanged` is called when a slot adds or removes a member.
-   * `saw` receives the coverage events for key expiry.
+   * The callbacks connect this checker to the rest of the simulation:
+   * - `lookAtClocks` records the machines' clocks whenever a slot is chosen, so that timestamps can be checked against
+   *   them.
+   * - `membersChanged` reports that a slot has added or removed a member.
+   * - `saw` counts cases of key expiry, so that the simulator can verify that it has tested each case.
    */
   constructor(
     bounds: TruthBounds,

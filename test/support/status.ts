@@ -54,5 +54,5 @@ export async function areFullyConnected(addresses: readonly string[], access?: C
   })
 }
 
-/** Members exchange messages at least this often, in ms. */
+/** The longest expected interval between two messages from a member. */
 const SILENCE_MS_MAX = 1_500

@@ -23,8 +23,8 @@ export function useChangeListener(listener: Listener): void {
 const PREFIXES_MAX = 2
 
 /**
- * Chooses which of the `readable` prefixes to watch. `open` is the key or folder that the user is viewing, and its
- * prefix is always included.
+ * Chooses which of the `readable` prefixes to watch. `open` is the key or folder that the user is viewing. The result
+ * always includes the prefix that covers `open`.
  */
 export function useWatchedPrefixes(readable: readonly string[], open: string | null): readonly string[] {
   const index = readable.findIndex((prefix) => open?.startsWith(prefix))

@@ -10,8 +10,8 @@ export type KeyRange = string | readonly Span[]
 const LEASE_KEYS: readonly Span[] = [[LEASE_KEY_PREFIX, afterPrefix(LEASE_KEY_PREFIX)]]
 
 /**
- * Returns the keys whose bytes sort from `key` (inclusive) to `end` (exclusive), excluding lease keys. As in etcd, an
- * empty `end` selects only `key`, and a bound that is a single zero byte means unbounded.
+ * Converts the etcd byte range [`key`, `end`) to a range of stored keys that excludes lease keys. As in etcd, an empty
+ * `end` selects only `key`, and a single zero byte means "no bound".
  */
 export function rangeOf(key: Buffer, end: Buffer): KeyRange {
   if (end.length === 0) return keyOf(key)

@@ -86,7 +86,7 @@ function truthiness(condition: Expression | null, operator: '==' | '!=', context
   )
 }
 
-/** Detects a value in place of a second comparison, as in `state == "new" || "open"`. */
+/** Detects mistakes such as `state == "new" || "open"`, where the author meant `state == "open"`. */
 function incompleteCondition({ operands, operator }: Logic, context: Context): void {
   operands.forEach((operand, index) => {
     const previous = operands[index - 1]

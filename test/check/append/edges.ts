@@ -6,8 +6,9 @@ import type { Order } from './order.ts'
 /**
  * Builds the dependency graph from the reads and from real-time order. Graph node n represents `operations[n]`.
  *
- * `orders` and `unseen` have one element per key: the order of its observed appends, and the appends that no read
- * observed. `tookEffect` contains the operations whose outcome was unknown to the client but whose effects were observed.
+ * - `orders` contains, for each key, the order of the appends that reads observed.
+ * - `unseen` contains, for each key, the appends that no read observed.
+ * - `tookEffect` contains the operations that are known to have committed only because a read observed them.
  */
 export function buildDependencyGraph(
   operations: readonly Operation[],

@@ -126,9 +126,8 @@ class Linearization {
   }
 
   /**
-   * Returns the indexes of the accesses that can be applied next, in reverse order of preference. Accesses with a known
-   * outcome are preferred, starting with the one that completed earliest. Accesses with an unknown outcome have the
-   * highest indexes and are tried last.
+   * Returns the indexes of the accesses that can be applied next, as a stack with the best candidate on top. Accesses
+   * with a known outcome are tried first, in order of completion. Accesses with an unknown outcome are tried last.
    */
   #choices(): number[] {
     const ready = this.#ready()
