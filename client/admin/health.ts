@@ -3,12 +3,15 @@ import type { ServerStatus } from './fetch-status.ts'
 import { isDefinitelyDown, isReached, isUp } from './presence.ts'
 import { listText } from './words.ts'
 
-/** Why a cluster cannot run programs. `no-leader` occurs briefly during every handoff. */
+/** Why a cluster cannot run programs. `no-leader` occurs briefly whenever leadership passes to another node. */
 export type Standstill = 'no-answer' | 'no-access' | 'several-clusters' | 'no-cluster' | 'no-majority' | 'no-leader'
 
 /** The health of a cluster, judged by the status of its servers. */
 export interface Health {
-  /** The leader's address, or null if there is no leader. The leader may be reachable only from the other nodes. */
+  /**
+   * The leader's address, or null if there is no leader. If this client cannot reach the leader, the address comes from
+   * the other nodes.
+   */
   readonly leader: string | null
   /**
    * The number of running members. A member counts as running if it responded, or if a responding node is in contact
@@ -122,8 +125,8 @@ export function authoritativeStatus(servers: readonly ServerStatus[]): StatusRes
 }
 
 /**
- * Whether the servers store their data in PostgreSQL. Such servers do not run Paxos, so each reports itself as the
- * leader with ballot 0.
+ * Whether the servers store their data in PostgreSQL. Such a server does not run Paxos. It can be recognized because it
+ * claims to be the leader but reports ballot 0.
  */
 export function usesPostgres(servers: readonly ServerStatus[]): boolean {
   const status = authoritativeStatus(servers)

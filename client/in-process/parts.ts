@@ -1,6 +1,6 @@
 import { checkObject, invalid } from '../arguments.ts'
 
-/** The node components that an application can replace, and the entry-point methods that each one must provide. */
+/** The node components that an application can replace, and the methods that each replacement must have. */
 const METHODS = { storage: ['open'], network: ['connect'], log: ['debug', 'info', 'warn', 'error'] } as const
 
 type Component = keyof typeof METHODS

@@ -29,23 +29,23 @@ export interface StreamOwner {
   /** The server has announced the members of its cluster. */
   onMembers(stream: Stream, members: Membership): void
   /**
-   * Called when the stream has closed. Its pending requests will get no response, and the next `send` opens a new
-   * stream. If one particular request is known to have exceeded a proxy's size limit, `oversized` is its sequence
-   * number.
+   * Called when the stream has closed. Pending requests will get no response, and the next `send` opens a new stream.
+   * `oversized` is the sequence number of the request that exceeded a proxy's size limit, if such a request was
+   * identified.
    */
   onStreamError(stream: Stream, ending: Ending, oversized?: number): void
 }
 
 /**
- * The connection to one server. It owns a channel and opens streams on it on demand, one at a time. Requests sent in
- * the same event loop turn are batched into one frame.
+ * The connection to one server. This class owns a channel, opens streams on demand, and keeps at most one stream open.
+ * Requests sent in the same event loop turn are batched into one frame.
  */
 export class Stream {
   readonly address: string
   readonly channel: Channel
-  /** Whether the server forwards requests to the leader, as announced in its greeting. */
+  /** Whether the server's greeting said that the server forwards requests to the leader. */
   passesOn: boolean
-  /** Until this `performance.now()` time, the client asks the server to forward its requests to the leader. */
+  /** When to stop asking the server to forward requests to the leader, on the `performance.now()` clock. */
   #forwardUntilMs = Number.NEGATIVE_INFINITY
   #canForward = false
   /** When the latest stream was opened, on the `performance.now()` clock. */
@@ -56,7 +56,7 @@ export class Stream {
   heardAtMs = 0
   /** The shortest recent response time in ms, used as an estimate of the network latency. */
   readonly waitMs = new SlidingMinimum()
-  /** When the last stream closed, on the `performance.now()` clock. */
+  /** When a stream last closed, on the `performance.now()` clock. */
   #brokeAtMs = 0
   /** The error that closed the last stream. Undefined while the current stream is healthy. */
   lastError: DecreeError | undefined
@@ -72,8 +72,8 @@ export class Stream {
    */
   #isSizeLimited = false
   /**
-   * The sequence number of the request that was sent alone to test it against a proxy's size limit (see
-   * `#isSizeLimited`). Other requests wait for its response.
+   * While the client is testing whether a request fits a proxy's size limit, this is that request's sequence number. No
+   * other requests are sent until the response arrives. See `#isSizeLimited`.
    */
   #soleRequest: number | undefined
 
@@ -166,8 +166,8 @@ export class Stream {
       this.#soleRequest = waiting[0]?.request.number
     }
     // Report request sizes to the liveness check, which allows extra time for large uploads. Only programs can be
-    // large, so report 0 for other requests. An outcome query's `bytes` would be misleading, because it is the size of
-    // the original call.
+    // large, so report 0 for other requests. In particular, a request for an earlier call's outcome is small, even
+    // though its `bytes` field holds the size of that call.
     for (const { request, bytes } of waiting) this.#liveness?.sent(request.kind?.$case === 'program' ? bytes : 0)
     const passOn = performance.now() < this.#forwardUntilMs
     splitIntoFrames(waiting).forEach((frame, index) => {
@@ -213,7 +213,7 @@ export class Stream {
   #received(line: Line, frame: ServerFrame): void {
     if (line !== this.#line) return
     this.heardAtMs = performance.now()
-    // Record the byte count, so that `checkActivity` does not mistake this frame for new data.
+    // Mark this frame's bytes as seen, so that `checkActivity` does not later count them as new activity.
     this.#arrived = this.arrivedBytes
     this.lastError = undefined
     this.#liveness?.answered(frame.responses.length)
@@ -265,7 +265,7 @@ function splitIntoFrames(waiting: readonly Outgoing[]): readonly (readonly Outgo
   return cut
 }
 
-/** The number of measurements per bucket in `SlidingMinimum`, which takes the minimum over the current and previous buckets. */
+/** `SlidingMinimum` groups measurements into buckets of this size, and considers only the latest two buckets. */
 const SAMPLES_PER_BUCKET = 32
 
 /** Tracks the minimum over a sliding window of the last 32 to 64 measurements. */
@@ -274,7 +274,7 @@ class SlidingMinimum {
   #current = Number.POSITIVE_INFINITY
   #count = 0
 
-  /** The minimum, or 0 if there are no measurements. */
+  /** The smallest measurement in the window, or 0 if there are no measurements. */
   get value(): number {
     const least = Math.min(this.#previous, this.#current)
     return Number.isFinite(least) ? least : 0

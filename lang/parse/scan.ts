@@ -46,11 +46,12 @@ export interface ScanListener {
 export type TokenKind = 'word' | 'parameter' | 'string' | 'int' | 'float' | 'sign'
 
 /**
- * Tokenizes a program before it is parsed, and rejects source that the parser could not handle. Too many bytes or
- * tokens would take too long to parse, and deep nesting would overflow the stack. Invalid characters and literals are
- * also reported here, with clearer messages than the parser's.
+ * Tokenizes a program before it is parsed. To protect the parser, the scanner rejects:
+ * - Text with too many bytes or tokens, because it would take too long to parse.
+ * - Deep nesting, because it would overflow the stack.
  *
- * Tests check this scanner against the lexical rules of the grammar.
+ * The scanner also reports invalid characters and literals, with clearer messages than the parser's. Tests check the
+ * scanner against the lexical rules of the grammar.
  *
  * Throws a `SourceTextError` if the text is rejected. `listener` still receives everything that precedes the error.
  */
@@ -59,7 +60,8 @@ export function scan(text: string, listener?: ScanListener): Scanned {
 }
 
 /**
- * Like `scan`, but always applies the program size limits, even to a module. Use it for source that will be executed.
+ * Like `scan`, but applies the size limits for a single program even if the text is a module. Use this function for
+ * source that will be executed.
  */
 export function scanProgram(text: string): Scanned {
   return new Scanner(text, undefined, PROGRAM).scan()
@@ -353,7 +355,10 @@ function templateTextEnd(text: string, start: number, template: OpenTemplate): n
   throw unclosedString(text, template.start, undefined)
 }
 
-/** The offset of the first string that contains a line break; undefined if there is none. The text must be valid. */
+/**
+ * Returns the offset of the first string literal that contains a line break, or undefined if there is none. Throws if
+ * `scan` rejects the text.
+ */
 function firstMultilineString(text: string): number | undefined {
   let found: number | undefined
   scan(text, {

@@ -33,7 +33,7 @@ export class Addresses {
     }
   }
 
-  /** Records a member's new address. The address takes effect immediately, even before the configuration is updated. */
+  /** Starts using a member's new address at once, without waiting for the cluster configuration to include it. */
   move(id: NodeId, address: string): void {
     if (id !== this.#own && this.#config !== null && isMemberOf(this.#config, id)) this.#addressOf.set(id, address)
   }

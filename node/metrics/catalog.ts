@@ -7,7 +7,7 @@ export type Value = number | null | ReadonlyMap<string, number>
 export interface ReadMetric {
   readonly type: 'gauge' | 'counter'
   readonly help: string
-  /** The name of its label, if any. Labels have low cardinality and never contain user data. */
+  /** The name of the metric's label, if any. Labels have low cardinality and never contain user data. */
   readonly label?: string
   readonly read: (reading: Reading) => Value
 }

@@ -32,7 +32,7 @@ export function storeIdOf(column: unknown): string {
   return String(column).replace(MODULES_SUFFIX, '')
 }
 
-/** The number of revisions that each database transaction reserves for its requests. */
+/** Each database transaction reserves this many revisions, and assigns them to the client requests that it executes. */
 export const REVISIONS_PER_TRANSACTION = 1_024
 
 /**
@@ -47,9 +47,9 @@ const DISTRIBUTED_REVISION_OFFSET = 520
 /**
  * An upper bound on how many transactions can begin while another one is running.
  *
- * The `continueAbove` statement must ensure that all future revisions exceed a given value. A read takes its revision
- * from the oldest running transaction, so it lags behind the transaction counter. To compensate, the statement advances
- * the counter by this extra margin.
+ * The `continueAbove` statement must ensure that all future revisions exceed a given value. However, a read takes its
+ * revision from the oldest running transaction, and that revision can lag behind the transaction counter. To
+ * compensate, the statement advances the counter by an extra `CONCURRENT_MAX` transactions.
  */
 const CONCURRENT_MAX = 1_000_000
 
@@ -72,8 +72,8 @@ const HASH_SPLITTING_SETTING = 'yb_use_hash_splitting_by_default'
 
 /**
  * Returns the maximum number of requests per transaction. Each request may use one revision, but only half of the
- * available revisions go to requests. The other half is left for deleting expired keys, which takes one revision each
- * time a database fetch finds any.
+ * transaction's revisions go to requests. The other half is reserved for expiry: whenever a database read finds expired
+ * keys, deleting them takes one revision.
  */
 export function batchMaxOf(engine: Engine): number {
   return (
@@ -120,8 +120,8 @@ export function statementsFor(engine: Engine, schema: string, revisions: number)
   return {
     create: [
       ...(isPostgres ? ['BEGIN', `SELECT pg_advisory_xact_lock(${SCHEMA_LOCK_KEY})`] : []),
-      // Turn off hash ordering with a conditional `set_config`, because SET would fail on YugabyteDB versions that lack
-      // the setting.
+      // Make YugabyteDB order the new tables by key rather than by hash. Use a conditional `set_config`, because SET
+      // would fail on versions that lack the setting.
       ...(isYugabyte
         ? [
             `SELECT set_config('${HASH_SPLITTING_SETTING}', 'off', false) WHERE current_setting('${HASH_SPLITTING_SETTING}', true) IS NOT NULL`,
@@ -150,17 +150,19 @@ export function statementsFor(engine: Engine, schema: string, revisions: number)
     useModulesFormat: `UPDATE ${meta} SET format = ${MODULES_FORMAT}, store = store || ${literal(MODULES_SUFFIX)}
       WHERE id = 1 AND format < ${MODULES_FORMAT}`,
     /**
-     * Returns a row if the entries are ordered by a hash of their keys. Null for engines that never use hash ordering.
+     * Returns a row if the entries are ordered by a hash of their keys. This statement exists only for YugabyteDB,
+     * because the other engines never use hash ordering.
      */
     hashed: isYugabyte
       ? `SELECT 1 FROM pg_indexes WHERE schemaname = ${literal(schema)} AND tablename = 'entries' AND indexdef LIKE '%(key HASH)%'`
       : null,
     /**
-     * Returns `missing`, the number of transactions by which the revision counter must be advanced. The counter can
-     * fall behind if the data was copied from another database server. It must exceed `$1`, every stored revision, and
-     * every client session id (these ids are derived from revisions).
+     * Checks whether the revision counter is too low, as can happen after the data is copied from another database
+     * server. The counter must exceed `$1`, every stored revision, and every client session id (these ids are derived
+     * from revisions). Returns the shortfall as `missing`, measured in transactions.
      *
-     * Null on engines that store the counter in a table, where it is copied along with the data.
+     * Only PostgreSQL needs this statement. The other engines keep the counter in a table, so it is copied along with
+     * the data.
      */
     behind: onlyPostgres(
       prepared(`SELECT greatest(
@@ -194,9 +196,11 @@ export function statementsFor(engine: Engine, schema: string, revisions: number)
     beginBackup: [
       'SET idle_in_transaction_session_timeout = 90000',
       ...(isPostgres || isYugabyte ? ['SET enable_seqscan = on'] : []),
-      // On PostgreSQL, use REPEATABLE READ, which sees everything committed before the backup began and never blocks. A
-      // serializable transaction would conflict with writers. On YugabyteDB, DEFERRABLE waits out the clock skew, so
-      // that concurrent writes cannot cause a read restart error.
+      // On PostgreSQL, a serializable transaction would conflict with writers, so use REPEATABLE READ. That level never
+      // blocks, and still sees everything committed before the backup began.
+      //
+      // On YugabyteDB, DEFERRABLE delays the transaction by the maximum clock skew, so that concurrent writes cannot
+      // cause a read restart error.
       isPostgres
         ? 'BEGIN ISOLATION LEVEL REPEATABLE READ READ ONLY'
         : isYugabyte
@@ -205,7 +209,7 @@ export function statementsFor(engine: Engine, schema: string, revisions: number)
     ],
     /**
      * Returns the number of keys (`entries`), the number of keys with an expiry time (`expiring`), the highest revision
-     * (`revision`) and the server's time (`ms`).
+     * (`revision`) and the database server's current time (`ms`).
      */
     contents: `SELECT count(*) AS entries, count(expires) AS expiring, coalesce(max(revision), 0) AS revision, ${ms}
       FROM ${entries} WHERE value IS NOT NULL`,
@@ -214,8 +218,8 @@ export function statementsFor(engine: Engine, schema: string, revisions: number)
       'SET idle_in_transaction_session_timeout = 10000',
       // Disable sequential scans, because reading the whole table would conflict with every transaction that writes.
       ...(isPostgres || isYugabyte ? ['SET enable_seqscan = off'] : []),
-      // Disable JIT compilation. With sequential scans turned off, a statement that still needs one gets a huge cost
-      // estimate, so PostgreSQL would compile it on every run.
+      // Disable JIT compilation. Some statements cannot avoid a sequential scan, and `enable_seqscan = off` gives them
+      // a huge cost estimate. That estimate would trigger JIT compilation on every run.
       ...(isPostgres ? ['SET jit = off'] : []),
     ],
     /**
@@ -251,8 +255,8 @@ export function statementsFor(engine: Engine, schema: string, revisions: number)
             RETURNING ${ms}, store, restoring, base * ${revisions} + ${first} AS revision`,
     ),
     /**
-     * The read-only variant of `head`. All transactions below the returned `revision` have finished and are visible to
-     * this transaction.
+     * The read-only variant of `head`. Every transaction whose revisions are below the returned `revision` has
+     * finished, and its committed writes are visible to this transaction.
      */
     readingHead: prepared(
       isPostgres
@@ -270,9 +274,13 @@ export function statementsFor(engine: Engine, schema: string, revisions: number)
     /** Like `range`, in descending key order. */
     rangeBack: prepared(rangeOf(entries, 'key DESC')),
     /**
-     * Returns the entries and tombstones whose revisions are in the given ranges, in revision order. `$1` and `$2` hold
-     * the first and last revision of each range. `$3` and `$4` are the revision and key to resume after. `$5` and `$6`
-     * bound the keys, and `$7` is the row limit.
+     * Returns the entries and tombstones whose revisions are in the given ranges, in revision order. The parameters
+     * are:
+     * - `$1`: an array with the first revision of each range.
+     * - `$2`: an array with the last revision of each range.
+     * - `$3`, `$4`: the (revision, key) pair to resume after.
+     * - `$5`, `$6`: the key range, `$5 <= key < $6`.
+     * - `$7`: the row limit.
      */
     changes: onlyPostgres(
       prepared(`SELECT changed.* FROM unnest($1::int8[], $2::int8[]) AS unseen (first, last), LATERAL (
@@ -290,10 +298,12 @@ export function statementsFor(engine: Engine, schema: string, revisions: number)
     /**
      * Reports which transactions have finished and which are still running:
      * - `store`, `revision`, `reading`: the same as in `readingHead`.
-     * - `next`: the lowest revision above all finished transactions.
-     * - `unassigned`: the lowest revision that a future transaction can get. A snapshot does not contain this value.
-     *   It is derived with `age`, which counts from the next unused id as long as the caller has no transaction id.
+     * - `next`: one more than the highest revision reserved by a finished transaction.
+     * - `unassigned`: the lowest revision that a future transaction can get.
      * - `running`: the first revision of each running transaction.
+     *
+     * `unassigned` depends on the next unused transaction id, which a snapshot does not contain. The query obtains that
+     * id through PostgreSQL's `age` function. This works only if the calling transaction has no id of its own.
      */
     horizon: onlyPostgres(
       prepared(`SELECT store, ${reading}, (base + pg_snapshot_xmin(pg_current_snapshot())::text::int8) * ${revisions} AS revision,
@@ -303,12 +313,12 @@ export function statementsFor(engine: Engine, schema: string, revisions: number)
           FROM ${meta}, pg_snapshot_xmax(pg_current_snapshot()) AS next_id WHERE id = 1`),
     ),
     /**
-     * Returns `floor`, a revision below which all of this store's transactions have finished. Transactions of other
+     * Returns `floor`, a lower bound on the revisions of this store's unfinished transactions. Transactions of other
      * applications are ignored.
      *
      * This store's transactions are recognized by their lock on `meta`. They take the lock before they get a
-     * transaction id, and hold it until they finish. A transaction with no locks at all also counts as ours, because it
-     * may have finished and released its locks after this query took its snapshot.
+     * transaction id, and hold the lock until they finish. A transaction with no locks at all is also assumed to belong
+     * to this store, because it may have finished and released its locks since the query's snapshot was taken.
      */
     floor: onlyPostgres(
       prepared(`WITH held AS MATERIALIZED (SELECT * FROM pg_locks WHERE granted), foreigners AS (
@@ -334,8 +344,8 @@ export function statementsFor(engine: Engine, schema: string, revisions: number)
       prepared(`INSERT INTO ${sessions} (id, record, changed) SELECT unnest($1::bytea[]), unnest($2::bytea[]), $3::int8
         ON CONFLICT (id) DO UPDATE SET record = excluded.record, changed = excluded.changed`),
     /**
-     * Returns the number of `entries` and `sessions`, and the total size of both tables (`bytes`). For large tables,
-     * the counts are estimates.
+     * Returns the entry count (`entries`), the session count (`sessions`), and the combined size of the two tables
+     * (`bytes`). For large tables, the counts are estimates.
      */
     usage: onlyPostgres(
       `SELECT ${countOf(entries, 'value IS NOT NULL')} AS entries, ${countOf(sessions, 'true')} AS sessions,
@@ -352,7 +362,10 @@ export function statementsFor(engine: Engine, schema: string, revisions: number)
       UPDATE ${name('collected')} AS c SET revision = greatest(c.revision, total.revision)
       FROM (SELECT max(revision) AS revision, count(*) AS dropped FROM gone) AS total WHERE total.dropped > 0
       RETURNING total.dropped`),
-    /** Deletes idle sessions. The idle timeout in ms is `$1` for client sessions and `$2` for one-request sessions. */
+    /**
+     * Deletes idle sessions. A client's session times out after `$1` ms. A session that was created for just one
+     * request times out after `$2` ms.
+     */
     dropSessions: prepared(`DELETE FROM ${sessions}
         WHERE NOT (id >= 'b'::bytea AND id < 'c'::bytea) AND changed < ${now} - CASE WHEN id >= 's'::bytea AND id < 't'::bytea THEN $1::int8 ELSE $2::int8 END`),
   }

@@ -4,11 +4,13 @@ import type { Socket } from 'node:net'
 const CHECK_MS = 500
 
 /**
- * Closes a connection that has received nothing for `silentMsMax`, on the assumption that the peer has failed. The peer
- * must therefore send something periodically, such as ping responses.
+ * Closes a connection that has received nothing for `silentMsMax` ms, on the assumption that the peer has failed. The
+ * peer must therefore send something periodically, such as ping responses.
  *
- * Any received data counts as a sign of life. A ping timeout would not work, because on a slow connection the ping
- * response is queued behind all other data. `onCheck` is called at each check with the time since data last arrived.
+ * Any received data counts as a sign of life. Waiting specifically for a ping response could close a slow but healthy
+ * connection, because the response is queued behind all other data.
+ *
+ * `onCheck` is called periodically with the number of ms since data last arrived.
  */
 export function closeWhenSilent(socket: Socket, silentMsMax: number, onCheck?: (silentMs: number) => void): void {
   let read = socket.bytesRead

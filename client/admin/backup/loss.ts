@@ -43,11 +43,15 @@ export class LossDetector {
   }
 
   /**
-   * Returns the outdated backups that are safe to delete. `times` and `outdated` are sorted newest first.
+   * Returns the outdated backups that are safe to delete. `times` lists all backups. Both lists are sorted newest
+   * first.
    *
-   * A backup is kept if the next retained backup shows signs of data loss. The first backup after a loss is kept too,
-   * as evidence. For example, suppose that three backups contain 1,000, 10 and 900 entries. If the second were deleted,
-   * the loss would no longer be visible, and the first would be deleted next.
+   * Each outdated backup is compared with the closest newer backup that is being kept. If data seems to have been lost
+   * between the two, the older one is kept as well.
+   *
+   * The first backup after a loss is also kept, as evidence. For example, suppose that three successive backups contain
+   * 1,000, 10 and 900 entries. If the second were deleted, the loss would no longer be visible, and the first would be
+   * deleted next.
    */
   async safeToDelete(times: readonly number[], outdated: readonly number[]): Promise<readonly number[]> {
     const due = new Set(outdated)
@@ -81,8 +85,8 @@ export class LossDetector {
   }
 
   /**
-   * Returns a backup's cluster ID and entry count, or undefined if the file cannot be read. An unreadable backup is
-   * kept, because the failure may be transient, but it never supersedes an older backup.
+   * Returns a backup's cluster ID and entry count, or undefined if the file cannot be read. An unreadable backup never
+   * supersedes an older one. Nor is it deleted, because the read error may be transient.
    */
   async #summaryOf(ms: number): Promise<Summary | undefined> {
     if (this.#summaries.has(ms)) return this.#summaries.get(ms)

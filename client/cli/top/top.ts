@@ -18,7 +18,10 @@ interface TopCommand {
 /** Output dimensions when there is no terminal. */
 const DEFAULT_VIEWPORT = { columns: 160, rows: 24, hasColours: false }
 
-/** Shows node activity until `stop` is aborted. Returns the exit status: 1 if `once` is set and no node responds. */
+/**
+ * Shows node activity until `stop` is aborted. Returns exit status 1 if `command.once` is set and no node responds, and
+ * 0 otherwise.
+ */
 export async function top(command: TopCommand, { stdin, stdout }: Streams, stop: AbortController): Promise<0 | 1> {
   const { access, timeoutMs, json, once } = command
   const { signal } = stop

@@ -6,9 +6,9 @@ import { indexOfName, KEY } from './record.ts'
 
 export interface TableHeader {
   readonly delimiter: string
-  /** The column names. An unnamed column has an empty string. */
+  /** The column names. An empty string stands for an unnamed column. */
   readonly names: readonly string[]
-  /** The requested name of the key column, which may differ in case from the name in the header. */
+  /** The name of the key column, as the user specified it. The header may capitalize the name differently. */
   readonly key: string
   /** The text of the header, without the line feed. */
   readonly raw: string
@@ -19,13 +19,13 @@ export interface TableHeader {
 }
 
 const DELIMITERS = [',', ';', '\t', '|']
-/** Maximum number of rows before the header. */
+/** How many rows at the start of a file are searched for the header. */
 const ROWS_ABOVE_MAX = 50
 
 /**
- * Detects a table's header and delimiter. The header is the first row that contains the key column's name and at least
- * one other name. `sample` is the beginning of the file, and `name` is the file name. Throws `UsageError` if there is
- * no header.
+ * Detects a table's header and delimiter from `sample`, the beginning of a file. The header is the first row that
+ * contains `key` and at least one other non-empty cell. If there is no such row, throws a `UsageError` that refers to
+ * the file as `name`.
  */
 export function findHeader(sample: string, name: string, key = KEY): TableHeader {
   const text = Buffer.from(sample)

@@ -6,8 +6,8 @@ import { shapeGrammar } from '../../../lang/parse/grammar.ts'
 const BUFFER = fileURLToPath(new URL('./buffer.ts', import.meta.url))
 
 /**
- * The modules of the Ohm parser library that match input against a grammar. The browser does not need the modules that
- * parse grammar definitions, which make up a third of the library.
+ * The Ohm modules needed to match input against a grammar. Importing only these saves a third of the library's size,
+ * because the browser never has to parse a grammar definition.
  */
 const MATCHING = ['main-kernel.js', 'deferredInit.js'].map((name) =>
   JSON.stringify(fileURLToPath(new URL(`src/${name}`, import.meta.resolve('ohm-js')))),

@@ -5,7 +5,7 @@ import { Button } from './button.tsx'
 
 interface ProblemMessageProps {
   readonly error: unknown
-  /** If set, a “Try again” button is shown that calls this function. */
+  /** The handler for the “Try again” button. The button is shown only if a handler is given. */
   readonly onRetry?: () => void
 }
 

@@ -27,7 +27,7 @@ interface TableStats {
   readonly pageSize: number
   readonly treeBranchPageCount: number
   readonly treeLeafPageCount: number
-  /** Pages of values that are too large for a leaf page. */
+  /** The number of pages used for values that do not fit in a leaf page. */
   readonly overflowPages: number
   /** The highest page number that the file has ever used. */
   readonly lastPageNumber: number
@@ -36,8 +36,8 @@ interface TableStats {
 type Range = Parameters<StoredRows['getRange']>[0]
 
 /**
- * The tables in an lmdb environment. This class adds a checksum to each row, and verifies it when the value is read. A
- * mismatch throws a StoreError `corrupt`.
+ * The tables in an lmdb environment. Each row is stored with a checksum. Reading a value verifies the checksum, and
+ * throws a `corrupt` StoreError on a mismatch.
  */
 export class LmdbTables implements Tables {
   readonly place: string
@@ -97,9 +97,9 @@ export class LmdbTables implements Tables {
   }
 
   /**
-   * Scans a range of rows. lmdb's `getRange` copies every value, even for rows that the caller skips because they were
-   * deleted in memory. To avoid that cost, the scan switches to reading only keys after the first large row, and
-   * fetches values on demand.
+   * Scans a range of rows. The caller skips rows that have been deleted in memory, but lmdb's `getRange` would still
+   * copy their values. This is expensive for large values. So once the scan meets a large row, it iterates over the
+   * remaining keys and fetches each value only on demand.
    */
   *#scan(table: Table, range: Range): Iterable<Row> {
     const rows = this.#tables[table]
@@ -127,8 +127,8 @@ export class LmdbTables implements Tables {
   }
 
   /**
-   * Commits the changes atomically. lmdb's writer thread executes a batch as a unit and never commits partway through
-   * it. If one change fails, the whole commit fails.
+   * Commits the changes atomically: if one change fails, the whole commit fails. The changes form a single lmdb batch,
+   * and lmdb's writer thread never commits partway through a batch.
    */
   commit(changes: readonly RowChange[], done: (failure: unknown) => void): void {
     this.#put(changes).then(() => done(null), done)
@@ -163,8 +163,8 @@ export class LmdbTables implements Tables {
   }
 
   /**
-   * Copies all rows from a snapshot into these tables, which must be empty, packing the pages as densely as possible.
-   * Without `convert`, checksums are copied unverified, so a damaged row stays damaged.
+   * Copies all rows from a snapshot into these tables, and packs the pages as densely as possible. The tables must be
+   * empty. If `convert` is null, rows are copied without verifying their checksums, so a damaged row stays damaged.
    */
   async copy({ sealed }: LmdbSnapshot, convert: Convert | null): Promise<void> {
     for (const table of TABLES) {
@@ -176,8 +176,8 @@ export class LmdbTables implements Tables {
   }
 
   /**
-   * Appends rows in one transaction. Entry and session rows must sort after all existing rows of their table.
-   * Tombstones are exempt, because a format conversion produces them out of order.
+   * Appends rows in one transaction. Each row must sort after all existing rows of its table. The tombstone tables are
+   * an exception, because a format conversion produces their rows out of order.
    */
   #append(rows: readonly StoredRow[]): void {
     this.#root.transactionSync(() => {

@@ -29,7 +29,7 @@ export class HeaderTable {
   #capacityBytes: number
   #bytes = 0
 
-  /** `bytesMax` is the dynamic table size that this end has announced. */
+  /** `bytesMax` is the maximum size of the dynamic table, as announced to the peer. */
   constructor(bytesMax = 0) {
     this.#bytesMax = bytesMax
     this.#capacityBytes = bytesMax

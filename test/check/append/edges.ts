@@ -5,10 +5,9 @@ import type { Order } from './order.ts'
 
 /**
  * Builds the dependency graph from the reads and from real-time order. Graph node n represents `operations[n]`.
- *
- * - `orders` contains, for each key, the order of the appends that reads observed.
- * - `unseen` contains, for each key, the appends that no read observed.
- * - `tookEffect` contains the operations that are known to have committed only because a read observed them.
+ * - `orders[k]` is the order of the appends to key k, as observed by reads.
+ * - `unseen[k]` lists the appends to key k that no read observed.
+ * - `tookEffect` contains the operations whose effects were observed, although the client never learned their outcome.
  */
 export function buildDependencyGraph(
   operations: readonly Operation[],
@@ -35,7 +34,8 @@ function addListEdges(graph: GraphBuilder, { list, appends, reads }: Order, unse
   if (last !== undefined) rest.follow(nodeOf(last), WW)
   for (const { operation, elements } of reads) {
     let place = elements.length
-    // Skip trailing elements that the reader appended itself, because they create no dependency on another operation.
+    // The list that this operation read may end with the operation's own appends. Skip those, to find the last append
+    // by another operation.
     while (place > 0 && appends[place - 1]?.operation === operation) place -= 1
     const written = before[place]
     if (written !== undefined) graph.add(nodeOf(written), operation.index, WR, key)
@@ -58,15 +58,16 @@ function nearest(appends: readonly (Append | undefined)[]): (Append | undefined)
 const nodeOf = (append: Append): number => append.operation.index
 
 /**
- * Adds the dependencies for appends that no read observed. These appends must come after all observed appends, and
- * after every other operation that read the whole list, but their relative order is unknown.
+ * Adds the dependencies for unseen appends, meaning those that no read observed. An unseen append must come after all
+ * observed appends, and after every other operation that read the whole list. The order among the unseen appends is
+ * unknown.
  *
- * An edge from every reader to every append would take quadratic space. Instead, two chains of helper nodes lead to the
- * appends, one in ascending order and one in descending order. Most readers need just one edge, to the start of the
- * ascending chain.
+ * An edge from every reader to every unseen append would take quadratic space. Instead, the appends are numbered, and
+ * two chains of helper nodes lead to them, one in ascending order and one in descending order. Most readers need just
+ * one edge, to the start of the ascending chain.
  *
- * A reader that made one of the appends must not depend on itself. For example, if it made append 3, it links to the
- * ascending chain at 4 and to the descending chain at 2.
+ * A reader that made one of the appends must not depend on itself. For example, if it made append 3, it enters the
+ * ascending chain at append 4 and the descending chain at append 2.
  */
 class UnseenAppends {
   readonly #graph: GraphBuilder
@@ -93,7 +94,7 @@ class UnseenAppends {
     }
   }
 
-  /** Makes every unseen append depend on `node`, except an append made by `node` itself. */
+  /** Makes the unseen appends depend on the operation that `node` represents. Skips that operation's own appends. */
   follow(node: number, kind: number): void {
     const place = this.#places.get(node)
     if (place === undefined) return this.#link(node, this.#onwards[0], kind)
@@ -104,8 +105,8 @@ class UnseenAppends {
   /**
    * Creates a helper node with an edge to `node`, the operation that made an append.
    *
-   * The edge has kind `ww` only because every cycle search follows `ww` edges. The actual kind of the dependency is
-   * recorded on the edge that `follow` adds.
+   * Every cycle search must be able to follow this edge, so the edge is labelled `ww`, a kind that all searches
+   * include. The real kind of the dependency is recorded on the edge that `follow` adds.
    */
   #helper(node: number): number {
     const helper = this.#graph.helper()
@@ -138,7 +139,8 @@ function addRealTimeEdges(
     if (operation.completed !== Number.POSITIVE_INFINITY) events[operation.completed] = operation
   }
   let moment: number | undefined
-  // Whether the next operation to complete can reuse the graph node `moment`. It can until another operation starts.
+  // Whether the next operation to complete can reuse the graph node `moment`. Consecutive completions share a node if
+  // no operation starts between them.
   let isShared = false
   for (const [line, operation] of events.entries()) {
     if (operation === undefined) continue

@@ -21,7 +21,7 @@ export interface EtcdWrite {
 
 /** A client for etcd. */
 export interface EtcdChannel {
-  /** Reads one key, or the keys from `key` to `end` (exclusive). Linearizable. */
+  /** Performs a linearizable read of one key, or of the keys from `key` to `end` (exclusive). */
   range(key: string, end?: string): Promise<EtcdAnswer>
   /** Writes all keys if none of them has changed since the given revisions. */
   transact(writes: readonly EtcdWrite[]): Promise<EtcdAnswer>
@@ -42,9 +42,10 @@ interface CachedKey {
 }
 
 /**
- * Executes the operations on etcd. A read-modify-write takes one round trip: it compares the key's revision and writes
- * the new value. The caller knows the revision from its previous write, because no other caller writes its keys. This
- * is the best case for etcd. If callers shared keys, they would have to read first and retry after conflicts.
+ * Executes the benchmark's operations on etcd. Each key is written by only one caller, so that caller already knows the
+ * key's value and revision. A read-modify-write therefore takes one round trip: a write that succeeds only if the
+ * revision is unchanged. This is the best case for etcd. If callers shared keys, they would have to read first and
+ * retry after conflicts.
  *
  * Requests that load the initial data or read back the final values are not measured, and are retried if they fail.
  */
