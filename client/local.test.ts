@@ -529,8 +529,8 @@ describe('custom storage', () => {
     for (const node of cluster.nodes) {
       await cluster.add()
       await cluster.remove(node)
-      // Send a request so that the client learns the new membership. Otherwise it might end up knowing only removed
-      // nodes.
+      // Send a request so that the client learns the new node's address. This loop removes all the nodes that the
+      // client started with.
       await db.put('k', 'v')
     }
     await (await cluster.leader()).kill()

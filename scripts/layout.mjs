@@ -16,7 +16,10 @@ export const ENTRY_POINTS = [
   'node/parser/worker',
 ]
 
-/** The subdirectory of dist/ that holds the exported modules and the chunks that they share with the entry points. */
+/**
+ * The subdirectory of dist/ for the package's exported modules. It also holds the bundler's shared chunks, which the
+ * entry points import too.
+ */
 export const PACKAGE_DIRECTORY = 'package'
 
 /** The web console's directory, both in the sources and in dist/. */
@@ -28,7 +31,9 @@ export const CONSOLE_DIRECTORY = 'client/console'
  */
 export const GRAMMAR = 'lang/parse/grammar'
 
-/** A handwritten replacement for the generated `decree.v1.Value` codec. It leaves values as encoded bytes. */
+/**
+ * A handwritten replacement for the generated `decree.v1.Value` codec. It passes values through without decoding them.
+ */
 export const WIRE_VALUE = 'proto/wire/wire-value.ts'
 
 /** The module that must run before grpc-js is loaded, and therefore needs a separate chunk. */

@@ -20,7 +20,7 @@ export interface MembersChange {
   readonly summary: string
   /** `host:port` of the members, sorted. */
   readonly members: readonly string[]
-  /** How many members can fail before the cluster stops. */
+  /** The largest number of members that can fail without making the cluster unavailable. */
   readonly tolerates: number
 }
 
@@ -59,7 +59,10 @@ export async function changeMembers(
   requested: RequestedChange,
   { timeoutMs = PROGRESS_TIMEOUT_MS, signal, onProgress, confirm = () => false }: ChangeMembersOptions = {},
 ): Promise<MembersChange> {
-  /** Every member address seen so far. The seed nodes are not enough, because the change may remove them. */
+  /**
+   * The addresses to poll. Every member seen so far is added, because the change may remove all the nodes that the
+   * caller listed.
+   */
   const known = new Set(access.servers)
   const remember = (servers: readonly ServerStatus[]) => {
     for (const { address } of authoritativeStatus(servers)?.members ?? []) known.add(address)
@@ -78,8 +81,8 @@ export async function changeMembers(
     try {
       await callLeader(all, ADMIN_RETRY_MS_MAX, (client, ...rest) => client.changeMembers(request, ...rest))
     } catch (error) {
-      // Ignore a rejection if the change is already in effect. An earlier attempt may have succeeded even though its
-      // response was lost.
+      // The leader may be rejecting a retry of a request that succeeded but whose response was lost. So ignore the
+      // rejection if the change is already in effect.
       const now = error instanceof AdminRejection && target !== null ? (await look()).route : null
       if (now === null || 'why' in now || target === null || !matchesTarget(now.leader, target)) throw error
     }
@@ -93,8 +96,8 @@ export async function changeMembers(
   let progressedAtMs = askedAtMs
   let before = ''
   /**
-   * The membership version when this change was last seen in progress, or 0 if it has not been seen yet. If the change
-   * later disappears without taking effect and the version has increased, another command cancelled it.
+   * The membership version at the last poll that showed this change in progress, or 0 if no poll has shown it. If a
+   * later version has the change neither in progress nor completed, another command must have cancelled the change.
    */
   let seenVersion = 0
   for (;;) {
@@ -155,8 +158,8 @@ function affectsTarget(change: ChangeStatus | undefined, { comes, goes }: Target
 }
 
 /**
- * Describes the progress of a membership change. The returned `mark` changes with each step forward, which lets the
- * caller detect a stall.
+ * Describes the progress of a membership change. `text` is for the user. `mark` is for detecting stalls: it stays the
+ * same between polls if no progress was made.
  */
 function progressOf(
   servers: readonly ServerStatus[],

@@ -15,7 +15,8 @@ export interface Schema<T = unknown> {
   }
   /**
    * Converts an application value to its stored form, reversing `validate`. Schemas from zod and ArkType provide this
-   * method. If a schema lacks it, the collection stores the output of `validate`, which must then be idempotent.
+   * method. Without this method, the collection calls `validate` on writes as well as reads, so `validate` must be
+   * idempotent.
    */
   encode?(value: never): unknown
   /** The asynchronous version of `encode`. It takes precedence if both are present. */
@@ -45,8 +46,8 @@ export async function encodeWithSchema<T>(schema: Schema<T>, key: string, value:
 }
 
 /**
- * Returns the schema's encoder, if any. In ArkType, the encoder is itself a schema, and accessing it throws if the type
- * has no inverse or no codecs are loaded.
+ * Returns the schema's encoder, if any. ArkType's `encode` property is a getter that returns another schema. The getter
+ * throws if the type has no inverse, or if no codecs are loaded.
  */
 function encoderOf(schema: Schema): Schema['encode'] {
   try {
@@ -63,8 +64,8 @@ export function isSchema(value: unknown): value is Schema {
 }
 
 /**
- * Decodes a stored value. If it does not match the schema, throws the error that `reject` creates, which is a
- * `type_error` by default.
+ * Decodes a stored value. Throws a `type_error` if the value does not match the schema. Pass `reject` to create a
+ * different error.
  */
 export function decodeWithSchema<T>(
   schema: Schema<T>,

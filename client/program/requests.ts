@@ -13,8 +13,8 @@ export type SendProgram = (program: WireProgram, options: CallOptions) => Promis
 export type Request = (program: WireProgram) => Promise<ProgramResult>
 
 /**
- * Returns a function that runs the library's own programs in the session. It strips source positions from errors,
- * because the application did not write those programs.
+ * Returns a function that sends the library's own programs through `session`. The application never sees their source
+ * code, so the function strips line and column numbers from errors.
  */
 export function createRequester(session: Pick<Session, 'execute'>): SendProgram {
   return async (program, options) => {
@@ -88,7 +88,7 @@ export interface StoredValue extends State {
 
 const READ = 'get $key; return revision $key;'
 
-/** Reads a key with its revision. */
+/** Reads a key's value and revision. */
 export async function readKey(request: Request, key: WireValue): Promise<StoredValue> {
   const answer = await request(programOf(READ, { key }, false))
   const revision = asInt(answer.value.value)

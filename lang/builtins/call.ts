@@ -22,14 +22,14 @@ export class BuiltinCall {
   }
 
   /**
-   * Charges work against the program's cost limit. `weight` is in bytes: work that takes as long as processing 100
-   * bytes has a weight of 100 (see `weights`).
+   * Charges work against the program's cost limit. One unit of `weight` is roughly the work of processing one byte (see
+   * `weights`).
    */
   weigh(weight: number): void {
     spendBytes(weight, this.context.spend)
   }
 
-  /** Returns a meter that accumulates the weights of many small operations. */
+  /** Returns a meter that adds up many small charges. Use it in loops instead of calling `weigh` for each step. */
   meter(): Meter {
     return new Meter(this.context.spend)
   }
@@ -119,7 +119,9 @@ export class BuiltinCall {
 
   /**
    * Builds the error for an argument of the wrong type. `expected` describes the valid types, as in `a string or list`.
-   * The `instead` parameter is a default value, which the message suggests if the argument is null.
+   *
+   * If the argument is null, the message suggests `instead` as a fallback. For example, passing `{}` produces the
+   * advice "write a ?? {}".
    */
   wrongType(parameter: string, expected: string, value: Value, instead?: string): TokenError {
     const advice = value === null && instead !== undefined ? `; write a ?? ${instead} where a may be absent` : ''
@@ -167,8 +169,10 @@ export class BuiltinCall {
 
 /**
  * Defines a built-in function. `signature` has the form `name(parameters)`. Optional parameters end with `?`. An
- * ellipsis makes the function variadic, in which case only the first parameter is required. `change` is a variant of
- * `run` that may mutate its first argument.
+ * ellipsis makes the function variadic, in which case only the first parameter is required.
+ *
+ * `run` implements the function. `change` is an optional second implementation that avoids a copy by modifying the
+ * first argument in place (see `Builtin.change`).
  */
 export function define(signature: string, summary: string, run: Run, change?: Run): Builtin {
   const [name = '', ...parameters] = signature.match(/[^(), ]+/g) ?? []

@@ -81,7 +81,10 @@ export class EntryPoint {
     }
   }
 
-  /** Returns the keys that can be predicted from the arguments, without reading the store. */
+  /**
+   * Predicts which keys the program will access with these arguments, so that the keys can be prefetched. Does not read
+   * the store.
+   */
   knownKeys(given: Arguments, literals: readonly Value[]): readonly string[] {
     const args = this.#parameters.map(({ name }) => given.get(name))
     return predictKeys(this.#program, args, literals)

@@ -1,15 +1,15 @@
-// Deleting an owner key also deletes the keys that it owns. If there are too many for one transaction, the deletion
-// spans several. The first transaction marks the owner as being deleted, and the last one deletes it. In between, any
-// program that accesses the owner or one of its remaining keys waits, and is retried afterwards. As a result, no
-// program can observe a partial deletion or renew the owner.
+// Deleting an owner key also deletes the keys that it owns. If it owns many keys, the deletion takes several
+// transactions. The first transaction marks the owner, and the last one deletes the owner. In between, programs that
+// access the owner or its remaining keys must wait and then run again. As a result, no program can observe a partial
+// deletion or renew the owner.
 
 import type { ProgramView, ViewEntry, Written } from '../../lang/index.ts'
 import { MARKED_MS } from '../../proto/wire/entries-format.ts'
 import { Interrupted } from './heads.ts'
 
 /**
- * Returns a new version of an owner key's entry, marked as being deleted. Watchers see this write, so the entry keeps
- * its current value.
+ * Returns a new version of an owner key's entry, marked as being deleted. The mark goes into the expiry time. The value
+ * must stay unchanged, because watchers receive the new version like any other write.
  */
 export function markedForDeletion({ value, version, revision, created }: ViewEntry): Written {
   const createdAt = created ?? (version === 0 ? revision : undefined)
@@ -17,8 +17,8 @@ export function markedForDeletion({ value, version, revision, created }: ViewEnt
 }
 
 /**
- * Thrown when a program accesses an owner key that is being deleted, or one of the keys that it owns. The program has
- * had no effect, and must run again once the deletion is complete.
+ * Thrown when a program accesses a key while that key or its owner is marked as being deleted. The program has had no
+ * effect, and must run again once the deletion is complete.
  */
 export class OwnerBeingDeleted extends Interrupted {}
 

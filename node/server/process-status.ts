@@ -7,8 +7,8 @@ import type { Extensions } from './extensions.ts'
 import type { SyncTimes } from './sync-times.ts'
 
 /**
- * The process section of a node's status. `filesMax` is the open file limit, `clients` is the number of client
- * connections, and `protection` is null if TLS is disabled.
+ * Builds the part of a node's status that describes the server process. `filesMax` is the limit on open files, and
+ * `clients` is the number of client connections. `protection` holds the TLS options, or is null if TLS is disabled.
  */
 export function processStatus(
   { addresses, joins, dataDirectory, store, storage, core, isPlacing }: Settings & Extensions,

@@ -7,7 +7,7 @@ import type { Log } from '../runtime/node.ts'
 const NOTIFY_MS_MAX = 10_000
 
 /**
- * Notifies systemd that the service has started, once `serves` resolves. Does nothing unless systemd expects the
+ * Waits for `serves`, and then tells systemd that the node is ready. Does nothing unless systemd expects the
  * notification (`Type=notify`). Uses `systemd-notify`, because Node.js cannot write to systemd's socket.
  */
 export async function notifyReady(serves: Promise<void>, log: Log): Promise<void> {
@@ -29,7 +29,10 @@ export function isJournal(descriptor: number, environment: NodeJS.ProcessEnv = p
 /** Maps pino levels to syslog priorities. */
 const PRIORITIES: Readonly<Record<number, number>> = { 60: 2, 50: 3, 40: 4, 30: 6, 20: 7 }
 
-/** Prefixes each line with the event's priority, in the journal's format. */
+/**
+ * Prefixes each line of a log message with a syslog priority such as `<6>`, so that systemd's journal knows the log
+ * level.
+ */
 export function withPriority(level: number, text: string): string {
   return text.replace(/^(?=.)/gm, `<${PRIORITIES[level] ?? 6}>`)
 }

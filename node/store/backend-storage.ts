@@ -104,10 +104,10 @@ async function readPairs(place: string, { pairs }: OpenBackend) {
   return { tables, range, records: numbers.flatMap((number) => numbered.get(number) ?? []) }
 }
 
-// Backend keys have two formats:
-// - Rows: the table's index in `TABLES` (one byte), then the row's key.
-// - Log records: the byte `RECORD`, then the record number.
-// Both are encoded as base64url, which every backend can store.
+// The first byte of a backend key tells what the key refers to:
+// - For a row, it is the table's index in `TABLES`. The row's key follows.
+// - For a log record, it is `RECORD`. The record number follows.
+// The whole key is encoded as base64url, so that every backend can store it.
 
 const RECORD = 0xff
 const RECORD_KEY_BYTES = 9

@@ -82,8 +82,8 @@ describe('the manifests keep a majority running:', () => {
 })
 
 /**
- * Simulates the pods with local processes that get the same environment variables. A pod's host name resolves once its
- * process has started.
+ * Simulates each pod with a local process, using the environment variables from the manifest. A pod's host name
+ * resolves once the pod has started.
  */
 class Pods extends Processes {
   readonly #names = new FakeDns()

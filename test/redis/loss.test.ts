@@ -202,7 +202,8 @@ describe('a promoted replica', () => {
     expect(await rejectionMessage(openRedisStore(replica.url))).toBe(sentence())
     await store.close()
 
-    // The data must still be rejected after a restart, when Redis no longer knows that it was a replica.
+    // A restart makes Redis forget that it was a replica. Even then, a node must refuse to use the former replica's
+    // data.
     await waitForAofRewrite()
     await replica.kill()
     await replica.restart()
@@ -223,8 +224,8 @@ describe('a promoted replica', () => {
     await replica.kill()
     await replica.restart()
     expect(await rejectionMessage(openRedisStore(replica.url))).toBe(sentence())
-    // Only the replica is marked as a copy. The original server must remain usable, both now and after reloading its
-    // append-only file.
+    // The `copy` flag must affect only the replica. Check that the original server is still usable, both before and
+    // after a restart that reloads its append-only file.
     await put(store, 2)
     await store.close()
     await server.kill()

@@ -16,7 +16,7 @@ interface CommandResult {
   readonly status: number | null
 }
 
-/** Runs the simulator CLI from the build in `directory`. */
+/** Runs the simulator CLI. `directory` contains the compiled code to run. */
 function simulate(directory: string, options: readonly string[]): Promise<CommandResult> {
   return new Promise((resolve, reject) => {
     const child = spawn(process.execPath, [join(directory, 'test/sim/main.js'), ...options], { cwd: PROJECT })

@@ -11,7 +11,7 @@ export interface Reply {
 const DEADLINE_MS = 10_000
 const asIs = (bytes: Buffer): Buffer => bytes
 
-/** Sends the frames unchanged on a new stream, and waits until it has ended. */
+/** Opens a stream, sends the frames exactly as given, and waits for the stream to end. */
 export function stream(address: string, path: string, sent: readonly Buffer[], endAfter = Infinity): Promise<Reply> {
   const client = open(address)
   const call = client.makeBidiStreamRequest(path, asIs, asIs, new Metadata(), { deadline: Date.now() + DEADLINE_MS })

@@ -26,7 +26,10 @@ const EXTENSIONS: Readonly<Record<string, ImportFormat>> = {
 
 const SAMPLE_LINES = 20
 
-/** Detects a file's layout from its beginning, or from the whole file if it is short. Throws `UsageError`. */
+/**
+ * Detects a file's layout. `sample` is the beginning of the file, and may be the whole file. Throws `UsageError` if the
+ * content is not in the expected format.
+ */
 export function layoutOf(sample: string, name: string, { format: named, key }: ReadOptions): Layout {
   const format = named ?? EXTENSIONS[extname(name).toLowerCase()]
   const text = sample.trimStart()
@@ -62,7 +65,7 @@ function isFromConsul(text: string): boolean {
  */
 function isJsonLines(text: string, format: ImportFormat | undefined): boolean {
   const lines = text.split('\n', SAMPLE_LINES + 1).filter((line) => line.trim() !== '')
-  // Ignore an incomplete last line, because the sample may end in the middle of it.
+  // The sample may have been cut off mid-line, so do not count its last line as malformed.
   const whole = lines.length > 1 && !isComplete(lines.at(-1) ?? '') ? lines.slice(0, -1) : lines
   return (lines.length > 1 || format === 'jsonl') && 2 * whole.filter(isComplete).length > whole.length
 }
@@ -77,8 +80,9 @@ function isComplete(line: string): boolean {
 }
 
 /**
- * Detects the top-level structure of a JSON file. A single object is normally read as a map of keys to values. It is
- * read as one record instead if a key field was specified, or if it has the fields of an exported entry.
+ * Detects the top-level structure of a JSON file. If the file holds a single object, each property normally becomes an
+ * entry. However, the whole object becomes one entry if it looks like an exported entry, or if the user specified a key
+ * field.
  */
 function shapeOf(text: string, key: string | undefined): Shape {
   const pieces = new JsonPieces('sequence')

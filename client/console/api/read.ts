@@ -12,8 +12,8 @@ export const TIMEOUT_MS = 20_000
 export const OUTAGE_PLACEHOLDER = 'This will load once a majority of the nodes is available again.'
 
 /**
- * Runs a read-only program and returns each field of the response as JSON text. During an outage, the read waits for
- * the cluster to recover, even if it was already in flight when the outage began.
+ * Runs a read-only program and returns each field of the response as JSON text. During an outage, waits for the cluster
+ * to recover. A request that an outage interrupts is sent again afterwards.
  */
 export async function read(
   program: string,
@@ -38,8 +38,8 @@ export async function read(
 }
 
 /**
- * Like `read`, but parses the program's return value. Parsing rounds large ints, so the program must return stored
- * values as text.
+ * Like `read`, but parses the program's return value with `JSON.parse`. Large ints lose precision that way, so the
+ * program must convert stored values to strings before returning them.
  */
 export async function readValue<T>(program: string, parameters: object, signal?: AbortSignal): Promise<T> {
   return JSON.parse((await read(program, parameters, signal)).get('value') ?? 'null')

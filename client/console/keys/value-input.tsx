@@ -14,8 +14,8 @@ import {
 } from './value-text.ts'
 
 /**
- * Loads the editor's code. Call this early, so that the code and the value load in parallel. Otherwise the code starts
- * loading only when the editor is first rendered.
+ * Downloads the editor's code. Call this while the key's value is still being fetched, so that the two requests
+ * overlap. Otherwise the download starts only when the editor is first rendered.
  */
 export const loadEditor = async () => (await import('./value-editor.tsx')).ValueEditor
 

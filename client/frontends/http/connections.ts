@@ -12,8 +12,8 @@ const SHUTDOWN_GRACE_MS = 1_000
 /**
  * Closes connections in two cases:
  *
- * - A connection has been idle for too long, and its client is not waiting for a response. A client that does not read
- *   its response also counts as idle.
+ * - A connection has had no traffic for too long, for example because the client stopped reading a response. The
+ *   connection stays open if the client is waiting for the server.
  * - The server is shutting down. Requests in progress get a grace period, except for event streams, which never finish.
  */
 export function addConnectionCleanup(app: FastifyInstance): void {

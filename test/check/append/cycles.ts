@@ -18,8 +18,8 @@ export interface CycleStep extends Pick<Step, 'kind'> {
 }
 
 /**
- * Returns one short cycle for each strongly connected component, choosing the most severe anomaly. The fewer kinds of
- * edges a cycle has, the more severe it is. An empty result means that a valid order of the operations exists.
+ * Returns one short cycle for each strongly connected component. Cycles with fewer kinds of edges are preferred,
+ * because they indicate more severe anomalies. An empty result means that a valid order of the operations exists.
  */
 export function cyclesOf(graph: Graph): readonly Cycle[] {
   const sccs = components(graph, ALL)
@@ -29,8 +29,8 @@ export function cyclesOf(graph: Graph): readonly Cycle[] {
 }
 
 /**
- * The cycle types to search for, from the most severe anomaly to the least. All are tried first without real-time
- * edges, then with them.
+ * The cycle types to search for, from the most severe anomaly to the least. The search goes through this list twice,
+ * and follows real-time edges only in the second pass.
  */
 const LEVELS: readonly { readonly mask: number; readonly readsOverwritten: 'none' | 'one' | 'any' }[] = [
   { mask: WW, readsOverwritten: 'none' },
@@ -67,8 +67,8 @@ function shortCycle(graph: Graph, scc: readonly number[], mask: number, search: 
 }
 
 /**
- * Finds a cycle that has exactly one `rw` edge. All its other edges must be of a kind in `mask`. Gives up after a
- * limited amount of work, in which case the caller reports a less severe anomaly.
+ * Finds a cycle that consists of exactly one `rw` edge plus edges of the kinds in `mask`. The search stops after
+ * `VISITS_MAX` visits, so it can miss a cycle. The caller then reports a less severe anomaly.
  */
 function cycleWithOneRwEdge(
   graph: Graph,
@@ -124,8 +124,8 @@ class Search {
     let current = [from]
     while (current.length > 0) {
       const following: number[] = []
-      // Edges out of helper nodes add no length, so their targets are appended to `current` and visited by this same
-      // loop.
+      // Helper nodes do not count toward a path's length. A helper's successors therefore belong to the current search
+      // depth, and are appended to `current` while this loop is running.
       for (const node of current) {
         this.visits += 1
         for (let edge = first[node] ?? 0; edge < (first[node + 1] ?? 0); edge += 1) {

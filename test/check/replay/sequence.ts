@@ -3,11 +3,11 @@ import type { Entry, Group } from './entry.ts'
 import { type Rerun, rerun, writesOf } from './run.ts'
 import { State } from './state.ts'
 
-/** A difference between the replay and the recorded history, which stops the replay. */
+/** A difference between the replay and the recorded history. The replay stops at the first difference. */
 export interface Mismatch {
   /**
-   * The index in `Sequence.groups` at which the replay stopped. `entry` either belongs to that group, or is an
-   * unknown-outcome program that was inserted directly before it.
+   * The index in `Sequence.groups` at which the replay stopped. `entry` is either in that group or was inserted just
+   * before the group (see `Sequence.place`).
    */
   readonly at: number
   readonly entry: Entry
@@ -43,7 +43,8 @@ export class Sequence {
   /** For each revision group reached so far, a savepoint for rolling `state` back to just before that group. */
   readonly #savepoints: number[] = [0]
   /**
-   * The index of the group at which `run` resumes. Inserting or removing a program rewinds it to the affected group.
+   * The index of the group at which `run` resumes. When a program is inserted or removed, this index moves back to the
+   * first group affected.
    */
   #next = 0
   readonly #placed: Entry[][]
@@ -57,7 +58,10 @@ export class Sequence {
     return this.#placed
   }
 
-  /** Inserts an unknown-outcome program before group `at`. `before` is its index among the programs inserted there. */
+  /**
+   * Inserts a program with an unknown outcome into the gap before group `at`. A gap can hold several programs, and
+   * `before` is the new program's index within the gap.
+   */
   place(entry: Entry, at: number, before: number): void {
     this.#placed[at]?.splice(before, 0, entry)
     this.#next = Math.min(this.#next, at)
@@ -83,8 +87,8 @@ export class Sequence {
   }
 
   /**
-   * Assigns revisions to the unknown-outcome programs inserted before group `at`, using the highest revisions up to
-   * `last`. Returns undefined if there are not enough unused revisions.
+   * Assigns consecutive revisions, ending with `last`, to the programs that were inserted before group `at`. Returns
+   * undefined if there are not enough unused revisions.
    */
   revisions(at: number, last: number): readonly number[] | undefined {
     const placed = this.#placed[at] ?? []
@@ -113,12 +117,12 @@ export class Sequence {
       this.state.revision = (revisions[index] ?? 1) - 1
       const writes = writesOf(entry, this.state)
       this.runs += 1
-      // Only a program that writes can consume a revision, so it is a mismatch if an inserted program writes nothing.
-      // The search may still fix this by inserting an earlier program that changes what this one reads.
+      // An inserted program occupies a revision, so it must write something. If it does not, report a mismatch. The
+      // caller can then try inserting another program before `entry`, to change what `entry` reads.
       if (writes.size === 0) return mismatchOf(at, entry, { keys: null, difference: WRITES_NOTHING })
       this.state.apply(writes, revisions[index] ?? 0)
     }
-    // Set the state to the preceding revision, so that this group's writer commits at exactly `revision`.
+    // A write commits at `state.revision + 1`, and this group's write must commit at exactly `revision`.
     this.state.revision = revision - 1
     const [writer, rival] = writers
     if (writer !== undefined) {
@@ -148,11 +152,11 @@ export class Sequence {
   }
 
   /**
-   * Whether the result of `entry` can also be explained without the program having written anything. This is possible
-   * if the program uses its own revision to decide whether to write.
+   * Whether `entry` might only have read at `revision`, instead of writing at that revision. Both can explain the same
+   * result if the program uses its own revision to decide whether to write.
    *
-   * To find out, we pretend that a transaction outside the history committed at `revision`, and rerun the program. It
-   * must produce the reported result and write nothing.
+   * To find out, reruns the program as if a transaction outside the history had committed at `revision`. Returns true
+   * if the program then produces the reported result and writes nothing.
    */
   #readsAt(revision: number, entry: Entry): boolean {
     if (!entry.reach.asksRevision) return false
@@ -171,8 +175,8 @@ export class Sequence {
   }
 
   /**
-   * Applies the writes of `writer`, and then checks that every other program in the group reproduces its reported
-   * result without writing.
+   * Replays a group on the assumption that `writer` is the program that wrote at the group's revision. Every other
+   * program in the group must then produce its reported result and write nothing.
    */
   #runWith(at: number, group: Group, writer: Candidate | null): Mismatch | undefined {
     const wrote = writer?.writes ?? NO_WRITES

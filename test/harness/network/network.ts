@@ -46,7 +46,10 @@ export abstract class Network {
   /** Returns the command prefix and server options needed to start a node in this network. */
   abstract launch(address: string): Launch
 
-  /** Must be called directly after a node's process has started, so that its connections can be identified. */
+  /**
+   * Tells the network a node's process id, so that the network can recognize that node's connections. Call this
+   * immediately after starting the process.
+   */
   abstract started(address: string, pid: number): void
 
   abstract close(): Promise<void>

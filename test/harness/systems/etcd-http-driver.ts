@@ -3,8 +3,8 @@ import type { DriverOptions } from '../callers/driver.ts'
 import { type EtcdAnswer, EtcdCallers, type EtcdChannel } from './etcd-callers.ts'
 
 /**
- * The request timeout, in ms. A request that times out is retried on a new connection. Without this, outages would look
- * longer than they are: etcd holds requests while it has no leader, and TCP's retransmission delays grow to seconds.
+ * The request timeout, in ms. A request that times out is retried on a new connection. A long timeout would exaggerate
+ * outages, because etcd holds requests while it has no leader, and TCP's retransmission delays grow to seconds.
  */
 const REQUEST_MS_MAX = 300
 /** Pause in ms after a rejected request, to avoid a tight loop. */
