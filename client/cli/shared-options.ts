@@ -41,7 +41,7 @@ export interface Streams {
   readonly stderr: OutputStream
 }
 
-/** Throws `UsageError` if the user passed any of the options in `names`, which `command` does not support. */
+/** `names` lists the options that `command` does not support. Throws `UsageError` if the user passed any of them. */
 export function rejectOptions(command: string, given: SharedOptions, names: readonly (keyof SharedOptions)[]): void {
   const name = names.find((each) => given[each] !== undefined)
   if (name === undefined) return
@@ -86,8 +86,8 @@ export function createCommandDefiner(
 }
 
 /**
- * Returns the servers and the credentials. The servers come from `--server-ip` or the environment variable, and default
- * to this machine.
+ * Returns the servers and the credentials. The servers come from `--server-ip`, or else from that option's environment
+ * variable. If neither is set, the client connects to this machine.
  */
 export function clusterOf({ serverIp, credentials = PLAIN_CREDENTIALS }: SharedOptions): ClusterAccess {
   const from = serverIp === undefined ? VARIABLES.serverIp : '--server-ip'

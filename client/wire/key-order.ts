@@ -35,8 +35,8 @@ export class PairSorter {
   readonly #starts: number[] = []
   count = 0
   /**
-   * Set when the sort finds two equal keys. No duplicate can be missed: equal keys end up adjacent, and any sort must
-   * compare adjacent keys.
+   * Set when the sort compares two equal keys. This detects every map with a duplicate key: equal keys are neighbours
+   * in the sorted result, and a sort must have compared each pair of neighbours to know their order.
    */
   #hasDuplicate = false
 

@@ -202,7 +202,10 @@ function checkElements(before: number): void {
   if (before >= limits.elementsMax) throw new BeyondLimit('elementsMax', before + 1)
 }
 
-/** Checks that a non-empty list or map may be nested inside `depth` other lists and maps. */
+/**
+ * Throws if the elements of a list or map would exceed the nesting limit. `depth` is the number of containers around
+ * that list or map.
+ */
 function checkDepth(depth: number): void {
   if (depth >= limits.valueNestingMax) throw new BeyondLimit('valueNestingMax', depth + 1)
 }

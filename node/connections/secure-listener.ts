@@ -15,7 +15,7 @@ export interface ListenerTlsOptions {
   readonly isOptional: boolean
   /** Whether clients need a certificate. */
   readonly certifiesClients: boolean
-  /** Called when a connection from this IP address is rejected. */
+  /** Called when a connection is rejected. `ip` is the remote address. */
   readonly onRefused: (ip: string, why: string) => void
 }
 

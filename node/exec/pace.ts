@@ -1,17 +1,17 @@
 /**
- * Estimates how long a request will wait for its response. Every 100 ms, this class measures the time per response and
- * the peak number of concurrent requests.
+ * Estimates how long a request will wait for its response. Every 100 ms, this class measures the average interval
+ * between responses, and the peak number of concurrent requests.
  *
- * The expected wait is the time per response multiplied by the number of requests ahead. That number is capped at the
- * measured peak. Without the cap, measurements under light load would overestimate the wait under heavy load, because a
- * decree with many requests takes hardly longer than a decree with one.
+ * The expected wait is that interval multiplied by the number of requests ahead. However, the multiplier is capped at
+ * the measured peak, because a decree with many requests takes hardly longer than a decree with one. Without the cap,
+ * an interval measured under light load would overestimate the wait under heavy load.
  *
- * The estimate applies to one ballot. A new leader assumes no wait until its first measurement.
+ * Each ballot starts with no measurements, so a new leader initially assumes that there is no wait.
  */
 export class WaitEstimator {
   /** The average interval between responses in the previous measurement period, or 0 before the first measurement. */
   #msPerResponse = 0
-  /** Maximum number of requests in progress in the last period. */
+  /** The peak number of concurrent requests in the previous measurement period. */
   #lastPeak = 0
   /** Counters for the current measurement period. */
   #ms = 0

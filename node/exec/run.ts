@@ -24,7 +24,7 @@ export interface Execution {
   /** Upper bound for the size of the writes in an encoded patch. */
   readonly bytes: number
   /**
-   * The owners that the program deleted, but whose attached keys are left for later transactions to delete. See
+   * Keys that the program deleted, and that still own other keys. Later transactions delete the owned keys. See
    * `RunResult.deferred`.
    */
   readonly deferred?: ReadonlySet<string> | undefined
@@ -36,8 +36,8 @@ export function runWithoutWrites(result: Result): Execution {
 }
 
 /**
- * Runs a program against `view`. If the program commits any writes, it gets the next revision. Otherwise it reports the
- * revision that it read. Lists and maps are returned in encoded form, both in the result and in the writes.
+ * Runs a program against `view`. If the program commits, the result's revision is `view.revision`, plus one if anything
+ * was written. Lists and maps are returned in encoded form, both in the result and in the writes.
  *
  * Program errors are returned as results. Only `StoreError` and `Interrupted` are thrown.
  */
@@ -88,8 +88,8 @@ function mapValues<T>(map: ReadonlyMap<string, T>, change: (value: T) => T): Rea
 }
 
 /**
- * Returns a failure if a parameter is missing or unexpected, otherwise null. Checking this before the program runs
- * keeps the failure from being recorded as the request's result.
+ * Returns a failure if a parameter is missing or unexpected, otherwise null. This lets the caller reject the request up
+ * front. If the program ran and failed instead, the failure would be recorded in the session as the request's result.
  */
 export function parameterFailure(program: Program, given: ReadonlyMap<string, Value>): Failure | null {
   try {

@@ -172,8 +172,8 @@ describe('work that is not charged for value size', () => {
   const VALUE = `"${'x'.repeat(1_000)}"`
 
   /**
-   * Calls `act`, then runs turns and decrees until `isDone` returns true. Returns the largest number of values read in
-   * a single turn.
+   * Calls `act`, then drives the leader until `isDone` returns true. Each iteration simulates one event loop turn and
+   * commits a decree. Returns the largest number of values read in one iteration.
    */
   async function maxReadsPerTurn(leader: TestLeader, act: () => void, isDone: () => boolean): Promise<number> {
     const { get } = leader.view

@@ -16,7 +16,7 @@ export const DEFAULT_HISTORY_BOUNDS: HistoryBounds = { ticksMax: 30_000, bytesMa
 /** What one transaction did to one key. */
 export interface Change {
   readonly key: string
-  /** Undefined if the key did not exist. */
+  /** The key's entry before the transaction, or undefined if the key did not exist. */
   readonly before: PatchEntry | undefined
   /** The new entry, with the transaction's revision. Its value is null if the key was deleted. */
   readonly after: PatchEntry
@@ -26,8 +26,8 @@ export interface Change {
 const CHANGE_BYTES = 256
 
 /**
- * The window closes if more than this many changes are waiting to be added to it. They are added in one synchronous
- * step, which takes about 30 ms at this limit.
+ * The maximum number of changes that may wait to be added to the window. Beyond this limit, the window discards its
+ * history. The limit exists because adding the changes blocks the event loop, for about 30 ms at this size.
  */
 const WAITING_CHANGES_MAX = 100_000
 
@@ -43,11 +43,11 @@ interface Decree {
 const DROPPED: Decree = { revision: 0, tick: 0, bytes: 0, changes: [] }
 
 /**
- * An in-memory log of the changes made by recent transactions. The log and the stored rows together can reconstruct the
- * state at any revision from `start` to `revision`.
+ * Keeps the changes of recent transactions in memory. Together with the stored rows, these changes are enough to
+ * reconstruct the state at any revision from `start` to `revision`.
  *
- * The window must see every decree. Installing a snapshot skips decrees, so it closes the window. `open` then starts an
- * empty one.
+ * The window must see every decree. Installing a snapshot skips decrees, so the window is then closed: it discards its
+ * history and records nothing until `open` is called.
  *
  * The store merges decrees lazily and in any order. The window therefore first collects the patches and the old rows
  * that they replace. Once the store has merged everything, the window replays the patches on the old rows in slot
@@ -69,9 +69,12 @@ export class HistoryWindow implements MergeObserver {
   #waitingChanges = 0
   /** The last slot whose changes have been added to the window. */
   slot = 0
-  /** The oldest revision whose state is known. All later changes are in the window. Infinity while the window is closed. */
+  /**
+   * The oldest revision at which the store's state can be reconstructed, or Infinity while the window is closed. All
+   * later changes are in the window.
+   */
   start = Number.POSITIVE_INFINITY
-  /** The newest revision whose state is known. */
+  /** The newest revision at which the store's state can be reconstructed. */
   revision = 0
 
   constructor(bounds: Partial<HistoryBounds> = {}) {
@@ -129,8 +132,8 @@ export class HistoryWindow implements MergeObserver {
   }
 
   /**
-   * Yields the changes after `revision`, omitting the first `skipped` changes. `revision` must not be before `start`.
-   * Consume the iterator immediately.
+   * Yields the changes after `revision`, omitting the first `skipped` of them. `revision` must be at least `start`.
+   * Consume the iterator synchronously, because it becomes invalid when the window drops old changes.
    */
   *changesAfter(revision: number, skipped = 0): IterableIterator<Change> {
     const first = Math.max(
@@ -210,8 +213,8 @@ function unlessDeleted(entry: PatchEntry | undefined): PatchEntry | undefined {
 }
 
 /**
- * Copies an entry's value if it would keep a much larger buffer alive. The window's memory limit accounts only for the
- * value's own size.
+ * Copies an entry's value if the value is a view of a much larger buffer. Otherwise the window would keep the whole
+ * buffer alive, while counting only the value towards its memory limit.
  */
 function withStandaloneValue(entry: PatchEntry): PatchEntry {
   const value = standalone(entry.value)

@@ -7,15 +7,15 @@ import { toName } from './rows.ts'
 import { type PostgresWatch, postgresWatch, rangeParameters } from './watch.ts'
 
 /**
- * How often to poll the database for changes while any watch is open, in ms. This engine's own writes trigger a poll
- * immediately.
+ * How often to poll the database for changes while any watch is open, in ms. A write through this server also triggers
+ * an immediate poll.
  */
 const POLL_MS = 100
 /** Clients expect at least one heartbeat per second, so this interval is slightly shorter than a second. */
 const HEARTBEAT_INTERVAL_MS = 900
 /**
- * Maximum number of changed keys that a poll fetches. If it reaches this limit, the poll cannot tell which watches are
- * affected, and wakes them all.
+ * Maximum number of changed keys that a poll fetches. A poll that gets this many may have missed some keys, so it wakes
+ * all watches.
  */
 const POLLED_KEYS_MAX = 1_000
 

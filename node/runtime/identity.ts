@@ -18,8 +18,8 @@ export function sha256(text: string): string {
 /**
  * Checks `--node-ips` against the membership stored in the data directory. `self` is this node's stored member record.
  *
- * If the flag lists an address that is not a member, the node logs a warning and uses the stored membership. Throws an
- * Error if the lists differ so much that the data must belong to another cluster.
+ * If the flag contains an address that belongs to no member, the node logs a warning and uses the stored membership.
+ * Throws an Error instead if the mismatch shows that the data belongs to another cluster.
  */
 export function checkMembership(
   { members }: Config,
@@ -31,9 +31,10 @@ export function checkMembership(
   if (unknownAddresses.length === 0) return
   const mismatch = `--node-ips lists ${addresses.join(' ')}, but the data belongs to the cluster of ${known.join(' ')}`
   const hasCommon = known.some((each) => each !== self.address && addresses.includes(each))
-  // If `--node-ips` lists none of the stored peers, the data belongs to another cluster. There are two exceptions: a
-  // single-node cluster has no peers to list, and if this node's address has changed, its peers' addresses may have
-  // changed too.
+  // If `--node-ips` lists none of the stored peers, assume that the data belongs to another cluster, except in two
+  // cases:
+  // - The stored cluster has only one node, so there are no peers to list.
+  // - This node's address has changed, so the peers' addresses may have changed too.
   if (!hasCommon && members.length > 1 && self.address === address) {
     throw new Error(`This data belongs to another cluster: ${mismatch}.`)
   }

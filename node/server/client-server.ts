@@ -75,7 +75,7 @@ export class ClientServer {
 
   readonly countStreams = (): number => this.#clients?.countStreams() ?? 0
 
-  /** Starts listening for clients. Returns a function that counts their connections. */
+  /** Starts listening for clients. Returns a function that reports the current number of client connections. */
   async startListening({ address, connectionsMax, protection, id }: ListenOptions): Promise<() => number> {
     const log = this.#log
     const onFull = () => log.warn({ connections: connectionsMax }, 'connection limit reached; rejecting new clients')
@@ -96,8 +96,8 @@ export class ClientServer {
   }
 
   /**
-   * Closes each client stream after its last response. The caller must then immediately stop the handler that it passed
-   * to `serve`, so that further requests are rejected.
+   * Closes each client stream once its pending requests have been answered. Immediately after calling this method, stop
+   * the handler that was passed to `serve`, so that further requests are rejected.
    */
   endStreams(): void {
     this.#clients?.close()

@@ -17,9 +17,9 @@ export interface DurableStoreOptions extends RecorderOptions {
   /** Whether `close` writes a checkpoint, so that there is no log to replay at the next startup. Default true. */
   readonly checkpointsOnClose: boolean
   /**
-   * Called if the store's files are deleted while it is open. The store then tries to rewrite the files, and passes the
-   * error from each failed attempt to this callback. After a successful rewrite, the store fails with a RewrittenError
-   * and must be reopened.
+   * Called with null when the open store notices that its files have been deleted. The store then tries to rewrite the
+   * files. Each time an attempt fails, this callback is called again with the error. After a successful rewrite, the
+   * store fails with a RewrittenError and must be reopened.
    *
    * If this callback is omitted, the store does not check for deletion.
    */
@@ -33,8 +33,8 @@ export interface DurableStoreOptions extends RecorderOptions {
 const SAVE_RETRY_DELAY_MS = 10_000
 
 /**
- * Opens a store on top of `storage`, which is closed when the store closes or fails to open. `loop` defaults to the
- * real event loop and is overridden only in simulation.
+ * Opens a store on top of `storage`. The storage is closed together with the store, or immediately if opening fails.
+ * `loop` defaults to the real event loop and is overridden only in simulation.
  *
  * Rejects with a StoreError in the same cases as `Storage.open`, and with a WriteError if a write fails.
  */
@@ -121,9 +121,11 @@ export class DurableStore {
   }
 
   /**
-   * Applies the writes atomically, in call order. `view` reflects them when the call returns; the promise resolves when
-   * they are durable. Calls may overlap. A crash may lose the last calls, but if a call survives, so do all earlier
-   * ones.
+   * Applies `writes` as one atomic batch. `view` reflects the batch immediately, and the promise resolves once the
+   * batch is durable.
+   *
+   * Calls may overlap, and their batches are applied in call order. A crash may lose batches that are not yet durable,
+   * but if one batch survives, so do all earlier ones.
    */
   write(writes: readonly (Write | IdentityWrite)[]): Promise<void> {
     return new Promise((resolve, reject) => {
@@ -191,8 +193,10 @@ export class DurableStore {
 
   /**
    * Returns the store's disk usage. This reads no rows but does make system calls, so call it once a second rather than
-   * per request. If `isSettled` is true, a checkpoint is written first. Otherwise, recently deleted or replaced rows
-   * may still be counted.
+   * per request.
+   *
+   * Deleted and replaced rows may count as used space until the next checkpoint. To exclude them, set `isSettled`, and
+   * a checkpoint is written first.
    */
   async measure(isSettled: boolean): Promise<Usage> {
     if (this.#closing !== null) throw closedError(this.#place)
@@ -214,8 +218,8 @@ export class DurableStore {
   }
 
   /**
-   * Handles a storage failure by rejecting the writes in progress and all later writes. The exception is a store whose
-   * files were deleted: it keeps running so that it can save its data.
+   * Handles a storage failure by rejecting the writes in progress and all later writes. However, if a write failed
+   * after the store's files were deleted, the store keeps running so that it can save its data.
    */
   fail(thrown: unknown, again?: RetryWrite): void {
     if (again !== undefined && this.#tolerateFailure(thrown, again)) return
@@ -265,8 +269,8 @@ export class DurableStore {
   }
 
   /**
-   * Rewrites the deleted files, retrying until it succeeds. The new files may lack the latest writes, just as after a
-   * crash. That is safe, because those writes were never acknowledged as durable.
+   * Keeps trying to rewrite the deleted files until an attempt succeeds. The new files may lack the latest writes, just
+   * as after a crash. That is safe, because those writes were never acknowledged as durable.
    */
   async #saveUntilDone(): Promise<void> {
     if (this.#closing !== null || this.#hasFailed) return
@@ -375,8 +379,8 @@ export class DurableStore {
 }
 
 /**
- * Wraps an error in a WriteError. A StoreError keeps its original message: it comes from a read that preceded the
- * write, so describing it as a write failure would be misleading.
+ * Wraps an error in a WriteError. A StoreError means that a read failed before the write began. Its message is
+ * therefore kept unchanged, rather than reworded as a write failure.
  */
 function writeError(place: string, thrown: unknown): WriteError {
   if (thrown instanceof WriteError) return thrown

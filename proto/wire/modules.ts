@@ -12,8 +12,8 @@ export const MODULE_LIMITS = {
   /** Maximum number of modules in a cluster. The summaries of all modules must fit into one response. */
   modulesMax: 256,
   /**
-   * Maximum size of an encoded `StoredModule`, which must fit in one decree. Helpers can count several times toward
-   * this limit, because each exported program includes a copy of the helpers that it uses.
+   * Maximum size of an encoded `StoredModule`. The limit ensures that a module fits in one decree. Each exported
+   * program is stored with a copy of the programs that it calls, so shared code counts several times.
    */
   storedBytesMax: 1024 * 1024,
 } as const
@@ -27,8 +27,8 @@ export const READ_ONLY_PREFIX = 'readonly '
 /**
  * The prefix for calling a stored program that may write, as in `write call bank.transfer`.
  *
- * Within a client session, the prefix is required in order to prevent duplicate writes. Client libraries that predate
- * stored programs mistake a plain `call` for a read. They would retry it under a new request number, so it could run
- * twice.
+ * In a client session, the server rejects a `call` without a prefix. This protects against client libraries that
+ * predate stored programs. Such a library would mistake the call for a read and retry it under a new request number, so
+ * the program could write twice.
  */
 export const WRITE_PREFIX = 'write '

@@ -16,7 +16,10 @@ const HANGS_UP =
 const OTHER_GRPC =
   "does not speak this client's version of the protocol: The server does not implement the method /decree.v1.Store/Session"
 
-/** The expected errors for each kind of non-Decree server, when running a program and when running `client status`. */
+/**
+ * The errors that the client should report for each kind of non-Decree server. `code` and `ofPrograms` apply when the
+ * client runs a program. `ofStatus` is the message from `client status`.
+ */
 const FOREIGN_SERVERS: readonly (readonly [ForeignServerKind, code: string, ofPrograms: string, ofStatus: string])[] = [
   ['http', 'unreachable', NOT_A_NODE, 'the server is not a Decree node'],
   ['silent', 'unreachable', 'did not answer', 'no answer within 1500 ms'],

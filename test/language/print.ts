@@ -27,7 +27,7 @@ import { pickQuote, spellFloat, spellInt, spellString, spellTemplateText } from 
 
 /** A syntax tree and its printed tokens. Parsing the tokens reproduces the tree, however they are spaced. */
 export interface LaidOut {
-  /** The tree. Its positions (`at`) are indexes into `tokens`, and its literal slots are indexes into `literals`. */
+  /** The syntax tree. A node's `at` is an index into `tokens`. A literal's `slot` is an index into `literals`. */
   readonly program: Tree
   readonly literals: readonly Value[]
   readonly tokens: readonly string[]

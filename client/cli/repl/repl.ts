@@ -55,7 +55,9 @@ interface ReplOptions {
 const REMEMBERED_KEYS_MAX = 10_000
 const KEYS_SHOWN = 100
 
-/** Lists the keys with a prefix. Fetches one extra key to detect truncation. */
+/**
+ * Lists the keys that start with `$prefix`. Fetches one more key than is shown, to detect whether the list is cut off.
+ */
 const KEYS_PROGRAM = `keys = [];
 for key, value in scan $prefix limit ${KEYS_SHOWN + 1} { keys = keys + [key]; }
 return keys;`
@@ -69,7 +71,7 @@ class Repl {
   readonly #options: ReplOptions
   readonly #connection: ClusterConnection
   readonly #reader: Reader
-  /** Whether to explain the next program instead of running it. */
+  /** Set by `.explain` without an argument. The next program then goes to `#explain` instead of being run. */
   #explaining = false
   #timing = false
   /** The database keys seen so far, oldest first. Used for tab completion. */
@@ -219,7 +221,7 @@ class Repl {
     return this.#options.session.execute(encodeProgram(text, parameters), mayWrite(text), options)
   }
 
-  /** Prints the lines that `send` returns, or its error. Ctrl-C cancels the request. */
+  /** Calls `send` and prints the resulting lines. If `send` fails, prints the error. Ctrl-C cancels the request. */
   async #request(send: (options: CallOptions) => Promise<readonly string[]>, describe = describeError): Promise<void> {
     const { timeoutMs } = this.#options
     this.#running = new AbortController()
@@ -282,7 +284,7 @@ function setParameter(values: Map<string, Input>, rest: string): string {
   return shown.map(([each, value]) => `$${each} = ${formatValue(encodeValue(value, each), 'spaced')}`).join('\n')
 }
 
-/** The parameters that the program uses. The server rejects a program with unused parameters. */
+/** Selects only the parameters that the program uses, because the server rejects a request with unused parameters. */
 function parametersOf(values: ReadonlyMap<string, Input>, program: string): Parameters {
   const named = parametersIn(program)
   return Object.fromEntries([...values].filter(([name]) => named.includes(name)))

@@ -19,7 +19,7 @@ export function KeyLink({ name }: { readonly name: string }) {
   )
 }
 
-/** Links to the keys that are deleted together with `owner`, if there are any. */
+/** Shows a link to each key that `owner` owns. Deleting `owner` also deletes these keys. */
 export function OwnedKeyLinks({ owner }: { readonly owner: string }) {
   const [shown, setShown] = useState(PAGE_KEYS)
   const query = useMemo(() => new LiveQuery(() => readOwned(owner, shown + 1)), [shown])

@@ -2,8 +2,8 @@ import { setImmediate as turn } from 'node:timers/promises'
 import { vi } from 'vitest'
 
 /**
- * Fakes the clocks and timers, including those of an in-process cluster. The cluster's messages are still delivered
- * without advancing the clock.
+ * Fakes the clocks and timers, including those of an in-process cluster. The cluster keeps delivering messages even
+ * while the fake clock stands still.
  */
 export function fakeTime(): void {
   vi.useFakeTimers({

@@ -26,8 +26,8 @@ export type OutgoingCall = Pick<Stream, 'write' | 'cancel'> & { end(): void }
 /** Ping the server after it has been silent for this long, in ms. */
 const PING_MS = 1_000
 /**
- * The server closes a connection if the client stays silent, so the client must ping even a responsive server. This is
- * the ping interval, counted in `closeWhenSilent` checks (two per second).
+ * The interval between keepalive pings, counted in `closeWhenSilent` checks (two per second). The client sends these
+ * pings even while it is receiving data, because the server disconnects clients that send nothing.
  */
 const CHECKS_PER_PING = 20
 
@@ -48,8 +48,8 @@ export class OutgoingConnection {
       ':method': 'POST',
       ':scheme': access.usesTls ? 'https' : 'http',
       ':authority': address,
-      // Each call overwrites this placeholder. Listing `:path` here fixes its position in the header order, because
-      // pseudo-headers must precede regular headers.
+      // Pseudo-headers must precede regular headers, so reserve a position for `:path` here. Each call fills in the
+      // value.
       ':path': '',
       'content-type': 'application/grpc',
       te: 'trailers',
@@ -94,8 +94,8 @@ export class OutgoingConnection {
   /**
    * Calls the method at `path`. Messages are queued until the connection is ready.
    *
-   * If there may be a proxy between the client and the node, the returned `proxiedBytes` method reports how many bytes
-   * this call has received. It returns undefined if the connection is direct or is not ready yet.
+   * The returned call has a `proxiedBytes` method, for connections that may pass through a proxy. That method returns
+   * the number of bytes received by the call, or undefined if the connection is direct or not ready yet.
    */
   call(path: string, events: CallEvents): OutgoingCall & { proxiedBytes(): number | undefined } {
     let how: Status | undefined
