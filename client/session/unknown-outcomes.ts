@@ -20,7 +20,10 @@ export interface RequestName {
   readonly number: number
 }
 
-/** Parses the `requestId` of an error. Throws `invalid_argument` if it is malformed. */
+/**
+ * Parses a request id such as "7/12", as found in `DecreeError.requestId`. Throws `invalid_argument` if the id is
+ * malformed.
+ */
 export function parseRequestId(id: unknown): RequestName {
   const [, session, number] = (typeof id === 'string' ? /^([1-9]\d{0,14})\/([1-9]\d{0,14})$/.exec(id) : null) ?? []
   if (session === undefined || number === undefined) {
@@ -99,7 +102,10 @@ function compactResult(answer: Conclusion): Conclusion {
   return { $case: 'committed', value: { ...answer.value, ...nothing, reads: [], complete: false } }
 }
 
-/** Copies a result's values. They are views into the response frame, and would keep the whole frame in memory. */
+/**
+ * Copies a result's values out of the response frame, so that keeping the result does not keep the whole frame in
+ * memory.
+ */
 function copyResult<Result extends ProgramResult>(result: Result): Result {
   const { reads, value } = result.value
   const copies = reads.map((read) => ({ key: read.key, value: read.value && unshared(read.value) }))

@@ -35,7 +35,7 @@ export class Window {
     this.#flow.overloaded(sentAtMs, this.#count, performance.now())
   }
 
-  /** Puts the call in the queue. It does not count as in flight any more. */
+  /** Queues a call. If the call was in flight, this frees its place in the window. */
   enqueue(call: SessionCall): void {
     this.#leave(call)
     this.#queue.add(call)
@@ -49,8 +49,11 @@ export class Window {
   }
 
   /**
-   * Admits and returns the next queued call, or undefined if none fits. After an overload, skips calls that would
-   * probably miss their deadlines. Use `takeLate()` to collect the skipped calls.
+   * Takes the next call from the queue, counts it as in flight, and returns it. Returns undefined if the queue is empty
+   * or the window has no room.
+   *
+   * After an overload, skips calls that would probably miss their deadlines. Use `takeLate()` to collect the skipped
+   * calls.
    */
   next(): SessionCall | undefined {
     if (this.#queue.size === 0) return undefined
@@ -72,8 +75,8 @@ export class Window {
 
   /**
    * Whether the call would probably miss its deadline because of an overload. A call is late if its remaining time is
-   * less than twice the current response time. This threshold is capped at half the call's timeout, so that calls with
-   * short timeouts are still sent.
+   * less than twice the current response time. However, a call is never late in the first half of its timeout, so that
+   * calls with short timeouts are still sent.
    */
   #isLate(call: SessionCall): boolean {
     return (
@@ -97,7 +100,10 @@ export class Window {
     return Math.ceil(this.#flow.answerMs)
   }
 
-  /** Removes a call that has settled or is entering a long backoff. Returns whether it was in flight. */
+  /**
+   * Removes a call that has finished, or that must wait a long time before a retry. Returns whether the call was in
+   * flight.
+   */
   remove(call: SessionCall): boolean {
     if (this.#queue.size > 0) this.#queue.delete(call)
     return this.#leave(call)

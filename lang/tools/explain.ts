@@ -21,9 +21,12 @@ export interface Measure {
 
 /** The result of statically analyzing a program and its callees. */
 export interface Behaviour extends KeySets {
-  /** False if the program can never write, regardless of the stored data. */
+  /** Whether the program might write. If false, the program is guaranteed to be read-only. */
   readonly canWrite: boolean
-  /** The parameters in source order, without `$`. If `isKey` is set, the value is validated as a key before the run. */
+  /**
+   * The parameters in source order, without `$`. `isKey` means that the argument must be a valid key, and is checked
+   * before the program runs.
+   */
   readonly parameters: readonly { readonly name: string; readonly isKey: boolean }[]
   /** The variables in the order of their first use. */
   readonly variables: readonly string[]
@@ -31,16 +34,16 @@ export interface Behaviour extends KeySets {
   readonly cost: CostEstimate & { readonly max: number }
 }
 
-/** What is known about a program without running it. For a module, it covers all exported programs together. */
+/** What is known about a program without running it. The explanation of a module combines all its exported programs. */
 export interface Explanation extends Behaviour {
   /**
    * The canonical form of the program, with `‹string›`, `‹int›` and `‹float›` in place of literals. Programs that
-   * differ only in literals, comments and spacing have the same shape, which servers parse once.
+   * differ only in literals, comments and spacing have the same shape. A server needs to parse each shape only once.
    */
   readonly shape: string
   /** Warnings about probable mistakes, in source order. */
   readonly notes: readonly Note[]
-  /** The size of the text in UTF-8. */
+  /** The size of the source code, in UTF-8 bytes. */
   readonly bytes: Measure
   readonly tokens: Measure
   readonly nesting: Measure
@@ -126,7 +129,8 @@ function measure(text: string, { tokens, nesting }: Scanned, kind: 'program' | '
 const ANY_KEYS = { keys: [], parameters: [], computed: true }
 
 /**
- * Worst-case assumptions for a stored program. It cannot be analyzed here, because its source is stored in the cluster.
+ * The worst-case behaviour, which is assumed for a call to a stored program. A real analysis is impossible, because
+ * only the cluster has that program's source code.
  */
 const UNKNOWN: Behaviour = {
   canWrite: true,

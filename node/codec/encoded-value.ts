@@ -10,8 +10,9 @@ import { asBuffer } from './records.ts'
 import { ValueReader } from './value-reader.ts'
 import { writeValue } from './value-writer.ts'
 
-// Outside of a running program, nodes keep every non-empty list and map as an `EncodedValue`. A value is validated once, by
-// `readUntrusted`. After that, requests, patches, rows and results only copy its bytes.
+// Outside of a running program, a node keeps every non-empty list and map as an `EncodedValue`. `readUntrusted`
+// validates a value when it arrives. After that, the node copies the bytes into patches, rows and results without
+// decoding them.
 
 /** A list or map in its canonical encoding (see canonical.ts). */
 class EncodedValue extends Encoded {
@@ -19,8 +20,8 @@ class EncodedValue extends Encoded {
   readonly #start: number
   readonly #end: number
   /**
-   * The greatest depth at which this value is known to fit within the nesting limit. It lets `fitsAt` skip repeated
-   * checks.
+   * Caches the result of `fitsAt`: this value can be placed inside this many levels of lists or maps without exceeding
+   * the nesting limit.
    */
   #depth: number
   readonly #onOpen: ((bytes: number) => void) | undefined
@@ -99,7 +100,7 @@ function isContainer({ source, pos }: WireReader, end: number): boolean {
   return (source[pos] === ValueTag.list || source[pos] === ValueTag.map) && end - pos > 2
 }
 
-/** Reads the value between the reader's position and `end`. The result keeps no reference to the source. */
+/** Reads the value between the reader's position and `end`. The result keeps no reference to the reader's buffer. */
 export type ReadValue = (reader: WireReader, end: number) => Value
 
 /**
@@ -135,9 +136,9 @@ export function readTrusted(reader: WireReader, end: number): Value {
 }
 
 /**
- * Returns a variant of `readTrusted` for reading long-lived values from a single source buffer. The values share one
- * copy of that buffer. Separate copies would waste memory: Node allocates small buffers from shared blocks, so each
- * small value could keep a whole block alive.
+ * Returns a variant of `readTrusted` for reading many long-lived values from one buffer. The values share a single copy
+ * of that buffer. Separate copies would waste memory, because Node.js allocates small buffers from shared blocks, and
+ * each small value could keep a whole block alive.
  */
 export function longLivedValueReader(): ReadValue {
   let copy: Buffer | undefined
@@ -150,15 +151,18 @@ export function longLivedValueReader(): ReadValue {
   }
 }
 
-/** Decodes a `decree.v1.Value` that a node has written. A list or map shares its memory with `bytes`, which must not change. */
+/**
+ * Decodes a trusted `decree.v1.Value`, meaning one that a node encoded. Do not modify `bytes` afterwards, because a
+ * returned list or map still refers to that memory.
+ */
 export function trustedValue(bytes: Uint8Array): Value {
   const reader = new WireReader(bytes)
   return isContainer(reader, bytes.length) ? new EncodedValue(asBuffer(bytes)) : readScalar(reader, bytes.length)
 }
 
 /**
- * Copies a value if it is a view into a much larger buffer, such as a whole decree. Otherwise the value would keep that
- * buffer in memory.
+ * Prevents a value from keeping a much larger buffer in memory, such as a whole decree. Returns a copy if the value is
+ * a view into such a buffer, and the value itself if it is not.
  */
 export function standalone(value: Value): Value {
   const bytes = value instanceof EncodedValue ? value.bytes : value

@@ -27,12 +27,13 @@ export type FormStep =
   | { readonly type: 'trouble'; readonly why: string }
 
 /**
- * Bootstraps a cluster from a list of addresses on first start. Like the core, it is deterministic and does no I/O.
+ * Bootstraps a cluster from a list of addresses on first start. Like the core, this class is deterministic and does no
+ * I/O.
  *
- * Each node learns the id of the node at each address. Once it knows all the ids, it durably **pledges** to form a
- * cluster with exactly these members, and no other cluster. The cluster is formed when all members have made the same
- * pledge. Without pledges, a node that loses its disk during bootstrap could end up in two clusters: one with
- * acknowledged data, and an empty one.
+ * Each node first learns the id of the node at each address. It then writes a **pledge** to disk: a promise to form a
+ * cluster only with exactly these members. The cluster is formed when all members have made the same pledge. Without
+ * pledges, a node that loses its disk during bootstrap could end up in two clusters: one with acknowledged data, and an
+ * empty one.
  */
 export class Formation {
   readonly #id: NodeId
@@ -136,8 +137,8 @@ export class Formation {
   }
 
   /**
-   * Handles the discovery of an existing cluster. This node belongs to the cluster if it is a founding member (its
-   * pledge matches) or was added later.
+   * Handles the discovery of an existing cluster. This node joins if `config` lists it, or if it pledged to form that
+   * cluster.
    */
   #join(config: Config): FormStep {
     const isIncluded = membersAndLearner(config).some(({ id }) => id === this.#id)

@@ -10,7 +10,7 @@ export interface LatencyReport {
   readonly distances: ReadonlyMap<string, number>
 }
 
-/** A handoff must reduce call latency by both an absolute amount (`GAIN_MS_MIN`) and a fraction (`GAIN_MIN`). */
+/** Moving the leader must reduce the mean call latency by at least 5 ms and by at least 20%. */
 const GAIN_MS_MIN = 5
 const GAIN_MIN = 0.2
 /** A node must be the best candidate in this many consecutive checks (one per second) before it is made leader. */
@@ -25,7 +25,9 @@ const CALLS_MIN = 10
  * trip to the leader plus the leader's round trip to a majority.
  */
 export class Placement {
-  /** For each node, the round-trip time from the caller to that node, summed over all recent calls. */
+  /**
+   * For each node, the total round-trip time that the recent calls would have had if they had been sent to that node.
+   */
   #sums = new Map<NodeId, number>()
   #calls = 0
   #candidate: NodeId | null = null
@@ -72,8 +74,8 @@ export class Placement {
   }
 
   /**
-   * Discards the statistics. Call this while another node leads: a follower does not see the leader's callers, so its
-   * statistics would be misleading.
+   * Discards the statistics. Call this while this node is a follower. A follower's statistics would be misleading,
+   * because they omit the clients that call the leader.
    */
   reset(): void {
     this.#sums.clear()

@@ -20,8 +20,8 @@ const BEHIND_SLOTS_MIN = 16
 const LEADERLESS_TICKS = 300
 
 /**
- * Logs a node's events for operators. Planned handoffs happen every few seconds and are logged at `debug` level;
- * unplanned changes at `info` or above.
+ * Logs a node's events for operators. Planned leader handoffs are logged at `debug` level, because they happen every
+ * few seconds. Unplanned leader changes are logged at `info` level or above.
  */
 export class EventLog {
   readonly #log: Log
@@ -115,7 +115,9 @@ export class EventLog {
     if (address !== undefined && this.#lost.delete(address)) this.#log.info({ peer: address }, 'a lost peer is back')
   }
 
-  /** Logs, once per sender, that a node belongs to another cluster and that its messages are ignored. */
+  /**
+   * Logs that messages from `who` are ignored because they come from another cluster. Each sender is logged only once.
+   */
   onForeignNode(who: string, cluster: string): void {
     if (this.#foreignNodes.has(who) || this.#foreignNodes.size >= FOREIGN_NODES_MAX) return
     this.#foreignNodes.add(who)

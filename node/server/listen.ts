@@ -5,7 +5,8 @@ import type { NodeServer } from '../connections/index.ts'
 import { reasonOf } from '../shared/reason.ts'
 
 /**
- * How long to wait for the host name to resolve: a container's name may become known only after the node has started.
+ * How long to wait for this node's host name to resolve. The wait is needed because a container's DNS record may appear
+ * only after the node has started.
  */
 const RESOLVE_TIMEOUT_MS = 5_000
 const RESOLVE_RETRY_MS = 200
@@ -34,7 +35,7 @@ async function waitForHostName(host: string): Promise<void> {
   }
 }
 
-/** The error message for a failed attempt to listen, with advice. */
+/** Explains why the server cannot listen on `address`, and suggests a fix where possible. */
 function describeListenError(address: string, error: unknown): string {
   const { code } = error as NodeJS.ErrnoException
   if (code === 'EADDRINUSE') {

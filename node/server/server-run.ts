@@ -23,7 +23,9 @@ import { SyncTimes } from './sync-times.ts'
 
 /** How often a starting server checks for a leader, in ms. */
 const LEADER_POLL_MS = 50
-/** How long to wait for PostgreSQL at startup, in ms. The database may be starting at the same time. */
+/**
+ * How long to wait for PostgreSQL at startup, in ms. The timeout is long because PostgreSQL may still be starting too.
+ */
 const DATABASE_CONNECT_TIMEOUT_MS = 20_000
 
 /** Why a server cannot continue. */
@@ -248,7 +250,10 @@ export class ServerRun {
     this.#deletedFiles = { timeMs: this.#deletedFiles?.timeMs ?? Date.now(), saved: false, why }
   }
 
-  /** Restarts the node in this process after its deleted files have been restored. */
+  /**
+   * Restarts the node without exiting the process. This is the last step in recovering from deleted data files, and
+   * runs once the files have been rewritten.
+   */
   async #restart(timeMs: number): Promise<void> {
     this.#deletedFiles = { timeMs, saved: true, why: '' }
     this.#log.warn({}, 'the deleted files were rewritten; restarting the node')

@@ -72,7 +72,10 @@ export class Overlay<T extends { readonly slot: number }> {
     this.#frozen = null
   }
 
-  /** The live rows in the range, ordered as by `SortedKeys.scan`. Do not call `set` while iterating. */
+  /**
+   * Returns the live rows in `range`, sorted by key in the direction that `range` specifies. Do not call `set` while
+   * iterating.
+   */
   living(...range: ScanRange): Iterable<Keyed<T>> {
     return this.#scan(false, range)
   }
@@ -105,7 +108,10 @@ class Generation<T> {
   readonly stored = new Set<string>()
   hiding = 0
   readonly #isDead: (value: T) => boolean
-  /** The keys are sorted as they arrive, because sorting them all for the first scan would block the event loop. */
+  /**
+   * The keys of the live rows. They are kept sorted at all times, because sorting them all at once when a scan begins
+   * would block the event loop.
+   */
   readonly #living = new SortedKeys([])
   readonly #dead = new SortedKeys([])
 

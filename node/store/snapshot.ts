@@ -58,9 +58,13 @@ export function takeSnapshot(
   return {
     /** The snapshot includes every slot up to this one. */
     complete: storedThrough,
-    /** Describes the snapshot's state. Throws an Error if it cannot be read. */
+    /**
+     * Returns the snapshot's metadata, such as its slot and revision. Throws an Error if the metadata cannot be read.
+     */
     state,
-    /** Reads one chunk of the snapshot. Like `DurableStore.chunk`, but does not filter the rows by slot. */
+    /**
+     * Reads one chunk of the snapshot. Unlike `DurableStore.chunk`, this method cannot skip the rows from older slots.
+     */
     chunk: async (cursor: string, bytesMax: number) => read(readChunk(rows, view, 0, positionOf(cursor), bytesMax)),
     /**
      * Computes a SHA-256 hash of all entries and sessions in key order, excluding tombstones. Equal states have equal
@@ -68,14 +72,15 @@ export function takeSnapshot(
      */
     hash: () => read(hashRows(rows)),
     /**
-     * Yields the encoded entries (`EntryRow`) in chunks, in key order. Each chunk takes about 1 ms to read, may be
-     * empty, and must be consumed in the same event loop turn. Throws an Error if the snapshot contains changes that
-     * are newer than its slot, or if the store is closed.
+     * Yields the encoded entries (`EntryRow`) in chunks, in key order. A chunk takes about 1 ms to read, and may be
+     * empty. Finish using each chunk before returning to the event loop.
+     *
+     * Throws an Error if the store is closed, or if the snapshot contains changes made after `state().slot`.
      */
     *entries(): Iterable<readonly Row[]> {
-      // An abandoned transfer from another node may have left rows that are newer than this snapshot's slot. `upTo`
-      // throws on such rows. A newer deletion would show up only as a tombstone, so check the tombstones before
-      // yielding any entries.
+      // If this node stopped partway through catching up from a peer, some rows may be newer than `slot`. The snapshot
+      // is then inconsistent, so `upTo` throws. Check the tombstones first, because a newer deletion leaves no trace in
+      // `entries`.
       const { slot } = state()
       for (const _ of upTo(slot, 'deletedEntries')) yield []
       yield* upTo(slot, 'entries')

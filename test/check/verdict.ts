@@ -1,9 +1,9 @@
 /** The result of checking a history. */
 export interface Verdict {
-  /** The value `unknown` means that the checker could not decide, and must not be treated as valid. */
+  /** Whether the history is valid, or `unknown` if the checker could not decide. Never treat `unknown` as a pass. */
   readonly valid: boolean | 'unknown'
   readonly findings: readonly Finding[]
-  /** Counts of what was checked, by name. */
+  /** Statistics for the report: how many items of each kind the checkers examined. */
   readonly counted: Readonly<Record<string, number>>
 }
 

@@ -97,7 +97,8 @@ describe('three processes', () => {
   })
 
   it('prevent write skew on scanned ranges', async () => {
-    // Two people are on call, and each may leave if the other is still there. Exactly one must remain.
+    // Two people are on call, and both try to go off call at the same time. Each may do so only if the other stays, so
+    // exactly one must succeed.
     for (let round = 0; round < 20; round += 1) {
       await db.run('put "on/ann" 1; put "on/ben" 1;')
       const left = await Promise.all(

@@ -12,8 +12,8 @@ import { leaderOf } from '../support/status.ts'
 import { waitFor } from '../support/wait.ts'
 
 /**
- * The number of entries to import. Even on a fast machine, the import must still be running when the test kills a
- * process.
+ * The number of entries to import. It is large so that, even on a fast machine, the import is still running when the
+ * test kills a process.
  */
 const ENTRIES = 20_000
 /**
@@ -38,7 +38,7 @@ function writeTable(): string {
   return file
 }
 
-/** Runs the CLI client in this process, which is much faster than spawning it. */
+/** Runs the CLI client inside the test process, because spawning a child process is much slower. */
 function client(cluster: ProcessCluster, ...args: readonly string[]): ReturnType<typeof runClient> {
   return runClient(['--server-ip', cluster.addresses.join(), ...args])
 }

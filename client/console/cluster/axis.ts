@@ -2,8 +2,8 @@ const MULTIPLES = [1, 2, 5, 10, 20, 50, 100, 200, 500]
 const STEPS_MAX = 4
 
 /**
- * Returns axis ticks at round numbers from 0 to at least `max`. `base` is the ratio between units: 1,024 for bytes,
- * otherwise 1,000.
+ * Returns axis ticks at round numbers from 0 to at least `max`. Pass a `base` of 1,024 for an axis in bytes, so that
+ * the ticks are round in KiB or MiB. Otherwise pass 1,000.
  */
 export function ticksUpTo(max: number, base: number): number[] {
   for (let unit = 1; ; unit *= base) {

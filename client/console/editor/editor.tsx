@@ -59,8 +59,8 @@ export function Editor({ class: look, text, onChange, features, marks }: EditorP
     editor.current = view
     return () => view.destroy()
   }, [])
-  // Use a layout effect, so that the editor is updated before the next keystroke. An ordinary effect could run after
-  // that keystroke and overwrite it with stale text.
+  // Use a layout effect, so that the editor is updated before the next keystroke. An ordinary effect could run later
+  // and erase what the user has just typed.
   useLayoutEffect(() => {
     const view = editor.current
     if (view === null || text === known.current) return

@@ -4,7 +4,7 @@ import { clockText } from '../ui/format.ts'
 import { Table } from '../ui/table.tsx'
 import type { Line } from './lines.ts'
 
-/** Values are truncated to this length. The user can click the key to see the full value. */
+/** The list shows at most this many characters of a value. The user can click the key to see the full value. */
 const SHOWN_MAX = 200
 
 const COLUMNS = [

@@ -74,8 +74,8 @@ export async function serveJson(request: IncomingMessage, response: ServerRespon
     }
     const method = methods.get(PATHS[path] ?? '')
     if (method === undefined) throw unknownMethod(path)
-    // Keep the request stream open when iteration stops. Otherwise a malformed request would close the connection
-    // before the client receives the error response.
+    // By default, Node.js destroys the request stream if we stop reading it early, for example on malformed JSON.
+    // Disable that behaviour, because the connection must stay open for the error response.
     const requests = parseRequests(request.iterator({ destroyOnReturn: false }), method.requestType)
     const { value: first = method.requestType.fromJSON({}) } = await requests.next()
     isStream = method.answer === undefined
@@ -110,8 +110,8 @@ export async function serveJson(request: IncomingMessage, response: ServerRespon
 const JSON_HEADERS = { 'content-type': 'application/json' } as const
 
 /**
- * Checks the cluster's health by running an empty program. An authorization error also counts as healthy, because load
- * balancers send no access token.
+ * Checks the cluster's health by running an empty program. Load balancers send no access token with their health
+ * checks, so the check also passes if the cluster responds with `not_allowed`.
  */
 function responds(call: EtcdCall): Promise<boolean> {
   return run(call, '').then(

@@ -114,8 +114,8 @@ export class LoneCluster {
   }
 
   /**
-   * Proposes the current batch, or returns false if there is none. Set `isLearnedByAll` to simulate sending the votes
-   * to all members, not just to the leader.
+   * Proposes the current batch, or returns false if there is none. Normally, members send their Paxos votes only to the
+   * leader. Set `isLearnedByAll` to simulate a proposal for which they send the votes to every member.
    */
   propose(isLearnedByAll = false): boolean {
     const batch = this.executor.takeBatch(false, isLearnedByAll)
@@ -132,7 +132,9 @@ export class LoneCluster {
     this.executor.turn(this.nowMs)
   }
 
-  /** Runs turns and decrees until no work is left. Returns the number of turns. */
+  /**
+   * Runs the executor and commits its batches until no work is left. Returns the number of simulated event loop turns.
+   */
   finish(): number {
     let turns = 0
     for (; this.executor.wantsTurn || this.executor.hasBatch; turns += 1) {

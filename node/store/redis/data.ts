@@ -12,8 +12,8 @@ import { LOG, tableKey } from './scripts.ts'
 const ROWS_PER_CALL_INITIAL = 10
 const ROWS_PER_CALL_MAX = 1_000
 /**
- * Target reply size. Fewer rows are fetched per call when they are large, because fetching a thousand 2 MiB rows would
- * time out.
+ * The target size of an `HSCAN` reply. The number of rows per call is adjusted to meet this target, because fetching a
+ * thousand 2 MiB rows at once would time out.
  */
 const TARGET_REPLY_BYTES = 4 * 2 ** 20
 /** Number of log records fetched per call. The log is read in pages because it can be up to 64 MiB. */
