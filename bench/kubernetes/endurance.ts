@@ -188,7 +188,7 @@ async function runMinute(
   )
 
   const fault = faults[(number - 1) % faults.length] ?? 'none'
-  // The `kill` fault spares the first node, so that this node's memory usage can be tracked over a longer period.
+  // Never kill the first node. A restart would reset its memory usage, and so hide any gradual growth.
   const index = fault === 'kill' ? 1 + (Math.floor((number - 1) / faults.length) % 2) : number % addresses.length
   const replicas = 1 + (number % 5)
   await cluster.client().send('PATCH', `${DEPLOYMENTS}/web`, { spec: { replicas } })

@@ -74,16 +74,16 @@ export class RenewableSession implements Connection {
   /** Runs a program, and retries with a new token if the current one is rejected. `renewals` counts those retries. */
   async execute(program: Program, mayWrite: boolean, options: CallOptions = {}, renewals = 0): Promise<ProgramResult> {
     const beganMs = performance.now()
-    // Refresh the token in the background, so that we normally have a new token before the current one expires. Errors
-    // can be ignored here. If the server later rejects the token, we refresh it again and report any error then.
+    // Fetch a new token in the background, before the current one expires. It is safe to ignore a failure here. Once
+    // the server rejects the old token, the client fetches a token again and reports any error then.
     if (beganMs - this.#tokenRequestedAtMs > LIMITS.tokenMs) this.#refreshToken().catch(() => {})
     const { routes } = this
     try {
       return await this.#session.execute(program, mayWrite, options)
     } catch (error) {
       if (!(error instanceof DecreeError) || error.outcome !== 'none') throw error
-      // Also retry if the session was closed because the token changed. Calling a stored program can take two requests.
-      // The old session is idle between them, so it may close before the second one starts.
+      // Also retry if a token change closed the session in the middle of this call. That can happen because a call to a
+      // stored program may take two requests. Between the two, the old session looks idle and may be closed.
       const wasRetired = error.code === 'closed' && routes !== this.routes
       if (error.code !== 'not_allowed' && !wasRetired) throw error
       if (renewals === RENEWALS_MAX) throw error

@@ -124,8 +124,8 @@ export class Session implements StreamOwner {
   }
 
   /**
-   * Returns the outcome of an abandoned request, if this session knows it or is already querying it. Works even after
-   * `close`.
+   * Returns the outcome of a request that this session gave up on. Returns undefined unless the outcome is already
+   * known or a query for it is in progress. Works even after `close`.
    */
   trackedOutcome({ session, number }: RequestName, options: CallOptions = {}): Promise<Conclusion> | undefined {
     return this.#unknown.find(`${session}/${number}`, options)
@@ -206,9 +206,9 @@ export class Session implements StreamOwner {
     for (const call of this.#calls) {
       if (!call.stopWaitingOn(stream)) continue
       if (!arrived) call.forgetCopy()
-      // Fail the call once every server has rejected this client, even if an attempt is still in flight. Waiting for
-      // all attempts would not work: if rejections are slow, the client sends a new attempt before the previous one
-      // fails.
+      // Fail the call once every server has rejected this client, even if an attempt is still in flight. When servers
+      // are slow to reject, each attempt starts before the previous one fails, so some attempt would always be in
+      // flight.
       const isRefused = fatal && call.recordRejection(stream, this.routes.all)
       // Keep waiting if the request is still in flight to another server.
       if (call.isInFlight && !isRefused) continue
@@ -219,7 +219,7 @@ export class Session implements StreamOwner {
     if (fatal) this.#onConnect(error)
   }
 
-  /** Starts a call. Throws if it cannot be started, which rejects the caller's promise. */
+  /** Starts a call, or throws if that is not possible. Callers turn the exception into a rejected promise. */
   #begin(start: CallStart, { timeoutMs = LIMITS.timeoutMs, signal }: CallOptions): void {
     checkTimeout(timeoutMs)
     if (this.isClosed) throw new DecreeError('closed', 'the connection is closed')
@@ -254,7 +254,7 @@ export class Session implements StreamOwner {
     this.#removeCall(call)
   }
 
-  /** Sends queued calls until the in-flight limit is reached, and fails those that have run out of time. */
+  /** Sends queued calls until the in-flight limit is reached. Also fails any queued call that has run out of time. */
   #pump(): void {
     if (this.isClosed || this.#window.isEmpty) return
     for (let call = this.#window.next(); call !== undefined; call = this.#window.next()) {
@@ -340,8 +340,8 @@ export class Session implements StreamOwner {
    * Releases the call's sequence number if the call is not in flight and has had no effect. Holding the number would
    * force the cluster to retain the results of all later calls.
    *
-   * A query for the outcome of an abandoned call is an exception. It holds that call's number on purpose, so that the
-   * cluster does not discard the result.
+   * Does nothing if `call` is a query for the outcome of an abandoned call. Such a query deliberately holds the
+   * abandoned call's number, so that the cluster does not discard the result.
    */
   #releaseNumber(call: SessionCall): void {
     if (call.isInFlight || this.#unknown.open.has(call)) return
@@ -352,7 +352,7 @@ export class Session implements StreamOwner {
   }
 
   #redirected(call: SessionCall, stream: Stream, { address, proposed }: Redirect): void {
-    // A redirected request was definitely not executed, unless the server had already proposed it in a decree.
+    // If the server did not propose the request in a decree, this attempt cannot take effect.
     if (!proposed) call.forgetCopy()
     const known = this.routes.find(address)
     if (known?.isUnreachable === true && stream.requestForwarding()) return this.#send(call, stream)
@@ -368,16 +368,17 @@ export class Session implements StreamOwner {
   }
 
   /**
-   * Updates the routing after a successful response, which shows that the server is the leader or forwards requests to
-   * it. `call` is undefined if another server has already answered the request.
+   * Updates the routing after a successful response. Such a response shows that the server either is the leader or
+   * forwards requests to the leader. `call` is undefined if another server has already answered the request.
    */
   #onLeaderResponse(stream: Stream, call?: SessionCall): void {
     this.#backoff.succeeded()
-    // Measure latency only on first attempts. A retry may be answered from a recorded result, which is misleadingly
-    // fast.
+    // Measure latency only on first attempts. A retry can be misleadingly fast, because the server may just return a
+    // recorded result.
     if (call?.tries === 0) stream.waitMs.add(stream.heardAtMs - call.sentAtMs)
     const { isLeaderKnown, leader, home } = this.routes
-    // Treat the responding server as the leader, unless the client is already using its preferred (`home`) server.
+    // Send future calls to the server that responded. However, if the client already treats its preferred server
+    // (`home`) as the leader, stay with that server.
     if (!isLeaderKnown || (leader !== stream && leader !== home)) this.#follow(stream.address)
   }
 
@@ -411,7 +412,8 @@ export class Session implements StreamOwner {
     const { error, isRecord } = convertFailure(call, code, failed)
     if (!isRecord || call.kind.$case !== 'outcome') return this.#fail(call, error)
     this.#removeCall(call)
-    // This call is an outcome query. `cancelled` means that the original request will never be executed.
+    // This call asked for the outcome of an earlier request. The answer `cancelled` means that the earlier request will
+    // never be executed.
     call.resolve(error.code === 'cancelled' ? { $case: 'not_executed' } : { $case: 'failed', error })
   }
 

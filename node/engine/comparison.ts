@@ -10,11 +10,11 @@ type State = Core['state']
 type Chunk = Extract<MessageBody, { type: 'syncChunk' }>
 type Request = Extract<MessageBody, { type: 'syncRequest' }>
 
-/** Ticks to pause between comparing one chunk and the next: 1 s. */
+/** By default, the comparison pauses for one second after each chunk. */
 const CHUNK_INTERVAL_TICKS = 100
 /**
- * Timeout for a chunk request, as a multiple of the interval between chunks. It allows time for the peer to checkpoint
- * before responding.
+ * The timeout for a chunk request, as a multiple of the interval between chunks. The timeout is generous because the
+ * peer may have to write a checkpoint before responding.
  */
 const REQUEST_TIMEOUT_FACTOR = 10
 /**
@@ -22,20 +22,23 @@ const REQUEST_TIMEOUT_FACTOR = 10
  * rate-limited because each forces the peer to checkpoint, and a delete-heavy workload would trigger them constantly.
  */
 const RECHECK_INTERVAL_FACTOR = 20
-/** How long a recheck waits for both nodes to catch up before it is abandoned, in ticks. */
+/**
+ * Before rechecking a chunk, this node must catch up with the cluster. If that takes more than this many ticks, the
+ * recheck is abandoned.
+ */
 const RECHECK_TICKS_MAX = 1_000
 /**
- * If a chunk has more rows than this, the pause after it is extended. Many small rows take longer to compare than a few
- * large ones.
+ * If a chunk has more rows than this, the following pause grows in proportion, because many small rows take longer to
+ * compare than a few large ones.
  */
 const ROWS_PER_INTERVAL = 1_000
-/** Bytes read per chunk in a single-node cluster. */
+/** The chunk size that a node uses when it has no peers and only checks its own records for damage. */
 const CHUNK_BYTES = 64 * 1024
 /** Lowest nonce for comparison requests. The consensus core uses smaller nonces, so the two never collide. */
 const NONCE_MIN = 2 ** 52
 
 export interface ComparisonOptions extends Pick<EngineOptions, 'id' | 'log' | 'merged' | 'seed'> {
-  /** Ticks between chunks. Default 100. */
+  /** How long to pause after comparing each chunk, in ticks. Default 100. */
   readonly restTicks?: number | undefined
 }
 
@@ -43,7 +46,8 @@ export interface ComparisonHost extends Pick<EngineHost, 'nowMs' | 'wallClockMs'
   send(to: NodeId, body: MessageBody): void
   /**
    * Whether the store is in the middle of applying a decree. The comparison waits in that case, because reading rows
-   * would force the store to finish synchronously. Default: false.
+   * would force the store to apply the rest of the decree synchronously. If this method is omitted, the comparison
+   * never waits.
    */
   isMerging?(): boolean
   /** Calls `done` once the current state is in the on-disk tables. */
@@ -64,7 +68,10 @@ interface Recheck {
   readonly through: string
   readonly unclear: ReadonlyMap<string, UnequalRow>
   readonly untilTick: number
-  /** An upper bound on the slots chosen before the first check (see `ChosenBound`); null until it is known. */
+  /**
+   * The highest slot that may have been chosen before the first check, or null if that slot is not known yet. See
+   * `ChosenBound`.
+   */
   bound: number | null
 }
 
@@ -137,12 +144,15 @@ export class Comparison {
     if (member !== undefined) this.#requestChunk(member, this.#beginChunk(), 0)
   }
 
-  /** Called when a member responds to a ping. */
+  /** Handles a member's response to a ping. A pending recheck uses these responses to determine `Recheck.bound`. */
   ponged(ping: PingMessage): void {
     if (this.#recheck !== null) this.#bound.onPong(ping)
   }
 
-  /** Schedules a check of the chunk starting at `cursor`, in which this node found a damaged record. */
+  /**
+   * Called when this node finds a damaged record. `cursor` is the start of the affected chunk. That chunk is then
+   * checked without waiting for the regular scan.
+   */
   onDamagedChunk(cursor: string): void {
     if (!this.#priorityChunks.includes(cursor)) this.#priorityChunks.push(cursor)
   }
@@ -157,8 +167,8 @@ export class Comparison {
   }
 
   #serve(to: NodeId, { nonce, after, cursor: behind }: Request, slotMin: number, { marks }: State): void {
-    // To include `slotMin` in the snapshot, the store may have to write a checkpoint. That would not help if this node
-    // has not merged the slot yet, so serve whatever is on disk in that case.
+    // The requester wants rows that are at least as recent as `slotMin`, so the store may have to write a checkpoint
+    // first. If this node has not merged that slot yet, a checkpoint would not help, so serve whatever is on disk.
     const request = { cursor: behind, slotMin: slotMin <= marks.complete ? slotMin : 0 }
     this.#host.storedChunk(request, ({ chunk, cursor, upTo }) => {
       this.#host.send(to, { type: 'syncChunk', nonce, after, cursor, upTo, floor: marks.floor, chunk })

@@ -44,8 +44,8 @@ export class DurableWrites {
       const isDurable = durable.slot >= body.slot && compareBallots(durable.ballot, body.ballot) >= 0
       assert(isDurable, 'a vote follows a durable write', { sent: body, durable })
     }
-    // A ballot must be durable before it is sent. Otherwise a candidate could forget it in a crash and reuse it for a
-    // different decree.
+    // A node must store a ballot durably before using the ballot in a message. Otherwise, after a crash, the node could
+    // reuse the same ballot for a different decree.
     if (body.type === 'promise' || body.type === 'prepare' || body.type === 'accept') {
       const { type, ballot } = body
       const durable = this.#promised

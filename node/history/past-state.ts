@@ -23,8 +23,9 @@ export class PastState {
   readonly #undone = new Map<string, PatchEntry | undefined>()
   readonly #undoneKeys = new SortedKeys([])
   /**
-   * Deleting an owner and its attached keys can take several transactions. This map tracks the deletions that started
-   * or finished after `revision`, by owner key. The value is true if the deletion was in progress at `revision`.
+   * Deleting a key also deletes the keys that it owns, and this can take several transactions. The map has an entry for
+   * each owning key whose deletion started or finished after `revision`. The value is true if the deletion was in
+   * progress at `revision`.
    */
   readonly #wasMarked = new Map<string, boolean>()
 
@@ -55,8 +56,8 @@ export class PastState {
   }
 
   /**
-   * Returns the owner keys whose multi-transaction deletion had started but not finished at this revision. See
-   * `node/exec/owner-deletion.ts`.
+   * Returns the keys whose deletion was in progress at `this.revision`. Deleting a key can take several transactions if
+   * it owns other keys (see `node/exec/owner-deletion.ts`).
    */
   markedOwners(): ReadonlySet<string> {
     const candidates = [...this.#view.expiring(MARKED_MS), ...this.#wasMarked.keys()]
@@ -64,9 +65,9 @@ export class PastState {
   }
 
   /**
-   * Scans `range` as of `revision`. The range must lie within the prefix that was passed to the constructor. If a key
-   * did not exist yet, its entry is undefined. With `keysOnly`, the entries may be placeholders. The iteration rules of
-   * `ReadView.scan` apply.
+   * Scans `range` as of `revision`. The range must lie within the prefix that was passed to the constructor. A key that
+   * did not exist at `revision` may be yielded with an undefined entry. If `keysOnly` is set, do not rely on the
+   * contents of the entries. The iteration rules of `ReadView.scan` apply.
    */
   scan(range: ScanRange, keysOnly: boolean): Iterable<Keyed<PatchEntry | undefined>> {
     const [prefix, from, to, isReverse] = range

@@ -30,8 +30,8 @@ test('a transaction is known to have seen only what had finished two samples bef
   expect(seenBy(3)).toEqual({ ended: REVISIONS_PER_TRANSACTION - 1, unseen: unseen(3) })
   expect(seenBy(10)).toMatchObject({ ended: 2 * REVISIONS_PER_TRANSACTION - 1 })
   expect(horizons.highest).toBe(4 * REVISIONS_PER_TRANSACTION - 1)
-  // Each transaction reserves a block of revisions, but never writes at the last one. A client at that revision must
-  // have received it from a read, and has therefore seen all earlier changes.
+  // Each transaction reserves a block of revisions, but the block's last revision is never assigned to a write. A
+  // client can get that revision only from a read, so the client has seen all earlier changes.
   expect(horizons.knownAt(2 * REVISIONS_PER_TRANSACTION - 1)).toEqual({
     ended: 2 * REVISIONS_PER_TRANSACTION - 1,
     unseen: [allFrom(2 * REVISIONS_PER_TRANSACTION)],
@@ -48,8 +48,8 @@ test("another application's long transaction does not hold back the horizon", ()
   const before = horizons.from(row(foreign - 1, next, [foreign, own]), horizons.floor)
   const ownRange = [own, own + REVISIONS_PER_TRANSACTION - 1]
   expect(before.unseen).toEqual([[foreign, foreign + REVISIONS_PER_TRANSACTION - 1], ownRange, allFrom(next)])
-  // Two transactions are still running, so `add` returns true. This tells the caller to check whether they belong to
-  // another application.
+  // Two transactions are still running. By returning true, `add` asks the caller to check whether those transactions
+  // belong to another application.
   expect(horizons.add(before)).toBe(true)
   horizons.raiseFloor(own)
   const after = horizons.from(row(foreign - 1, next, [foreign, own]), horizons.floor)

@@ -14,7 +14,7 @@ export interface Entry {
   readonly slot: number
   /** The revision of the transaction that wrote this entry. */
   readonly revision: number
-  /** Number of puts since the key was created; 0 for a new key or a tombstone. */
+  /** How many times the key has been overwritten since it was created. Always 0 for a tombstone. */
   readonly version: number
   readonly value: Value
   /**

@@ -10,8 +10,8 @@ export function expand(text: string): string {
 }
 
 /**
- * Parses the value at the start of `text`, and returns it with the remaining text. A revision placeholder such as `@2`
- * becomes the int `revisions[2]`, or 2 if there is no such element. Throws an Error on invalid input.
+ * Parses the value at the start of `text`. Returns the value and the remaining text. The placeholder `@n` stands for
+ * the int `revisions[n]`. If that element does not exist, it stands for n itself. Throws an Error on invalid input.
  */
 export function readValue(text: string, revisions: readonly number[] = []): readonly [value: Value, rest: string] {
   const reader = new Reader(text, revisions)

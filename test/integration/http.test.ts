@@ -431,7 +431,7 @@ describe('a request with an Idempotency-Key', () => {
     const first = await increment({ 'idempotency-key': 'k1' })
     expect(first.text).toContain('"value":1')
     expect(await increment({ 'idempotency-key': 'k1' })).toMatchObject({ status: 200, text: first.text })
-    // The key is also accepted in quotes, which is the form that the `Idempotency-Key` draft specification requires.
+    // The header value may also be quoted, as the `Idempotency-Key` draft specification requires.
     expect(await increment({ 'idempotency-key': '"k1"' })).toMatchObject({ status: 200, text: first.text })
     expect((await increment({ 'idempotency-key': 'k2' })).text).toContain('"value":2')
     const writes = await Promise.all(Array.from({ length: 5 }, () => put('/v1/kv/b', '1', { 'idempotency-key': 'k3' })))
@@ -476,7 +476,7 @@ describe('listings', () => {
     return { keys: page.entries.map(({ key }) => key), prefixes: page.prefixes, next: page.next, text }
   }
 
-  /** Fetches all pages. */
+  /** Fetches every page of a key listing, and combines the results. */
   const listAll = async (query: string) => {
     const all = { keys: [] as string[], prefixes: [] as string[], pages: 0 }
     for (let after: string | null = ''; after !== null; all.pages += 1) {

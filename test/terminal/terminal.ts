@@ -8,8 +8,9 @@ import { quoteForShell } from '../../client/admin/command-lines.ts'
 import { CLIENT } from '../support/commands.ts'
 
 /**
- * Runs a command in a real terminal of 80 by 24 cells until the test finishes. The terminal is a private tmux server.
- * The working directory is a temporary home, and `decree-client` is on the path.
+ * Runs a command in a real terminal with 80 columns and 24 rows. The terminal is a private tmux server that stops when
+ * the test finishes. A temporary directory serves as both `$HOME` and the working directory. `decree-client` is on the
+ * `PATH`.
  */
 export async function openTerminal(command: string, variables: Readonly<Record<string, string>> = {}) {
   const home = mkdtempSync(join(tmpdir(), 'decree-terminal-'))
@@ -36,7 +37,7 @@ export async function openTerminal(command: string, variables: Readonly<Record<s
     /** Presses keys by their names in tmux, such as `Up` and `C-r`. */
     press: (...names: readonly string[]) => tmux('send-keys', ...names),
     shows: (part: string | RegExp) => until(async () => expect(await text()).toMatch(part)),
-    /** Waits until these are the last lines on the screen. */
+    /** Waits until the text on the screen ends with `lines`. */
     endsWith: (...lines: readonly string[]) =>
       until(async () => expect((await text()).split('\n').slice(-lines.length)).toEqual(lines)),
   }

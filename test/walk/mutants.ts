@@ -1,7 +1,10 @@
 import { majority } from '../../node/core/index.ts'
 import { RULES, type Rules } from '../../node/core/rules.ts'
 
-/** Rule sets that each break one protocol rule. Each can lose or duplicate data, which the random walk must detect. */
+/**
+ * Deliberately faulty rule sets. Each breaks one protocol rule in a way that can lose or duplicate data. The random
+ * walk must detect every one of these faults.
+ */
 export const MUTANTS: Readonly<Record<string, Rules>> = {
   'A3 without its ballot check': { ...RULES, isChosenOne: () => true },
   'votes of any ballot counted': { ...RULES, isVoteFor: (accepted, _, slot) => accepted.slot === slot },

@@ -102,7 +102,10 @@ function entryOf(path: string, line: string, number: number, before: string): Pa
   }
 }
 
-/** Yields the lines of the decompressed file, including line breaks. Lines are batched, which is much faster. */
+/**
+ * Yields the lines of the decompressed file, including their line breaks. Lines come in batches, because yielding them
+ * one by one is much slower.
+ */
 async function* linesOf(path: string, file: FileHandle): AsyncGenerator<readonly Buffer[]> {
   // Pipeline errors surface in the loop below.
   const text = pipeline(bytesOf(file), createGunzip({ chunkSize: CHUNK_BYTES }), () => undefined)
@@ -130,7 +133,7 @@ async function* linesOf(path: string, file: FileHandle): AsyncGenerator<readonly
   if (restBytes > 0) throw unusableBackupError(path, TRUNCATED)
 }
 
-/** Reads the file from the start. Avoids a read stream, which would close the file at the end. */
+/** Reads the file from the start, and leaves it open. A read stream would close the file on reaching the end. */
 async function* bytesOf(file: FileHandle): AsyncGenerator<Buffer> {
   let position = 0
   for (;;) {

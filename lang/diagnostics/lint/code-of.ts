@@ -3,7 +3,7 @@ import { formatFloat } from '../../builtins/number-text.ts'
 import type { Value } from '../../value.ts'
 import { abbreviate } from '../abbreviate.ts'
 
-/** Formats an expression as source code for a message. Returns `...` if it is too long. */
+/** Formats an expression as source code, for use in a message. Returns `...` if the code would be too long. */
 export function codeOf(expression: Expression, literals: readonly Value[]): string {
   const code = formatExpression(expression, literals)
   return code.length > CODE_LENGTH_MAX ? '...' : code

@@ -1,16 +1,17 @@
 // The scripts that a node uses to change its data in Redis. Each runs atomically, and its effects are written to the
 // append-only file as one transaction.
 //
-// The hash `decree:head` records the data's owner and position:
+// The hash `decree:head` holds the store's metadata:
 //
-// - `format`: the format of these keys.
-// - `id`: a random id that distinguishes this data from new data in the same Redis.
+// - `format`: the version of the data layout.
+// - `id`: a random id that distinguishes this store from any store created later in the same Redis.
 // - `owner`: the random token of the node that last opened the store. Only that node's writes are accepted.
 // - `position`: the number of the last write. A change of owner counts as a write, so older data always has a lower
 //   number.
-// - `log`: the sequence numbers of the first record in `decree:log` and of the next record to be appended.
+// - `log`: the sequence number of the first record in `decree:log`, followed by the number that the next record will
+//   get.
 // - `rows:<table>`: the number of rows in the hash `decree:<table>`.
-// - `replid`: the instance's replication id when the owner connected. It changes when Redis restarts.
+// - `replid`: the replication id that Redis had when the owner connected. Redis gets a new one when it restarts.
 // - `copy`: exists only in replicas. See `MARK_REPLICAS`.
 // - `damage`: a sentence that explains why the data is no longer used.
 
@@ -18,7 +19,7 @@ import { TABLES } from '../tables.ts'
 
 export const HEAD = 'decree:head'
 export const LOG = 'decree:log'
-/** A marker key that exists once lost or damaged data has been replaced. */
+/** A marker key that the `REPLACE` script sets when it discards a lost or damaged store to make way for a new one. */
 export const REPLACED = 'decree:replaced'
 
 export function tableKey(table: string): string {
@@ -35,8 +36,8 @@ export const REDIS_FORMAT = 1
 const ELEMENTS_MAX = 4_000
 
 /**
- * Takes ownership of the data, and returns whether it succeeded. Fails if the data is damaged or the current owner is
- * not the expected one.
+ * Makes a node the store's owner, and thus its only writer. Returns 1 on success. Returns 0 if the data is damaged or
+ * the current owner is not the expected one.
  *
  * - ARGV[1]: the new owner.
  * - ARGV[2]: the expected owner, or empty if there is no data yet.
@@ -51,7 +52,10 @@ redis.call('HINCRBY', '${HEAD}', 'position', 1)
 redis.call('HSET', '${HEAD}', 'owner', ARGV[1], 'replid', ARGV[3])
 return 1`
 
-/** Records the replication id ARGV[2] after the owner ARGV[1] has reconnected. */
+/**
+ * Runs when a node reconnects. If the node's token (ARGV[1]) still matches the owner, stores the current replication id
+ * (ARGV[2]).
+ */
 export const RESUME_OWNERSHIP = `
 if redis.call('HGET', '${HEAD}', 'owner') == ARGV[1] then redis.call('HSET', '${HEAD}', 'replid', ARGV[2]) end`
 
@@ -71,17 +75,17 @@ const ROLLBACK_MESSAGE = 'Redis reverted to older data while a node was using it
 /**
  * Applies one write. The arguments are, in order:
  * - the data's id and the owner's token
- * - the positions before and after the write
+ * - the expected value of the `position` field in `decree:head`, and its new value
  * - the new value of the `log` field in `decree:head`
- * - the number of records to drop, the number of records to add, and the new records
+ * - the number of log records to drop, the number of records to add, and the new records
  * - for each changed table: its name, the number of elements to set, the elements (alternating keys and values), the
  *   number of keys to delete, and those keys
  *
  * Returns `done` on success, `gone` if the data no longer exists, or `taken` if another node owns it. Any other result
  * is a sentence that explains why the data cannot be used.
  *
- * A retried write is applied only once, and a write that arrives late is not applied. If the two positions are equal,
- * the script only runs its checks.
+ * The write is skipped if the data has already reached the new position, so retries and delayed duplicates are
+ * harmless. To run only the script's checks, pass the same position twice.
  *
  * Running out of memory cannot cause a partial write, because Redis checks its memory limit only at the script's first
  * change. Any other failure, such as a missing permission, leaves the data damaged.
@@ -131,8 +135,8 @@ ${markDamagedLua('damage')}
 return damage`
 
 /**
- * Sets the `copy` field of `decree:head` on the replicas only, not in this instance or its append-only file. If a node
- * later finds that field, it is connected to a promoted replica, which may be missing writes that the old master
+ * Sets the `copy` field of `decree:head` on the replicas, but not in the master or its append-only file. A node that
+ * later finds this field knows that a replica has been promoted. Such a replica may lack writes that the old master
  * acknowledged.
  */
 export const MARK_REPLICAS = `
@@ -145,7 +149,10 @@ redis.call('HDEL', '${HEAD}', 'copy')`
 export const MARK_DAMAGED = `
 if redis.call('EXISTS', '${HEAD}') == 1 then ${markDamagedLua('ARGV[1]')} end`
 
-/** Deletes the data so that a new store can be opened, provided that the owner is ARGV[1] (empty for no owner). */
+/**
+ * Deletes the data, so that a new store can be created. Does nothing unless the current owner is ARGV[1]. An empty
+ * ARGV[1] matches data that has no owner.
+ */
 export const REPLACE = `
 if (redis.call('HGET', '${HEAD}', 'owner') or '') ~= ARGV[1] then return 0 end
 redis.call('UNLINK', ${KEYS.map((key) => `'${key}'`).join(', ')})

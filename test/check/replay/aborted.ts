@@ -13,8 +13,8 @@ export interface AbortMismatch {
   readonly entry: Entry
   readonly difference: string
   /**
-   * Whether the difference may be a false alarm. This is the case if the program is nondeterministic, or if the replay
-   * may have put an unknown-outcome program at the wrong position.
+   * Whether the difference may be a false alarm. The program may be nondeterministic. Or it may share a key with a
+   * program whose outcome is unknown, and the replay may have run the two in the wrong order.
    */
   readonly isExplicable: boolean
 }

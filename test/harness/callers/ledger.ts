@@ -54,7 +54,7 @@ export class Ledger {
     const operations = concatenate(this.#batches)
     this.#batches = []
     const at = (row: number, field: number): number => operations[row * FIELDS + field] ?? Number.NaN
-    // Sort by revision. Within a revision, put writes first, because a read at that revision sees them.
+    // Sort by revision. If a read and a write have the same revision, the read saw the write, so the write goes first.
     const order = Uint32Array.from({ length: operations.length / FIELDS }, (_, row) => row).sort(
       (a, b) => at(a, 0) - at(b, 0) || Number(at(a, 4) === NOTHING) - Number(at(b, 4) === NOTHING),
     )
