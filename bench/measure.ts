@@ -33,7 +33,7 @@ export interface Run {
 export type MeasuredTask = Task & { readonly workload: Workload }
 
 export interface Times {
-  /** Durations of the warm-up and the measurement, in seconds. */
+  /** The length of the warm-up, in seconds. The `seconds` field is the length of the measurement that follows. */
   readonly warmUp: number
   readonly seconds: number
 }

@@ -1,9 +1,10 @@
-// Bundles the library's type declarations into a few files, which contain only what the exports refer to.
+// Bundles the library's type declarations into a few files. Declarations that the public API does not need are omitted.
 //
 // Oxc derives the declarations from one module at a time, as with TypeScript's `isolatedDeclarations`. That takes about
-// a second, compared with 13 to 15 seconds for the TypeScript compiler. rolldown-plugin-dts has an Oxc mode, but it
-// requires explicit types on every export of every module. We use `declareModules` instead, which requires them only on
-// exports that are part of the public API.
+// a second, compared with 13 to 15 seconds for the TypeScript compiler.
+//
+// We call Oxc through our own plugin, `declareModules`, so that only the public API needs explicit type annotations.
+// The Oxc mode of rolldown-plugin-dts would require annotations on every export of every module.
 import { readFileSync, writeFileSync } from 'node:fs'
 import { dirname, join, resolve } from 'node:path'
 import { pathToFileURL } from 'node:url'

@@ -11,8 +11,8 @@ import { waitFor } from '../../test/support/wait.ts'
 import { distributionCells, ms } from './report.ts'
 
 /**
- * The number of concurrent callers. Each can use any node. Together, they run at a fraction of peak throughput, given
- * by `SHARE_OF_PEAK`.
+ * The number of concurrent callers. Each can use any node. Their combined call rate is `SHARE_OF_PEAK` times the peak
+ * throughput.
  */
 const CALLERS = 16
 const SHARE_OF_PEAK = 0.5
@@ -34,7 +34,10 @@ export interface Restart {
   /** The node that was restarted: 1, 2 or 3. */
   readonly nodeNumber: number
   readonly wasLeader: boolean
-  /** The highest call latency in each phase, in ms: before shutdown, during shutdown, and during startup. */
+  /**
+   * The highest call latency before the shutdown (`calmMs`), during the shutdown (`stopMs`), and during startup
+   * (`startMs`).
+   */
   readonly calmMs: number
   readonly stopMs: number
   readonly startMs: number

@@ -12,7 +12,7 @@ export interface ClusterConnection {
   readonly credentials: ChannelCredentials
 }
 
-/** How long to wait for the servers' status after a call has timed out, or during an outage. */
+/** The timeout for the status requests that the client sends to diagnose an outage or a timed-out call. */
 export const DIAGNOSIS_TIMEOUT_MS = 500
 
 /** Returns a `ClusterAccess` for all servers known to the session. */

@@ -9,7 +9,7 @@ export interface ModuleProgram {
   readonly text: string
 }
 
-/** Options for a module's TypeScript wrapper function, which the `client types` command generates. */
+/** Options for the TypeScript wrapper function that `client types` generates for a module. */
 export interface ModuleOptions {
   /** Calls the deployed module by name instead of sending each program's text. Default false. */
   readonly stored?: boolean | undefined

@@ -8,8 +8,8 @@ import { type Meter, weights } from './weights.ts'
 export type Order = (a: Value, b: Value) => number
 
 /**
- * Returns a comparator for `values` that charges for each comparison. Throws a TokenError unless the values are all
- * numbers, all strings or all bytes. `what` names the values in the error message.
+ * Returns a comparator for `values`. Each comparison adds to the program's cost. Throws a TokenError unless the values
+ * are all numbers, all strings or all bytes. `what` names the values in the error message.
  */
 export function comparatorFor(values: readonly Value[], what: string, call: BuiltinCall): Order {
   const [first = 0n] = values

@@ -116,7 +116,7 @@ function formatStep(step: number | string): string {
   return /^[A-Za-z_]\w*$/.test(step) ? `.${abbreviate(step)}` : `[${JSON.stringify(abbreviate(step))}]`
 }
 
-/** Caches the field types of each record type, keyed by field name. */
+/** For each record type, caches a map from field name to field type. */
 const fieldTypes = new WeakMap<readonly Field[], ReadonlyMap<string, Type>>()
 
 const ANY: Type = { kind: 'any' }

@@ -13,7 +13,10 @@ export interface ProposingHost extends Pick<EngineHost, 'nowMs' | 'soon' | 'late
   step(event: Event): void
 }
 
-/** Decides when the leader proposes the executor's batches and when it starts a round to confirm reads. */
+/**
+ * Schedules two of the leader's tasks: proposing the executor's batches, and sending the heartbeats that confirm its
+ * leadership before it answers reads.
+ */
 export class Proposing {
   readonly #executor: Executor
   readonly #timing: Distances['timing']
@@ -49,7 +52,8 @@ export class Proposing {
   propose(): void {
     const core = this.#host.core()
     if (core === null) return
-    // This event loop turn has already run long. Defer encoding and writing the batch, so that heartbeats go out first.
+    // A slow request has used up the time budget for this event loop turn. Encode and write the batch in the next turn,
+    // so that heartbeats can go out first.
     if (this.#executor.isTurnLong) return this.proposeSoon()
     const isNeeded = core.canPropose && core.wantsDecree
     if (isNeeded || (core.canPropose && this.#executor.hasBatch && !this.#waitsForCallers())) {

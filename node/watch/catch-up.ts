@@ -7,7 +7,9 @@ import { encodeDeletion, encodeRowChange, ROW_BYTES, readRowHeader } from './row
 
 /**
  * Brings a watch up to date with a single batch. The batch contains the latest state of every changed key, or of all
- * keys if the client must start over. It is built in chunks while the store keeps changing, in two phases:
+ * keys if the client must start over.
+ *
+ * The batch is built in chunks, and the store keeps changing in the meantime. Two phases are therefore needed:
  *
  * 1. Scan the rows in key order. Some rows may include changes made after the scan began.
  * 2. Append all changes made since the scan began, up to the newest slot that the scan could have seen.
@@ -17,11 +19,11 @@ import { encodeDeletion, encodeRowChange, ROW_BYTES, readRowHeader } from './row
 export class CatchUp {
   readonly #prefix: string
   readonly #source: HubState
-  /** The scan includes only rows with a revision above this value. If null, it includes all entries. */
+  /** The scan sends only the rows that changed after this revision. Null means that the scan sends all entries. */
   #after: number | null
   /** The key at which the row scan resumes, or null if no scan is in progress. */
   #from: string | null
-  /** The batch covers all changes up to and including this slot, plus the next slot's changes up to `#revision`. */
+  /** The last slot that the batch covers in full. The batch also covers the next slot's changes up to `#revision`. */
   slot: number
   #revision: number
   /**
@@ -31,13 +33,13 @@ export class CatchUp {
   #block = 0
   #index = 0
   /**
-   * The rows that we have read may reflect changes up to this slot. The batch must not end at an earlier slot, or the
+   * The newest slot whose changes may appear in the rows read so far. The batch must not end at an earlier slot, or the
    * client would see an inconsistent state.
    */
   #visibleSlot = 0
   /**
-   * When we send a key's current value from the store, we record the latest slot here. That value already reflects all
-   * changes to the key up to the recorded slot, so we can skip those changes.
+   * For each key whose current value was sent from the store, the slot that was newest at the time. The sent value
+   * reflects all changes to the key up to that slot, so those changes can be skipped.
    */
   readonly #slotBySentKey = new Map<string, number>()
   #isReset = false
@@ -70,8 +72,9 @@ export class CatchUp {
   /** Returns the next chunk, of about `bytesMax` bytes. `more` is false in the last chunk. */
   read(bytesMax: number): Progress<Batch> {
     const { recent, rows } = this.#source
-    // If the decrees that we need next are no longer in memory, find their changes by scanning the store. Do not
-    // interrupt a running scan: the new scan finds only changes after `slot`, so earlier changes would be lost.
+    // If the next decrees are no longer in memory, find their changes by scanning the store. Let any running scan
+    // finish first. A new scan looks only for changes after `slot`, so it would miss older changes that have not been
+    // sent yet.
     if (this.#from === null && this.slot < recent.from) this.#beginScan(this.#revision)
     // If tombstones newer than `#after` may have been dropped, the scan could miss deletes. Send all entries instead.
     if (this.#from !== null && this.#after !== null && this.#after < rows.collectedRevision) this.#beginFullScan()
@@ -89,12 +92,12 @@ export class CatchUp {
   }
 
   /**
-   * Whether ending the batch now could expose a half-finished deletion. Deleting an owner, such as a lease, also
-   * deletes the keys attached to it, which can take several decrees. A batch of all entries must not end between those
-   * decrees, because clients treat it as a consistent snapshot, for example in an export.
+   * Whether ending the batch now could expose a half-finished deletion. Deleting a key, such as a lease, also deletes
+   * the keys that it owns, and this can take several decrees. A batch that contains all entries must not end between
+   * those decrees, because clients use such a batch as a consistent snapshot, for example in an export.
    *
-   * Only the store's current state shows whether such a deletion is in progress. If the batch is behind the store, we
-   * cannot tell, and return true to be safe.
+   * Only the store's current state shows whether a deletion is in progress. If the batch has not reached that state
+   * yet, this method returns true to be safe.
    */
   #mayShowHalfDeleted(): boolean {
     const { rows, shown } = this.#source
@@ -107,7 +110,7 @@ export class CatchUp {
     this.#beginScan(null)
   }
 
-  /** Starts scanning the rows with revisions above `after`, or all entries if it is null. */
+  /** Starts a scan for the rows that changed after revision `after`. Pass null to scan all entries. */
   #beginScan(after: number | null): void {
     const { recent } = this.#source
     this.#after = after
@@ -160,8 +163,8 @@ export class CatchUp {
         const block = decree.blocks[this.#block] as ChangeBlock
         const matching = block.matching(this.#prefix, work)
         for (; this.#index < matching.length; this.#index += 1) {
-          // Process at least one change per chunk to guarantee progress, even if the prefix search has used up the
-          // budget.
+          // `block.matching` alone may use up the chunk's work limit. Process at least one change anyway, so that every
+          // chunk makes progress.
           if (hasStepped && isFull()) return changes
           hasStepped = true
           const change = this.#changeAt(decree, block, matching[this.#index] ?? 0, work)

@@ -25,8 +25,9 @@ const READ_UNITS = 1_024
 /** Typical encoded size of a watch id. A shared batch carries one id for each watch that receives it. */
 const ID_BYTES = 2
 /**
- * When several watches need the same batches, a response carries each batch once, with a list of watch ids. These
- * constants limit the length of that list, and the total number of ids across the batches (watches times batches).
+ * When several watches need the same batches, a response carries each batch once, with a list of watch ids.
+ * `SHARING_WATCHES_MAX` limits the length of that list. `SHARED_IDS_MAX` limits the total number of ids, which is the
+ * number of watches times the number of batches.
  */
 const SHARING_WATCHES_MAX = 1_000
 const SHARED_IDS_MAX = 100_000
@@ -79,8 +80,8 @@ export class WatchStream<W extends StreamedWatch = Watch> {
   }
 
   /**
-   * Adds a watch to the stream. `begin` creates the watch, and receives a `wake` callback to call whenever the watch
-   * has something to send.
+   * Adds a watch to the stream. `begin` creates the watch. The watch must call `wake` whenever it has something to
+   * send.
    */
   add(id: number, begin: (wake: () => void) => W): void {
     const wake = (): void => {
@@ -125,7 +126,7 @@ export class WatchStream<W extends StreamedWatch = Watch> {
     this.#call.refuse(why)
   }
 
-  /** Sends the client a heartbeat with the node's progress. */
+  /** Sends a heartbeat. It tells the client the revision up to which all changes have been sent. */
   sendHeartbeat(): void {
     // A client with unread responses needs no heartbeat.
     if (this.#unreadBytes === 0) this.#send([])
@@ -146,8 +147,8 @@ export class WatchStream<W extends StreamedWatch = Watch> {
     for (const open of this.#ready) {
       const last = parts.at(-1)
       const isFull = spent >= units || bytes >= bytesMax
-      // Stop when the response is full. Make an exception if this watch might share the most recently added batches,
-      // because sharing adds only the watch's id to the response.
+      // Stop when the response is full, unless this watch may need the same batches as the previous one. In that case,
+      // the response would grow only by the watch's id.
       if (isFull && (last === undefined || !mayShare(last, open))) break
       const batches = this.#read(open)
       spent += READ_UNITS + open.watch.effort * ROWS_UNITS
@@ -157,8 +158,8 @@ export class WatchStream<W extends StreamedWatch = Watch> {
         continue
       }
       if (batches !== null) {
-        // If the response is full, send it and start a new one. Two large values in one response could exceed the
-        // client's maximum message size.
+        // If the response is full, send it and start a new one. Otherwise, two large values could end up in one
+        // response and exceed the client's maximum message size.
         if (isFull) {
           this.#sendParts(parts, 0)
           parts = []

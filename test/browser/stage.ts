@@ -20,7 +20,9 @@ export class ConsoleFixture {
     this.#browser = browser
   }
 
-  /** Starts the nodes at the given addresses, or else at free ones. */
+  /**
+   * Starts the cluster and the browser. `given` lists the nodes' addresses. By default, unused addresses are chosen.
+   */
   static async open(given?: readonly string[]): Promise<ConsoleFixture> {
     const { cluster, http } = await startHttpCluster(given ?? 3)
     return stopOnError(cluster, async () => {

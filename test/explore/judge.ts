@@ -53,8 +53,8 @@ function checkWin({ invariants, chosenIn }: History, node: NodeId, { ballot, vie
 }
 
 /**
- * Checks the rows against which a new leader will execute programs. They must reflect all decrees below the leader's
- * first slot, plus the re-proposed decree.
+ * Checks the rows against which a new leader will execute programs. The rows must reflect every decree chosen before
+ * `slot`. A key is not checked if it is deleted by `proposed`, the decree that the leader re-proposes for `slot`.
  */
 function checkRows(
   chosen: ReadonlyMap<number, string>,

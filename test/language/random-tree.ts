@@ -66,7 +66,7 @@ function parametersFor(choices: Choices, named: ReadonlyMap<string, Kind>): Map<
   return parameters
 }
 
-/** Variable names and the kind that each usually holds. Some of the names are contextual keywords. */
+/** Variable names, each with the type of value that it usually holds. Some of the names are contextual keywords. */
 const VARIABLES: readonly (readonly [string, Kind])[] = [
   ['i', 'int'],
   ['limit', 'int'],
@@ -122,7 +122,7 @@ export class TreeGenerator {
   readonly parameters = new Map<string, Kind>()
   readonly #choices: Choices
   readonly #assigned: (readonly [string, Kind])[] = []
-  /** The remaining node budget, which bounds a program's size regardless of its depth. */
+  /** How many more syntax tree nodes may be generated. This bounds a program's size regardless of its depth. */
   #nodesLeft: number
   #loops = 0
   readonly #module: ModuleContext | undefined
@@ -245,7 +245,10 @@ export class TreeGenerator {
     return { type: this.#choices.chance(this.#module ? 10 : 30) ? 'abort' : 'return', value, at: 0 }
   }
 
-  /** Sometimes generates a call to a program in the module that returns `kind`. Otherwise returns undefined. */
+  /**
+   * Randomly generates either nothing or a call to one of the module's programs. The callee's return type matches
+   * `kind`.
+   */
   #programCall(kind: Kind, depth: number): CallExpression | undefined {
     const fitting = this.#module?.callees.filter(
       ({ result }) => kind === 'null' || (result && kindOfType(result)) === kind,
@@ -434,7 +437,7 @@ export class TreeGenerator {
     return { type: 'path', target, steps, at: 0 }
   }
 
-  /** Generates one or two member or index accesses. Most indexes have the given kind. */
+  /** Generates a chain of one or two accesses, such as `.name` or `[index]`. Most indexes are of type `kind`. */
   #steps(kind: 'int' | 'string', depth: number): Step[] {
     return this.#some(1, 2, (): Step => {
       if (this.#choices.chance(40)) return { type: 'member', name: this.#choices.pick(MEMBERS), at: 0 }

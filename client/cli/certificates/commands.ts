@@ -10,7 +10,7 @@ interface CertificateCommandOptions extends SharedOptions {
 }
 
 const DAYS_DEFAULT = 365
-/** The maximum value of `--days`, which equals the validity period of a CA created by `cert init`. */
+/** The maximum value of `--days`. A CA created by `cert init` is itself valid for only this long. */
 const DAYS_MAX = 3_650
 
 export function addCertificateCommands(define: Define, { stdout, stderr }: Streams): void {
@@ -55,8 +55,8 @@ function parseDays(text: string): number {
 }
 
 /**
- * Matches a valid client name. It becomes the certificate's common name, which is limited to 64 characters (RFC 5280,
- * appendix A).
+ * Matches a valid client name. The name is used as the certificate's common name, so it may have at most 64 characters
+ * (RFC 5280, appendix A).
  */
 const NAME = /^[A-Za-z0-9_][A-Za-z0-9._@+-]{0,63}$/
 

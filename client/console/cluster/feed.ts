@@ -19,9 +19,12 @@ const DUPLICATE_WINDOW_MS = 300
 export const top = signal<Top | null>(null)
 /** Why the cluster cannot serve reads or writes, or null if there is no known outage. */
 export const outage = computed(() => (top.value === null ? null : outageIn(top.value)))
-/** One sample per second for the last few minutes, in order. */
+/** One sample per second for the last few minutes, oldest first. */
 export const samples = signal<readonly Sample[]>([])
-/** The time range of the charts, in ms since 1970. It grows until it reaches the maximum span. */
+/**
+ * The start and end of the period that the charts show, in ms since 1970. As samples arrive, the period grows from
+ * `SHOWN_MS_MIN` to `HISTORY_MS`.
+ */
 export const shownTime = computed(() => {
   const [first, last] = [samples.value.at(0)?.timeMs ?? 0, samples.value.at(-1)?.timeMs ?? 0]
   return { fromMs: Math.min(first, last - SHOWN_MS_MIN), toMs: last }
@@ -32,8 +35,8 @@ export const feedProblem = signal<Problem | null>(null)
 /** Subscribes to cluster activity for as long as the page is open. */
 export function followCluster(): void {
   effect(() => {
-    // Reading the token subscribes this effect to it, so that the feed reconnects when the token changes. The new token
-    // may have more permissions.
+    // Read the token so that this effect reruns when the token changes. The feed must then reconnect, because the new
+    // token may have more permissions.
     token.value
     const stop = new AbortController()
     const onLost = (detail: string) => {

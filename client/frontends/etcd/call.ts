@@ -55,11 +55,11 @@ type MethodHandler<Method> = Method extends {
   : never
 
 /**
- * Runs a program. The result includes the values that were read only if the `reads` option is set. Rejects with a
+ * Runs a program. If the `reads` option is set, the result includes the values that the program read. Rejects with a
  * `DecreeError` or an `EtcdError`.
  *
- * With `managesLeases`, the program may write and scan lease keys regardless of the token's prefixes. Never set that
- * option for a program that writes a client-supplied key.
+ * With `managesLeases`, the program may write and scan lease keys even if the access token does not cover them. Never
+ * set that option for a program that writes a client-supplied key.
  */
 export async function run(
   call: EtcdCall,
@@ -71,8 +71,8 @@ export async function run(
   const program = { ...encodeProgram(text, parameters, !reads), managesLeases: managesLeases || undefined }
   const isWrite = mayWrite(text)
   const answer = await withSession(call, ({ session }) => session.execute(program, isWrite, { timeoutMs, signal }))
-  // Reserving zero bytes rechecks the connection's memory budget, which unsent responses may have used up while the
-  // program ran. Skip this for a write, which has already taken effect and can no longer be rejected.
+  // While the program ran, unsent responses may have used up the connection's memory budget. Reserve zero bytes to
+  // check the budget again. Skip the check after a write, because it is too late to reject the request.
   if (!isWrite) call.reserve?.(0)
   if (call.needsExactState && !stateOf(answer).isExact) throw compacted()
   if (answer.$case === 'committed') noteRevision(call.sessions, answer.value.revision)

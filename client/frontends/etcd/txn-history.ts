@@ -19,12 +19,12 @@ import { type Found, hasWritten, type Outcome, responseTo, revisionBefore } from
 const DEFAULT_RANGE_REQUEST = RangeRequest.fromJSON({})
 
 /**
- * Fills in the entries for a transaction's response by reading them from the history. This is used when there are too
- * many entries for the transaction's program to return.
+ * Fills in the entries of a transaction's response when there are too many for the transaction's program to return. The
+ * entries are read afterwards, from the node's history of recent revisions.
  *
- * Each operation must see the state before the transaction, plus the writes of earlier operations. If an earlier
- * operation deleted a key, the key is omitted. If an earlier operation put a key, the key is read from the state after
- * the transaction.
+ * Each operation must see the state before the transaction, plus the writes of the preceding operations in the same
+ * transaction. If one of those operations deleted a key, the key is omitted. If one put a key, the key is read from the
+ * state after the transaction.
  */
 export async function withEntries(history: History, outcome: Outcome): Promise<Outcome> {
   const before = revisionBefore(outcome)
@@ -74,7 +74,10 @@ function asRetryable(error: unknown): unknown {
   return error instanceof EtcdError && error.code === status.OUT_OF_RANGE ? resultLost() : error
 }
 
-/** Whether the transaction contains only serializable range reads, which a node must serve even without a majority. */
+/**
+ * Whether the transaction contains only serializable range reads. A node must serve such a transaction even when it
+ * cannot reach a majority of the cluster.
+ */
 export function isSerializable({ success, failure }: TxnRequest): boolean {
   const operations = [...success, ...failure].map(({ request }) => request)
   return operations.length > 0 && operations.every((each) => each?.$case === 'requestRange' && each.value.serializable)
