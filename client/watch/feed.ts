@@ -54,8 +54,8 @@ export type Feed = ReturnType<typeof openFeed>
 
 /**
  * Creates a feed, which multiplexes watches over a single stream to one server. If the stream closes or goes silent,
- * the feed fails over to another server, and each watch resumes after the last revision it received. The stream is open
- * only while there are watches.
+ * the feed fails over to another server, and each watch resumes where it left off. The stream is open only while there
+ * are watches.
  */
 export function openFeed(connection: Pick<Connection, 'routes' | 'renewed'>, events?: FeedEvents) {
   const servers = createServerPicker(connection)
@@ -138,8 +138,8 @@ export function openFeed(connection: Pick<Connection, 'routes' | 'renewed'>, eve
   }
 
   /**
-   * Returns the bytes received from the node that serves the watches. Behind a proxy, only the watch stream counts,
-   * because other data on the connection may come from another node.
+   * Returns how many bytes have arrived from the node that serves the watches. If the connection goes through a proxy,
+   * only the watch stream is counted, because the connection's other streams may lead to other nodes.
    */
   const arrivedFrom = (server: Stream): number => line?.proxiedBytes?.() ?? server.arrivedBytes
 
@@ -202,8 +202,9 @@ export function openFeed(connection: Pick<Connection, 'routes' | 'renewed'>, eve
   }
 
   /**
-   * Advances an idle watch to the server's latest reported revision, unless that report is older than the watch's last
-   * batch. Watches are advanced lazily, to avoid updating all of them on every response.
+   * Tells a watch that it is up to date as of the revision that the server last reported. This is valid only if the
+   * watch's latest batch was complete by the time of that report. Watches are updated on demand, to avoid visiting all
+   * of them on every response.
    */
   const credit = ({ fed, idleSince }: ActiveWatch): void => {
     if (progress.response >= idleSince) fed.progressed(progress.revision)

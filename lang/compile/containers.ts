@@ -124,5 +124,8 @@ function adviceToIndex(target: Value): string {
   return target instanceof Uint8Array ? '; write slice(b, from, to) for a part of it' : ''
 }
 
-/** Property names that other languages use for a value's length, recognized in order to give a hint. */
+/**
+ * Other languages expose a value's length under these property names. If a program uses one, the error message suggests
+ * `len(x)`.
+ */
 const LENGTH_PROPERTY_NAMES: ReadonlySet<string> = new Set(['length', 'len', 'size', 'count'])

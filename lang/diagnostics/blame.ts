@@ -2,7 +2,7 @@ import { LanguageError, SourceTextError, TokenError } from '../errors.ts'
 import { scan } from '../parse/scan.ts'
 import { excerptAt, positionAt } from '../source.ts'
 
-/** Runs `act`. If it throws a TokenError, rethrows it as a LanguageError with the line and column in `text`. */
+/** Runs `act`, and converts any TokenError into a LanguageError that points to a line and column of `text`. */
 export function withSourcePositions<T>(text: string, withExcerpt: boolean, act: () => T): T {
   try {
     return act()

@@ -57,10 +57,10 @@ export class Parser {
 
   #start(script: URL): Worker {
     const worker = new Worker(script, {
-      // Do not inherit this process's Node.js flags, which may be valid only for the main script.
+      // Do not inherit this process's Node.js flags, because some flags are invalid for a worker.
       execArgv: [],
-      // Give the worker its own output streams. Otherwise Node.js makes the process's stdout non-blocking, which also
-      // affects other processes that share it.
+      // Give the worker its own output streams. Otherwise Node.js would make stdout non-blocking, not just for this
+      // process but for every process that shares the same stdout.
       stdout: true,
       stderr: true,
       resourceLimits: { maxOldGenerationSizeMb: HEAP_MIB_MAX },

@@ -27,11 +27,12 @@ const GROUP_AND_OTHER_BITS = 0o077
  */
 const NODE_FILE_PATTERN = /^(data\.mdb|lock\.mdb|journal-.*|compacted\.tmp)$/
 
-/** Directory for damaged files, in the data directory. */
+/** Damaged files are set aside in this subdirectory of the data directory. */
 export const DAMAGED_DIRECTORY = 'damaged'
 
 /**
- * Creates the directory and its parents if necessary. Throws a StoreError `unusable` if the directory cannot be used.
+ * Creates the directory and its parents if necessary. If the directory cannot be used, throws a StoreError with the
+ * code `unusable`.
  */
 export function prepareDirectory(path: string): void {
   try {
@@ -145,13 +146,13 @@ export function syncDirectory(path: string): void {
 /** A temporary file for testing the free space. */
 export const SPACE_CHECK_FILE = 'room.tmp'
 
-/** Slightly more than lmdb needs to open a new environment. */
+/** The size of the test file. This is slightly more disk space than lmdb needs to open a new environment. */
 const SPACE_CHECK_BYTES = 256 * 1024
 
 /**
- * Throws a StoreError `unusable` if the directory has no free space. Without this check, a write to lmdb's
- * memory-mapped files would kill the process with no error message. The check writes a test file, so it detects quotas
- * and process limits as well as a full disk.
+ * Throws a StoreError with the code `unusable` if the directory has no free space. Without this check, a write to
+ * lmdb's memory-mapped files would kill the process with no error message. The check writes a test file, so it detects
+ * quotas and process limits as well as a full disk.
  */
 export function checkFreeSpace(directory: string): void {
   const file = join(directory, SPACE_CHECK_FILE)

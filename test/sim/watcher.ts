@@ -12,7 +12,7 @@ export interface WatcherOptions {
   readonly prefix: string
   /** Time in ms without a response after which the client switches to another node. */
   readonly patienceMs: number
-  /** Maximum time to read a response, ms. */
+  /** The maximum time that the client takes to read a response, in ms. */
   readonly readMs: number
   /** The probability that the client disconnects after a response. */
   readonly leaves: number
@@ -25,11 +25,12 @@ export interface WatcherOptions {
 /** A connection to a node. It either delivers messages in order or breaks. */
 interface Connection {
   readonly machine: Machine
-  /** The scheduled arrival time of the last message sent. Later messages must not arrive before it. */
+  /** When the most recently sent message will arrive. Used to keep later messages from overtaking that one. */
   arrivesAt: number
   heardAt: number
   /**
-   * Whether a batch has arrived on this connection. Until then, a response's revision does not indicate watch progress.
+   * Whether a batch has arrived on this connection. Before the first batch, the client must not treat a response's
+   * revision as a progress report.
    */
   hasBegun: boolean
   close: () => void
@@ -130,8 +131,7 @@ export class Watcher {
     this.#isResumed = this.#revision !== null
     this.#parts = []
     /**
-     * Runs `act` on the client after a network delay. This function must not throw, because it is called from the
-     * node's code.
+     * Runs `act` on the client after a network delay. `arrive` itself must not throw, because the node's code calls it.
      */
     const arrive = (act: () => void): void => {
       connection.arrivesAt = Math.max(connection.arrivesAt, schedule.now + this.#random.between(0, 3))
@@ -187,7 +187,7 @@ export class Watcher {
     }
   }
 
-  /** Handles a progress report: there were no matching changes up to this revision. */
+  /** Handles the node's report that there are no further changes to the watched keys up to `revision`. */
   #progress(revision: number): void {
     if (this.#revision === null || revision <= this.#revision) return
     if (this.#isForeign) this.#fail(`received revision ${revision} of a restored cluster, but not its entries`)

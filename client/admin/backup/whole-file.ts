@@ -6,11 +6,12 @@ import { dirname } from 'node:path'
 import type { Writable } from 'node:stream'
 
 /**
- * Writes a file atomically: it has a temporary name in the same directory until it is complete and synced. Replaces any
- * existing file. Only the owner can read the file.
+ * Writes a file atomically, replacing any existing file. The data goes to a temporary file in the same directory, and
+ * that file is renamed once it is complete and synced. Only the owner can read the result. Errors from `write` and from
+ * the file system propagate.
  *
- * `guard` lets the caller register cleanup for the temporary file, such as a signal handler. It receives the temporary
- * path and returns a function that unregisters the cleanup. Errors from `write` and from the file system propagate.
+ * `guard` is called with the temporary path, so that the caller can register cleanup, such as a signal handler. `guard`
+ * must return a function that unregisters the cleanup.
  */
 export async function writeWholeFile<T>(
   path: string,

@@ -10,12 +10,19 @@ import { convertLanguageErrors } from '../../program/tools.ts'
 import type { CallOptions } from '../../session/call.ts'
 import { breakingChanges } from './breaking-changes.ts'
 
-/** The stored modules. `timeoutMs` (default 10,000) is how long to wait for a leader. Methods throw `DecreeError`. */
+/**
+ * Manages the stored modules. Each method's `timeoutMs` option sets how long to wait for a leader (default 10,000). All
+ * methods throw `DecreeError` on failure.
+ */
 export interface AdminModules {
   /**
    * Compiles a module and atomically replaces any stored module of the same name. Redeploying the same source has no
-   * effect. Throws the compiler's error if compilation fails. Throws `invalid_argument` if the compiler warns about
-   * probable mistakes, if the change could break existing callers, or if it conflicts with a concurrent deployment.
+   * effect.
+   *
+   * Throws the compiler's error if compilation fails. Throws `invalid_argument` in these cases:
+   * - The compiler warns about probable mistakes.
+   * - The change could break existing callers, and `force` is not set.
+   * - A concurrent deployment changed the module first.
    */
   deploy(source: string, options?: DeployOptions): Promise<Deployment>
   /** Returns all modules, sorted by name. */
@@ -71,10 +78,10 @@ export interface DeployedModule extends ModuleSummary {
 
 /** An exported program of a stored module. */
 export interface DeployedProgram {
-  /** The name within the module. */
+  /** The program's name, without the module name. */
   readonly name: string
   readonly canWrite: boolean
-  /** For example, `balance(name: string): int`. */
+  /** The program's signature, such as `balance(name: string): int`. */
   readonly signature: string
   /** The text of the `///` comments before the program. */
   readonly doc: string

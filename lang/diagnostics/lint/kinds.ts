@@ -11,8 +11,8 @@ import type { ModuleScope } from './rule.ts'
 export type Kind = Exclude<TypeName, 'int' | 'float'> | 'number'
 
 /**
- * Returns the type of an expression's value, or undefined if it depends on the data. `literals` contains the values of
- * the program's literals.
+ * Returns the type of an expression's value, or undefined if the type is known only at run time. `literals` contains
+ * the values of the program's literals.
  */
 export function kindOf(
   expression: Expression,

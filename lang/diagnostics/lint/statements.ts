@@ -22,7 +22,7 @@ export function statements(node: TreeNode, context: Context): void {
 export function unreachable(block: Block, context: Context): void {
   const index = block.findIndex(({ type }) => JUMPS.has(type))
   const [jump, next] = [block[index], block[index + 1]]
-  // Do not report an unreachable `get` statement, because it adds its key to the result even if it never runs.
+  // Do not report a `get` statement. Even an unreachable one has an effect: its key appears in the program's result.
   if (jump === undefined || next === undefined || next.type === 'getStatement') return
   context.suspect(next.at, () => `this never runs, because it comes after ${jump.type}`)
 }

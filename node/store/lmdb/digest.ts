@@ -42,8 +42,10 @@ export async function writeDigest(directory: string): Promise<void> {
 }
 
 /**
- * Verifies the data file against its digest, if there is one, and then durably deletes the digest. Call this before
- * anything modifies the data file. On a mismatch, keeps the digest and throws a StoreError `corrupt`.
+ * Verifies the data file against its digest, and then durably deletes the digest. Does nothing if there is no digest.
+ * On a mismatch, keeps the digest and throws a StoreError with the code `corrupt`.
+ *
+ * Call this before anything modifies the data file.
  */
 export async function checkDigest(directory: string): Promise<void> {
   const file = join(directory, COPY_DIRECTORY, DIGEST_FILE)

@@ -35,8 +35,9 @@ export interface WriterOptions {
 }
 
 /**
- * After this many ms without a reply from Redis, a node must assume that another process may own its data. The timeout
- * is shorter than `IDLE_S_MAX` in `ownership.ts`, which is how long another process must wait to take over.
+ * After this many ms without a reply from Redis, a node must assume that another process may have taken over the store.
+ * Another process waits for `IDLE_S_MAX` (see `ownership.ts`) before taking over, so this timeout must be shorter than
+ * that.
  */
 const HELD_MS_MAX = 15_000
 /** How long Redis may be unresponsive before operators are warned, in ms. */
@@ -84,7 +85,8 @@ export function redisWriter(options: WriterOptions) {
     const startedMs = performance.now()
     await withRetries(async (over) => {
       const agoMs = stopwatch()
-      // Check the sync settings after the write. The write counts as durable only if Redis is still configured to sync.
+      // The write is durable only if Redis is still configured to sync, so check the configuration right after the
+      // write.
       const [answer] = await Promise.all([over.call(...command), confirmSync(over)])
       if (String(answer) !== 'done') throw toWriteFailure(place, String(answer))
       owned = { over, agoMs }
@@ -101,8 +103,8 @@ export function redisWriter(options: WriterOptions) {
   })
 
   /**
-   * Builds the call to the `WRITE` script. For an empty write, the script only runs its checks and does not advance the
-   * position.
+   * Builds the Redis command that runs the `WRITE` script. An empty write gets no new sequence number, so the script
+   * only runs its checks.
    */
   const commandOf = (next: QueuedWrite): readonly (string | Buffer)[] => {
     const { records, changes, dropped, log } = next
@@ -149,16 +151,16 @@ export function redisWriter(options: WriterOptions) {
   }
 
   /**
-   * Reconnects as soon as this connection is lost, even if the node is idle. A disconnected node cannot be sure that it
-   * still owns the data, so reads may have to wait.
+   * Reconnects as soon as `watched` is lost, even if there is nothing to write. Reconnecting later could delay reads,
+   * because a disconnected node cannot be sure that it still owns the data.
    */
   const watch = (watched: Connection): void => {
     void watched.lost.then(() => scheduleCheck(async () => undefined))
   }
 
   /**
-   * Schedules a check to run before the next write, and triggers that write. Even an empty write is useful, because it
-   * verifies that Redis has not lost the previous write.
+   * Schedules a check. Checks run just before a write, so this also forces a write, even an empty one. The empty write
+   * is useful in itself, because it verifies that Redis has not lost the previous write.
    */
   const scheduleCheck = (wanted: (connection: Connection) => Promise<void>): void => {
     check ??= wanted

@@ -5,9 +5,10 @@ import type { Mismatch, Sequence } from './sequence.ts'
 /** The possible causes of a mismatch between a replayed result and the reported result. */
 export interface Causes {
   /**
-   * Where to try inserting a program whose outcome is unknown. Each key that may have the wrong value maps to the
-   * positions in the replay at which a write could correct it, most promising first. Null if the cause could not be
-   * narrowed down, in which case every earlier position is a candidate.
+   * Where to try inserting a program whose outcome is unknown. For each suspect key, the map lists the replay positions
+   * at which a write could correct the key's value, most promising first.
+   *
+   * Null if the cause could not be narrowed down. Every position before the mismatch is then a candidate.
    */
   readonly places: ReadonlyMap<string, readonly number[]> | null
   /** The unknown-outcome programs that are already in the replay sequence and may have caused the mismatch. */
@@ -18,8 +19,8 @@ export interface Causes {
  * Finds the possible causes of a replay mismatch by tracing each key back to its last writer.
  *
  * Some programs have an unknown outcome, so the checker has to guess whether and where to insert them into the replay.
- * Committed programs need no guessing: as long as one reported everything that it read, we know exactly what it wrote.
- * If a key has the wrong value after such a write, one of the guesses must be wrong:
+ * By contrast, if a committed program reported everything that it read, we know exactly what it wrote. So if a key has
+ * the wrong value after such a write, a guess must be wrong in one of two ways:
  *
  * - A program overwrote the key, but is missing from that point in the replay.
  * - A program is in the replay, but wrote the wrong value because it ran at the wrong position or on the wrong state.
@@ -42,8 +43,8 @@ class CauseTracer {
   }
 
   trace({ at, entry, keys, settled }: Mismatch): Causes {
-    // Each revision has only one writer. If we inserted an unknown-outcome program directly before the mismatch, it may
-    // have taken the revision that a committed program needs, so it counts as a possible cause.
+    // Suspect any unknown-outcome program that was inserted directly before the mismatch. Each revision has only one
+    // writer, so the inserted program may have taken a revision that belongs to a committed program.
     for (const placed of this.#sequence.placed[at] ?? []) this.#placed.add(placed)
     const looked = keys ?? entry.reach.keys
     const rival = this.#sequence.writers[at]
@@ -59,8 +60,8 @@ class CauseTracer {
     }
     const all = this.#sequence.placed.flat()
     if (this.#isEveryKeySuspect) return { places: null, placed: new Set(all) }
-    // An inserted unknown-outcome program is also a possible cause if it uses one of the traced keys, regardless of its
-    // position. Moving that program might fix the mismatch.
+    // Also suspect every inserted program that uses a traced key, wherever in the replay the program was inserted.
+    // Moving such a program might fix the mismatch.
     for (const placed of all) {
       for (const key of this.#known.keys()) if (mayAccess(placed.reach, key)) this.#placed.add(placed)
     }
@@ -85,8 +86,7 @@ class CauseTracer {
     const { groups, placed, wrote } = this.#sequence
     const recent: number[] = []
     const earlier: number[] = []
-    // The loop walks backward from the mismatch. This flag is set once it passes a committed program that read the
-    // key's expected value.
+    // Whether the backward search has reached a committed program that read the key's expected value.
     let isFound = false
     for (let at = last; at >= 0; at -= 1) {
       const group = groups[at]
@@ -106,8 +106,9 @@ class CauseTracer {
     }
     const places = this.#places.get(key) ?? new Set()
     this.#places.set(key, places)
-    // Try the positions after the key's last correct read (`recent`), and then the positions before it (`earlier`). In
-    // each group, start closest to that read, which keeps the most positions available for other programs.
+    // First try the positions after the key's last correct read (`recent`), then those before that read (`earlier`).
+    // Within each list, start with the position closest to the read. This order leaves the most positions available for
+    // other programs.
     for (const at of [...recent.reverse(), ...earlier]) places.add(at)
   }
 }

@@ -46,7 +46,7 @@ interface GrpcCall {
   taken: number
 }
 
-/** A stream's flow-control window is replenished after receiving this many bytes. */
+/** The client replenishes a stream's flow-control window each time this many bytes have arrived on the stream. */
 const WINDOW_UPDATE_BYTES = 2 ** 20
 
 /** An unencrypted connection to a gRPC server. */
@@ -88,9 +88,9 @@ export class GrpcConnection {
    * Calls the method at `path` with an encoded message, and returns the encoded response. Throws `GrpcFailure` if the
    * call fails.
    *
-   * The message must be smaller than 32 KiB, which is half of the default flow-control window. A larger message could
-   * wait forever: this client waits until the whole message fits, but a server might not replenish the window until
-   * half of it has been used.
+   * The message must be smaller than 32 KiB, or half the default flow-control window. A larger message could cause a
+   * deadlock: this client sends nothing until the whole message fits, while the server may replenish the window only
+   * after half the window has been used.
    */
   call(path: string, message: Uint8Array): Promise<Uint8Array> {
     if (this.#failure !== null) return Promise.reject(this.#failure)
@@ -115,8 +115,8 @@ export class GrpcConnection {
    * Opens a streaming call, sends `messages`, and passes each response to `received`. Rejects with `GrpcFailure` when
    * the stream closes.
    *
-   * All the messages must fit in the flow-control window at once. Other calls use up that window, so open the stream
-   * first.
+   * All the messages must fit in the connection's flow-control window at once. Call this method before making other
+   * calls, because they use up the same window.
    */
   stream(path: string, messages: readonly Uint8Array[], received: (message: Uint8Array) => void): Promise<Uint8Array> {
     if (this.#failure !== null) return Promise.reject(this.#failure)
@@ -141,7 +141,7 @@ export class GrpcConnection {
     this.#send(request)
   }
 
-  /** Combines everything that is sent in one turn of the event loop into one write. */
+  /** Queues bytes for sending. A microtask then writes everything that was queued, in a single socket write. */
   #send(bytes: Buffer): void {
     if (this.#out.push(bytes) > 1) return
     queueMicrotask(() => {
