@@ -37,7 +37,8 @@ const BENCHMARKS: Readonly<Record<Mode, (stage: Stage, options: Options, say: Re
 }
 
 /**
- * `npm run bench`. Exit status: 0 success, 1 failure, 2 usage error, or 128 plus the number of the terminating signal.
+ * The entry point of `npm run bench`. The process exits with status 0 on success, 1 on failure and 2 on a usage error.
+ * If a signal interrupts the run, the status is 128 plus the signal's number.
  */
 async function main(): Promise<void> {
   const args = process.argv.slice(2)

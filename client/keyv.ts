@@ -23,7 +23,7 @@ export interface KeyvItem {
 /** The database methods that the adapter uses. */
 type Store = Pick<Database, 'run' | 'getMany' | 'scan'>
 
-/** The maximum number of entries per transaction, to avoid delaying other transactions. */
+/** The maximum number of entries per transaction. A larger transaction would delay other transactions. */
 const ENTRIES_PER_BATCH = 500
 
 const RUN_OPTIONS = { reads: false, noteWarnings: false }
@@ -49,26 +49,26 @@ const DELETE = `
 const CLEAR = 'entries = scan $start limit $limit; for key, value in entries { delete key; } return len(entries);'
 
 /**
- * Matches a hashed key. If the store would reject a key, for example because it is too long, the adapter uses the key's
- * hash instead and stores `[original key as JSON, value]`. Keys that already match this pattern are hashed too, so that
- * no two keys collide.
+ * Matches a hashed key. Decree rejects some keys, such as very long ones. The adapter replaces such a key with its
+ * hash, and writes `[original key as JSON, value]` as the value. A key that happens to match this pattern is hashed
+ * too, so that it cannot collide with the hash of another key.
  */
 const HASHED = /#keyv-decree-sha256:[0-9a-f]{64}$/
 
 /**
  * A Keyv storage adapter for a Decree cluster: `new Keyv({ store: new KeyvDecree(db) })`. Works with Keyv 5 and 6, and
- * therefore with cache-manager. The database stays open when Keyv disconnects.
+ * therefore with cache-manager. The database stays open when Keyv disconnects. If a database call fails, the method
+ * that made the call rejects with a `DecreeError`.
  *
- * Each Keyv instance with a namespace needs a separate adapter, because Keyv sets the adapter's `namespace`. Methods
- * throw `DecreeError`.
+ * Each Keyv instance with a namespace needs a separate adapter, because Keyv sets the adapter's `namespace`.
  *
- * Do not add a `hasMany` method. Keyv 6 would then set `namespace` instead of adding the namespace to each key, and
- * would no longer find existing entries.
+ * Do not add a `hasMany` method. If the adapter had one, Keyv 6 would set `namespace` instead of adding the namespace
+ * to each key, and would no longer find existing entries.
  */
 export class KeyvDecree {
   /** The namespace of the adapter's keys. Keyv 5 sets this property. */
   namespace: string | undefined
-  /** Claims to be Redis, because Keyv 5 supports iteration only for store types that it recognizes. */
+  /** The adapter poses as Redis, because Keyv 5 supports iteration only for store types that it recognizes. */
   readonly opts: Record<string, unknown> = { dialect: 'redis', url: '' }
   readonly #db: Store
   readonly #prefix: string
@@ -111,8 +111,8 @@ export class KeyvDecree {
       const stored = this.#toStoredKey(key)
       // A negative TTL means that the entry has already expired, so delete the key by writing null.
       if (ttl !== undefined && ttl < 0) return [stored, [null, null]] as const
-      // An entry whose TTL exceeds the store's maximum is stored without a TTL. Keyv still hides the entry when it
-      // expires, because the value contains the expiry time.
+      // If the TTL exceeds Decree's maximum, store the entry permanently. Keyv records the expiry time inside the
+      // value, so Keyv still hides the entry after that time.
       const ttlMs = ttl && ttl <= TTL_MS_MAX ? Math.ceil(ttl) : null
       return [stored, [HASHED.test(stored) ? [JSON.stringify(key), value] : value, ttlMs]] as const
     })
@@ -144,7 +144,7 @@ export class KeyvDecree {
     return this.#isKeyv6 ? existed : existed.includes(true)
   }
 
-  /** Deletes all entries in the namespace, or in all namespaces if none is set. */
+  /** Deletes all entries in the adapter's namespace. If `namespace` is undefined, clears every namespace. */
   async clear(): Promise<void> {
     const start = this.#namespacePrefix
     for (let limit = ENTRIES_PER_BATCH, deleted = limit; deleted === limit; ) {
@@ -171,12 +171,15 @@ export class KeyvDecree {
     return inBatches(keys.map(this.#toStoredKey), deletePart)
   }
 
-  /** The key prefix of the namespace. The prefixes of different namespaces never overlap. */
+  /**
+   * The prefix of all keys in the adapter's namespace. The name is escaped so that a namespace such as `a` does not
+   * include the keys of the namespace `a/b`.
+   */
   get #namespacePrefix(): string {
     return this.#prefix + (this.namespace === undefined ? '' : `${encodeURIComponent(this.namespace)}/`)
   }
 
-  /** Converts a Keyv key to its stored key. */
+  /** Converts a Keyv key to the Decree key under which the entry is stored. */
   readonly #toStoredKey = (key: string): string => {
     const plain = this.#namespacePrefix + key
     if (plain.isWellFormed() && keyProblem(plain) === undefined && !HASHED.test(plain)) return plain

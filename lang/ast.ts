@@ -1,10 +1,10 @@
 /**
- * The syntax tree of a program, as plain frozen data. `at` is a token index: the node's operator if it has one,
- * otherwise its first token. Operator chains are stored as lists, so the tree is no deeper than the program's nesting.
- * Parentheses are not part of the tree.
+ * The syntax tree of a program, as plain frozen data. Each node's `at` is the index of a token. It points to the node's
+ * operator, or to the node's first token if there is no operator. Operator chains are stored as lists, so the tree is
+ * no deeper than the program's nesting. Parentheses are not part of the tree.
  *
- * The tree refers to string and number literals by index rather than by value, so programs that differ only in literals
- * have the same tree.
+ * The tree does not contain the values of string and number literals (see `Literal`), so programs that differ only in
+ * those values have the same tree.
  */
 interface Node {
   readonly at: number
@@ -58,7 +58,7 @@ export type Block = readonly Statement[]
 
 export type Statement = GetStatement | CallStatement | Put | Delete | Assignment | If | For | Break | EndStatement
 
-/** `get k;` adds the value of the key to the result. */
+/** A `get k;` statement, which adds the key's value to the transaction result that the client receives. */
 export interface GetStatement extends Node {
   readonly type: 'getStatement'
   readonly get: Get
@@ -71,8 +71,11 @@ export interface CallStatement extends Node {
 }
 
 /**
- * A `put` statement. `ttl` is null if the statement has no `ttl` clause. The clause takes a duration in ms, an owner
- * key, or the word `keep`. The parser represents `keep` as a variable with that name.
+ * A `put` statement. `ttl` is null if the statement has no `ttl` clause. The clause takes one of these operands:
+ *
+ * - A duration in ms.
+ * - Another key, called the owner. The written key is deleted when its owner expires or is deleted.
+ * - The word `keep`, which the parser represents as a variable with that name.
  */
 export interface Put extends Node {
   readonly type: 'put'
@@ -177,8 +180,8 @@ export interface Literal extends Node {
 
 /**
  * A template string, `$"text {value} text"`. It has at least one interpolated value. `texts` holds the literal segments
- * before, between and after the values. Segments may be empty, so there is always one more segment than there are
- * values.
+ * before, between and after the values, including empty segments. A template with n values therefore has n + 1
+ * segments.
  */
 export interface Template extends Node {
   readonly type: 'template'
@@ -280,7 +283,7 @@ export interface Conditional extends Node {
   readonly otherwise: Expression
 }
 
-/** One `condition ? value` arm of a conditional. `at` is the question mark. */
+/** One `condition ? value` arm of a conditional. `at` points to the question mark. */
 export interface Choice extends Node {
   readonly condition: Expression
   readonly value: Expression
@@ -293,14 +296,17 @@ export interface Comparison extends Node {
   readonly right: Expression
 }
 
-/** A chain of additions and subtractions, evaluated from left to right. Each term's `at` points to its operator. */
+/**
+ * A chain of additions and subtractions, evaluated from left to right. In each element of `terms`, `at` points to the
+ * operator.
+ */
 export interface Sum extends Node {
   readonly type: 'sum'
   readonly first: Expression
   readonly terms: readonly Term<'+' | '-'>[]
 }
 
-/** `first * factor / factor …`, evaluated from left to right. */
+/** A chain of `*`, `/` and `%` operations, evaluated from left to right. */
 export interface Product extends Node {
   readonly type: 'product'
   readonly first: Expression

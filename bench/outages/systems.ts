@@ -53,7 +53,8 @@ export function decreeOn(network: Network, options: readonly string[], ownDisks:
     waitForLeader: () => nodes.settled(),
     cut: (node, fromCallers) => cut(network, node, fromCallers),
     end: async () => {
-      // Unmount lazily, because the nodes may still be using the file systems. `stop` then removes the directories.
+      // The nodes may still be using the file systems, so `umount` needs `--lazy`. Unmounting first lets `nodes.stop`
+      // remove the directories.
       if (ownDisks) for (const node of nodes.addresses) spawnSync('umount', ['--lazy', nodes.dataDirectory(node)])
       await nodes.stop()
     },
@@ -61,8 +62,9 @@ export function decreeOn(network: Network, options: readonly string[], ownDisks:
 }
 
 /**
- * Sets up an etcd cluster with default settings. `partitions` says whether the network can partition the etcd nodes.
- * That requires blocking connections to any port, which network namespaces can do but the proxies cannot.
+ * Sets up an etcd cluster with default settings. Set `partitions` if `network` is able to isolate an etcd node, which
+ * requires blocking connections on all ports. A network built from Linux namespaces can do that, but one built from
+ * proxies cannot.
  */
 export function etcdOn(version: string, network: Network, partitions: boolean): System {
   // A proxy already listens on each public address, so etcd must listen on the address that the proxy forwards to.

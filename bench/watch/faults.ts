@@ -8,7 +8,7 @@ import { leaderOf, statusOf } from '../../test/support/status.ts'
 import { waitFor } from '../../test/support/wait.ts'
 import { type Counts, type Entry, Watcher } from './watcher.ts'
 
-/** Number of connections that the watchers share. The connections are spread over the nodes. */
+/** The number of client connections, in total across all nodes. The watchers share these connections. */
 const CONNECTIONS = 10
 /** The number of key groups. Each group has one writer, and most watchers follow a single group. */
 const GROUPS = 50
@@ -17,19 +17,19 @@ const KEYS = 10
 const FOLLOWS_ALL_ONE_IN = 50
 /** One in this many watchers occasionally stops watching and resumes later. */
 const PAUSES_ONE_IN = 10
-/** How long each writer pauses between transactions. */
+/** The average time that a writer pauses between transactions. */
 const THINK_MS = 250
-/** How long to wait before killing a node (`KILL_DELAY_MS`), and how long the node stays down (`DOWN_MS`). */
+/** The pause before each kill. The killed node then stays down for `DOWN_MS`. */
 const KILL_DELAY_MS = 1_500
 const DOWN_MS = 1_000
 const START_MS_MAX = 60_000
 const CALL_MS_MAX = 60_000
-/** How long the last changes may take to reach all watchers. */
+/** How long to wait for all watchers to receive the final write. If any takes longer, the run reports a problem. */
 const CONVERGE_MS_MAX = 60_000
 
 /**
- * Transfers an amount between two keys in a group, so the group's values always sum to 0. Deletes a key when its value
- * reaches 0.
+ * Transfers an amount between two keys in a group. A missing key counts as 0, and a key that reaches 0 is deleted.
+ * Groups start out empty, so the values in each group always sum to 0.
  */
 const MOVE = `
 a = (get $from ?? 0) - $amount;
@@ -44,7 +44,7 @@ for key, value in scan $prefix { rows = append(rows, [key, value, version key, r
 return rows;
 `
 
-/** The test parameters: the number of watchers, and how long to keep killing nodes. */
+/** The parameters of a run. `seconds` is how long to keep killing nodes. */
 interface Plan {
   readonly watchers: number
   readonly seconds: number
@@ -58,17 +58,18 @@ interface WatchersResult {
   readonly writes: number
   /** The number of batches received, excluding each watcher's initial batch. */
   readonly batches: Readonly<Counts>
-  /** The longest gap between batches, among the watchers that watched continuously. */
+  /** The longest time that any watcher went without a batch of changes. Watchers that pause on purpose are excluded. */
   readonly silenceMs: number
-  /** The longest gap between responses that any writer observed. */
+  /** The longest time that any writer went without a response. */
   readonly pauseMs: number
   /** One message per problem: a call failed, or a watcher diverged from the store or received incorrect data. */
   readonly problems: readonly string[]
 }
 
 /**
- * Kills and restarts nodes one at a time while writers change keys and watchers follow them. At the end, each watcher's
- * copy must match the store. `onProgress` is called after each kill. Aborting `stop` cancels the run with an error.
+ * Kills and restarts nodes one at a time while writers change keys. Each watcher maintains a local copy of the keys
+ * that it watches, and that copy must match the store at the end. `onProgress` receives a progress message after each
+ * kill. Aborting `stop` cancels the run with an error.
  */
 export async function runWatchers(
   plan: Plan,
@@ -170,7 +171,7 @@ async function read(db: Database): Promise<ReadonlyMap<string, Entry>> {
   return entries
 }
 
-/** Kills nodes one at a time. Every other kill targets the leader. Returns the number of kills. */
+/** Kills and restarts nodes, alternating between the leader and a random follower. Returns the number of kills. */
 async function killInTurn(
   cluster: ProcessCluster,
   seconds: number,

@@ -2,14 +2,14 @@ import { TokenError } from '../errors.ts'
 import type { Value } from '../value.ts'
 
 /**
- * Tracks the values that one execution builds by concatenating a string with null. Such values are dangerous in `delete
- * scan`: `"tenant/" + null` is `"tenant/"`, so a misspelled field would delete every tenant. Only whole variables are
- * tracked, not individual elements of lists or maps.
+ * Tracks the values that one execution builds by concatenating a string with null. Such values are dangerous in a
+ * `delete scan` statement. For example, a misspelled field evaluates to null, and `"tenant/" + null` is `"tenant/"`, so
+ * the statement would delete every tenant. Only whole variables are tracked, not individual elements of lists or maps.
  */
 export class NullJoins {
   /** Whether the expression being evaluated depends on a string that was concatenated with null. */
   isAffected = false
-  /** The slots of the variables that depend on a string that was concatenated with null. */
+  /** The indexes of the variables whose values derive from concatenating a string with null. */
   readonly #variables = new Set<number>()
 
   /** Resets `isAffected`. Must be called before evaluating an expression. */

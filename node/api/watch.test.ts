@@ -17,7 +17,10 @@ beforeEach(async () => {
   calls = new WatchCalls(node.watches)
 })
 
-/** Opens a call and collects its responses. `end` is the final status, or undefined while the call is open. */
+/**
+ * Opens a watch call and collects its responses. `end` is undefined while the call is open. Afterwards, `end` is the
+ * error that ended the call, or null if there was no error.
+ */
 function open(): { call: InProcessWatch; responses: WatchResponse[]; end: Refusal | null | undefined } {
   const client = {
     responses: [] as WatchResponse[],

@@ -101,7 +101,7 @@ describe("the core's scenario transcripts", () => {
       try {
         return replayScenario(read(file), file, { ...RULES, ...mistake }).text === read(file)
       } catch {
-        // The scenario diverged, which made a later command fail.
+        // The mutation made one of the scenario's commands fail, which also counts as a change in behaviour.
         return false
       }
     }

@@ -11,7 +11,10 @@ import { Comparison } from './comparison.ts'
 const IDS = ['1', '2', '3'].map((digit) => digit.repeat(16))
 const REST_TICKS = 2
 
-/** A cluster whose nodes each run a `Comparison` on a real store. Every node has merged and accepted `slots` slots. */
+/**
+ * A cluster whose nodes each run a `Comparison` on a real store. `slots` is the number of slots that every node has
+ * accepted and merged.
+ */
 class Cluster {
   readonly nodes: readonly Comparison[]
   readonly said: string[] = []
@@ -20,7 +23,7 @@ class Cluster {
   members: readonly string[]
   /** Nodes that answer neither requests nor pings. */
   readonly away = new Set<string>()
-  /** Simulates older versions, which do not report their accepted slot. */
+  /** If true, the nodes do not report their accepted slot, as in older versions of Decree. */
   areOld = false
   #nowMs = 0
 

@@ -4,8 +4,9 @@ import { UsageError } from './error.ts'
 import { SETTING_NAMES, SETTINGS, type SettingName, variableOf, type WhenOmitted } from './table.ts'
 
 /**
- * Parses the command line. Returns the settings, and the path of the settings file as `config`. Throws a `UsageError`
- * for invalid arguments, and also for `--help` and `--version`.
+ * Parses the command line. In the result, `settings` holds the settings that were given as flags, and `config` is the
+ * path of the settings file, if any. Throws a `UsageError` for invalid arguments, and also for `--help` and
+ * `--version`.
  */
 export function readFlags(args: readonly string[]) {
   const output: string[] = []

@@ -3,8 +3,8 @@ import { endOfScan, maxKey } from '../../lang/keys.ts'
 import { compareKeys } from '../../lang/values.ts'
 
 /**
- * The lowest key that programs can access. Lower keys begin with U+0000 and hold internal cluster records, such as
- * access tokens. They are excluded from programs' scans, watches and exports.
+ * The lowest key that programs can access. All lower keys begin with U+0000 and hold internal data, such as access
+ * tokens. Internal keys never appear in watches, in exports, or in a program's scans.
  */
 export const FIRST_USER_KEY = '\u0001'
 
@@ -38,14 +38,14 @@ export function prefixUpperBound(prefix: Uint8Array): Buffer {
 const CHUNK_KEYS = 512
 
 /**
- * A set of keys in code point order, which is the byte order of their UTF-8 encoding. The keys are kept in chunks, so
- * that adding one is cheap regardless of how many there are.
+ * A set of keys in code point order, which is the byte order of their UTF-8 encoding. The set is stored in chunks, so
+ * that adding a key is cheap even when the set is large.
  */
 export class SortedKeys {
   /** The keys in ascending order, split into non-empty chunks. */
   readonly #chunks: string[][] = []
 
-  /** `keys` may be in any order, without duplicates. */
+  /** `keys` need not be sorted, but must not contain duplicates. */
   constructor(keys: Iterable<string>) {
     const sorted = [...keys].sort(compareKeys)
     for (let from = 0; from < sorted.length; from += CHUNK_KEYS)

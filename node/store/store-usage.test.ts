@@ -16,7 +16,7 @@ describeStores('the disk usage of a store', (subject) => {
     expect(usedBytes).toBeGreaterThan(2_000_000)
     // The upper bound is generous because the store holds the latest decrees (in `journal`) as well as the entries.
     expect(usedBytes).toBeLessThan(10_000_000)
-    // A store in memory has no files.
+    // Skip this check for the in-memory store, which has no files.
     if (fileBytes > 0) expect(fileBytes).toBeGreaterThan(2_000_000)
   })
 

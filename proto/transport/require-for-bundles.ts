@@ -2,8 +2,8 @@ import { createRequire } from 'node:module'
 
 /**
  * When esbuild bundles CommonJS packages into an ES module, it keeps their `require` calls, although ES modules have no
- * `require`. We therefore define a global `require`, which `load-grpc.ts` later removes. Its base path does not matter,
- * because the packages use it only to load Node.js built-ins.
+ * `require`. We therefore define a global `require`, which `load-grpc.ts` later removes. The path passed to
+ * `createRequire` does not matter, because the remaining calls load only Node.js built-ins.
  */
 export const scope: { require?: NodeJS.Require | undefined } = globalThis
 

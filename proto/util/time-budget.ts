@@ -6,8 +6,8 @@ export const WORK_CLOCK: WorkClock = performance.now.bind(performance)
 
 /**
  * Limits the time spent on one kind of work per event loop turn, so that the node stays responsive to heartbeats and
- * votes. The owner does the work in small steps and calls `charge` after each step. Steps are never interrupted, so the
- * last one may exceed the budget. A fresh budget always allows at least one step.
+ * votes. The caller does the work in small steps and calls `charge` after each step. Steps are never interrupted, so
+ * the last one may exceed the budget. A fresh budget always allows at least one step.
  */
 export class TimeBudget {
   readonly #msMax: number
@@ -20,7 +20,7 @@ export class TimeBudget {
     this.#clock = clock
   }
 
-  /** Whether the budget is used up, so that the remaining work must wait for the next event loop turn. */
+  /** Whether the budget is used up. If it is, the remaining work must wait for the next event loop turn. */
   get isSpent(): boolean {
     return this.#spentMs >= this.#msMax
   }
@@ -37,7 +37,7 @@ export class TimeBudget {
     return this
   }
 
-  /** Starts measuring again after a pause. The time since the last `charge` does not count. */
+  /** Call this when the work continues after a pause, so that the pause is not charged to the budget. */
   resume(): void {
     this.#sinceMs = this.#clock()
   }
@@ -50,7 +50,7 @@ export class TimeBudget {
     return this.isSpent
   }
 
-  /** Discards the time spent in excess of the budget. `isSpent` does not change. */
+  /** Clears `isOverdrawn` without making any time available: a spent budget remains spent. */
   forgiveOverdraft(): void {
     this.#spentMs = Math.min(this.#spentMs, this.#msMax)
   }

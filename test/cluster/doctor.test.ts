@@ -11,7 +11,10 @@ import { CLIENT, run } from '../support/commands.ts'
 import { leaderOf } from '../support/status.ts'
 import { waitFor } from '../support/wait.ts'
 
-/** Sets a long failure detection timeout, so that `doctor` does not report a busy disk as a problem. */
+/**
+ * Server options with a long failure detection timeout. `doctor` compares disk sync times with this timeout, so a short
+ * one could cause unexpected findings on a busy machine.
+ */
 const LONG_SUSPECT_OPTIONS = ['--suspect', '2s', '--rotate', 'off']
 const VALUE = 'x'.repeat(500_000)
 /** A generous timeout, because the machine may be busy. */
@@ -32,7 +35,8 @@ async function examine(servers: readonly string[]): Promise<DoctorReport> {
 }
 
 /**
- * Runs `doctor` repeatedly until it reports exactly the given findings, because nodes take a moment to notice changes.
+ * Runs `doctor` until it reports exactly the given findings. Several runs may be needed, because nodes take a moment to
+ * notice changes.
  */
 async function waitForFindings(servers: readonly string[], ...codes: readonly FindingCode[]): Promise<DoctorReport> {
   let last: DoctorReport | undefined
@@ -181,7 +185,8 @@ describe('client doctor', { timeout: TEST_MS_MAX }, () => {
         await cluster.kill(third)
         cluster.loseDisk(third)
         cluster.start(third)
-        // Connect a client only to the node that lost its disk. That node must redirect the client to the other nodes.
+        // Give `doctor` and the client only the address of the node that lost its disk. Both must discover the other
+        // nodes through that node.
         const { findings } = await waitForFindings([third], 'node-without-data')
         const led = await connect({ servers: third, timeoutMs: 20_000 })
         await led.put('k', 'v')

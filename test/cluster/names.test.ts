@@ -7,8 +7,8 @@ import { commonState, leaderOf, statusOf } from '../support/status.ts'
 import { waitFor } from '../support/wait.ts'
 
 /**
- * The cluster must be serving requests within this time after its last node is started. Startup takes about a second on
- * a busy machine.
+ * How long the test waits for the cluster to become ready once all nodes have been started. The limit is generous: even
+ * a busy machine needs only about a second.
  */
 const SERVING_MS_MAX = 10_000
 
@@ -36,7 +36,10 @@ describe('nodes whose host names resolve only after they have started', () => {
     names.close()
   })
 
-  /** Starts the nodes in sequence, so that earlier nodes initially fail to resolve the later ones. */
+  /**
+   * Starts the nodes one at a time, and adds each node to DNS just before starting it. At first, the earlier nodes
+   * therefore cannot resolve the host names of the later ones.
+   */
   async function startOneByOne(): Promise<void> {
     for (const [n, address] of cluster.addresses.entries()) {
       names.set(`pod-${n}`, hosts[n] ?? '')

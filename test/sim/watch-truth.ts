@@ -12,7 +12,7 @@ import { Failure } from './failure.ts'
 interface Step {
   readonly revision: number
   readonly isWhole: boolean
-  /** The new state of each changed key, or null if it was deleted. */
+  /** Maps each changed key to its new entry, formatted by `textOf`. A deleted key maps to null. */
   readonly changes: ReadonlyMap<string, string | null>
 }
 
@@ -21,10 +21,10 @@ export class WatchTruth {
   readonly #steps: Step[] = []
   /** For each key, the steps that changed it. */
   readonly #byKey = new Map<string, number[]>()
-  /** The last revision of the latest chosen decree. */
+  /** The store's revision after all decrees that have been added so far. */
   revision = 0
 
-  /** Adds the decree of the next slot. */
+  /** Records the changes that a chosen decree makes. Decrees must be added in slot order. */
   add({ revision, entries, sessions, replaced = [], isWhole = false }: Patch): void {
     const before = this.revision
     this.revision = Math.max(this.revision, revision)
@@ -56,8 +56,8 @@ export class WatchTruth {
   }
 
   /**
-   * Returns the number of steps up to and including `revision`. The revision must not fall inside a step that combines
-   * several transactions.
+   * Counts the steps whose revision is at most `revision`. If a step combines several transactions, `revision` must
+   * cover either all of them or none of them.
    */
   countUpTo(revision: number): number {
     let [low, high] = [0, this.#steps.length]
@@ -95,7 +95,10 @@ export class WatchTruth {
     return state
   }
 
-  /** The state of a key before the step with this index; null if it did not exist. */
+  /**
+   * Returns the key's entry as it was just before step `index`, formatted by `textOf`. Returns null if the key did not
+   * exist then.
+   */
   before(key: string, index: number): string | null {
     const last = this.#byKey.get(key)?.findLast((step) => step < index)
     return last === undefined ? null : (this.#steps[last]?.changes.get(key) ?? null)

@@ -21,7 +21,10 @@ export interface CompiledFile {
   readonly problems: readonly Problem[]
 }
 
-/** Reads a file with CRLF converted to LF, so that the result is the same in every checkout. Throws `UsageError`. */
+/**
+ * Reads a file and converts CRLF to LF, so that the result does not depend on Git's line ending settings. Throws
+ * `UsageError` if the file cannot be read.
+ */
 export function readSource(file: string, encoding?: string): string {
   return readText(file, encoding).text.replaceAll('\r\n', '\n')
 }
@@ -51,8 +54,8 @@ export function fileError(file: string, message: string): Problem {
 }
 
 /**
- * Prints problems as `file:line:column: …`, or as JSON if `json` is set. The JSON output also includes `fields`.
- * Returns exit status 1 if any problem is an error, and 0 otherwise.
+ * Prints problems as `file:line:column: …`, or as a JSON object if `json` is set. `fields` holds extra properties to
+ * add to that object. Returns exit status 1 if any problem is an error, and 0 otherwise.
  */
 export function reportProblems(
   problems: readonly Problem[],
@@ -78,7 +81,7 @@ function locate(
   { message, position }: Pick<LanguageError, 'message' | 'position'>,
 ): Problem {
   if (position === undefined) return fileError(file, message)
-  // Strip the position and any source excerpt from the end of the message. They are returned as separate fields.
+  // `Problem` has separate fields for the position and the source excerpt, so strip both from the end of the message.
   const [sentence = message] = message.split(` (line ${position.line}, column ${position.column})`)
   return { file, ...position, severity, message: sentence, excerpt: excerptAt(text, offsetAt(text, position) ?? 0) }
 }

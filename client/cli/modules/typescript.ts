@@ -105,8 +105,8 @@ function docComment(doc: string): string {
 }
 
 /**
- * Converts a program's text to a template literal. The text can contain long runs of empty lines where the module's
- * other programs were blanked out. Each run is emitted as a `repeat` call to keep the output short.
+ * Converts a program's text to a template literal. The text is extracted from a module, and empty lines take the place
+ * of the omitted programs. To keep the output short, each long run of empty lines is emitted as a `repeat` call.
  */
 function templateLiteral(text: string): string {
   const escaped = text.replace(/[\\`]|\$\{/g, '\\$&').replaceAll('\r', '\\r')

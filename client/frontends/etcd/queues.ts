@@ -24,15 +24,17 @@ if !exists $key { put $key $value ttl $lease; }
 else if get $key != $value { put $key $value ttl keep; }
 return entry($key).created;`
 
-/** The number of queue keys read per page. It is small enough to stay within the program cost limit. */
+/** The number of queue keys per page. One program reads a whole page, and must stay within the cost limit. */
 const PAGE_KEYS = 1_000
 
 /**
- * A program fragment that scans one page of a queue. `FIRST` uses it to find the head of the queue, and `PREDECESSOR`
- * to find the key just ahead of the caller's key.
+ * A program fragment that scans one page of a queue. `FIRST` uses it to find the oldest key on the page. `PREDECESSOR`
+ * uses it to find the newest key that is older than the caller's key.
  *
- * Both programs return `[last, best]`. `last` is the page's last key, or null on the final page. `best` is the `[key,
- * entry]` of the best candidate on this page, or null if there is none.
+ * Both programs return `[last, best]`:
+ *
+ * - `last` is the key after which the next page starts, or null if there are no more pages.
+ * - `best` is the `[key, entry]` that the program found, or null if it found none.
  */
 const PAGE = `page = scan $queue after $after limit ${PAGE_KEYS};
 last = null;
@@ -165,12 +167,12 @@ async function findHead(call: EtcdCall, queue: string) {
 }
 
 /**
- * Runs a program on each page of a queue. The program selects at most one key per page. Rejects with `aborted()` if the
- * program aborts. The result contains:
+ * Runs a program on each page of a queue. The program selects at most one key per page. If the program aborts, this
+ * function rejects with `aborted()`. The result contains:
  *
- * - `found`: the selected keys, oldest first.
+ * - `found`: the selected keys, in order of creation.
  * - `since`: the revision at which the first page was read.
- * - `header`: the response header of the last page.
+ * - `header`: an etcd response header with the revision at which the last page was read.
  */
 async function search(call: EtcdCall, program: string, parameters: Parameters, aborted: () => EtcdError) {
   const found: KeyValue[] = []
@@ -194,7 +196,10 @@ function waitForChange(call: EtcdCall, prefix: string, revision: bigint): Promis
   return withWatch(call, prefix, revision, (watching) => watching.next())
 }
 
-/** Calls `report` for each update to the election leader's key. Resolves when the key may have been deleted. */
+/**
+ * Calls `report` for each update to the election leader's key. Resolves when the key is deleted. Also resolves when the
+ * watch ends or is reset, because a deletion could then go unnoticed.
+ */
 function followLeader(call: EtcdCall, leader: KeyValue, since: bigint, report: Send<KeyValue>): Promise<void> {
   const key = textOf(leader.key)
   return withWatch(call, key, since, async (watching) => {
@@ -216,7 +221,8 @@ function withWatch(
 ): Promise<void> {
   const { signal } = call
   return withSession({ ...call, timeoutMs: Number.POSITIVE_INFINITY }, async ({ watches }) => {
-    // Setting `previous` makes the node replay each change from its history instead of merging changes to the same key.
+    // The node may normally merge several changes of one key into a single change. Setting `previous` makes the node
+    // replay each change from its history instead.
     const start = { after: Promise.resolve(Number(revision)), showsFirst: false, previous: true, signal }
     const watching = watches.begin(prefix, start)
     await use(watching).finally(() => watching.end())

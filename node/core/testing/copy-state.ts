@@ -1,7 +1,8 @@
 import type { Phase, State } from '../state.ts'
 
 /**
- * Returns an independent copy. Objects that are never changed in place (messages, decrees, ballots, marks) are shared.
+ * Returns a copy that can be modified without affecting `state`. Messages, decrees, ballots and marks are immutable, so
+ * they are shared rather than copied.
  */
 export function copyState(state: State): State {
   return {

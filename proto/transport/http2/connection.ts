@@ -55,13 +55,16 @@ export interface ServerProfile {
   /** The maximum number of concurrent calls. */
   readonly callsMax: number
   /**
-   * The maximum number of calls over the lifetime of a connection. Without this limit, a client that resets each call
-   * immediately could start calls faster than the server can handle them.
+   * The maximum number of calls over the lifetime of a connection. `callsMax` alone does not prevent overload: a client
+   * that resets each call immediately has few concurrent calls, but can start calls faster than the server handles
+   * them.
    */
   readonly callsInAllMax: number
 }
 
-/** The profile for Decree's own clients, which make two calls: one for requests and one for watches. */
+/**
+ * The profile for Decree's own clients. They need only two calls per connection: one for requests and one for watches.
+ */
 const DIRECT_PROFILE: ServerProfile = { opening: OPENINGS.server, tableBytes: 0, callsMax: 16, callsInAllMax: 1_000 }
 
 /** An HPACK instruction that sets the size of the sender's dynamic header table to 0. */
@@ -86,7 +89,7 @@ const UNWRITTEN_HEADERS_BYTES_MAX = 8 * 2 ** 20
  */
 const UNREAD_BYTES_MAX = 256 * 2 ** 20
 const UNREAD_CHECK_BYTES = 4 * 2 ** 20
-/** The maximum size of an incoming header block. */
+/** The maximum size of an incoming header block. If the peer sends a larger one, the connection is closed. */
 const HEADERS_BYTES_MAX = 64 * 1024
 /** The maximum number of replies (to pings, settings and calls) that may queue up when the peer stops reading. */
 const REPLIES_MAX = 1_000
@@ -98,11 +101,11 @@ const FRAMES_PER_TURN_MAX = 256
 const DROPPED = 'Connection dropped'
 
 /**
- * One end of an HTTP/2 connection that carries gRPC streams, implemented directly on a socket. It sends a small message
- * in one system call, with far less overhead than `node:http2` and grpc-js.
+ * One end of an HTTP/2 connection that carries gRPC streams. This class works directly on a socket and sends a small
+ * message in one system call, with far less overhead than `node:http2` and grpc-js.
  *
- * Using `node:http2` on both ends lowers transaction throughput by a sixth (with 64 callers in 8 processes), and
- * prevents a leader from sending heartbeats during a long program. See "What a frame costs" in
+ * If both ends used `node:http2` instead, transaction throughput would drop by a sixth (measured with 64 callers in 8
+ * processes), and a leader could not send heartbeats while it runs a long program. See "What a frame costs" in
  * docs/internals/performance.md.
  */
 export class Http2Connection implements StreamConnection {
@@ -135,7 +138,7 @@ export class Http2Connection implements StreamConnection {
   /** A partially received header block. */
   #partialHeaders: { readonly id: number; readonly isLast: boolean; readonly block: Unread } | null = null
   #queuedReplies = 0
-  /** Bytes of data received since the last check of `UNREAD_BYTES_MAX`. */
+  /** The number of data bytes received since `#checkUnread` last ran. */
   #uncheckedBytes = 0
   #isRetired = false
   #isClosed = false
@@ -240,8 +243,8 @@ export class Http2Connection implements StreamConnection {
   }
 
   #endIfDone(): void {
-    // Only half-close the socket, because destroying it could lose the last responses. The peer closes the connection
-    // after reading them.
+    // Destroying the socket could lose the last responses, so close just our sending side. The peer closes the
+    // connection after it has read those responses.
     if (this.#isRetired && !this.#isClosed && this.#streams.size === 0) this.#socket?.end()
   }
 
@@ -274,7 +277,7 @@ export class Http2Connection implements StreamConnection {
     setImmediate(() => socket.resume())
   }
 
-  /** Handles the frame at offset `at`. Returns the number of messages that it completes. */
+  /** Handles the frame at offset `at`. Returns the number of gRPC messages that end in this frame. */
   #handleFrame(bytes: Buffer, at: number, size: number): number {
     const type = bytes[at + 3] ?? 0
     const flags = bytes[at + 4] ?? 0
@@ -337,7 +340,7 @@ export class Http2Connection implements StreamConnection {
         return this.#adjustWindows(0)
       case PUSH_PROMISE:
         throw new Violation('a push, which is disabled')
-      // HTTP/2 requires all other frames to be ignored.
+      // Ignore any frame type that is not listed above. HTTP/2 requires this for unknown types.
     }
   }
 
@@ -389,8 +392,8 @@ export class Http2Connection implements StreamConnection {
   }
 
   /**
-   * Sends a reply frame, and throws if too many replies are already queued. Replies are not flow-controlled, so a peer
-   * that never reads could otherwise exhaust our memory.
+   * Sends a reply frame. Throws instead if `REPLIES_MAX` replies are already queued. Replies are not flow-controlled,
+   * so without this limit, a peer that never reads could exhaust our memory.
    */
   #reply(bytes: Buffer): void {
     this.#queuedReplies += 1

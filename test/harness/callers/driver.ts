@@ -16,8 +16,8 @@ export interface Answer {
   /** The transaction's revision, which is used to order transactions. Null if the system has no revisions. */
   readonly revision: number | null
   /**
-   * Every stored value contains a numeric id (see `Keys`). `read` identifies the value of the operation's first key,
-   * and `second` identifies the value of its second key. Each is undefined if that key was not read.
+   * The numeric id of the value that the operation read from its first key (see `Keys`). Undefined if the operation did
+   * not read that key. `second` is the equivalent for the second key.
    */
   readonly read?: number
   readonly second?: number
@@ -31,8 +31,8 @@ export interface Answer {
 /** An adapter for one system under test. It executes the operations of all callers in a load process. */
 export interface Driver {
   /**
-   * Whether each caller has its own keys. That is necessary if the system does not report the order of transactions, or
-   * if conflicting callers would have to retry.
+   * Whether each caller gets a separate set of keys. Callers cannot share keys if the system does not report the order
+   * of transactions, or if it makes callers retry after a conflict.
    */
   readonly ownKeys: boolean
   /** Writes the initial values of the keys from `from` (inclusive) to `to` (exclusive). */
@@ -49,8 +49,9 @@ export interface Driver {
 }
 
 /**
- * Called whenever a watch receives a batch of changes. The arguments are the watch's index, the revision reached, the
- * number of changes, and whether intermediate changes were omitted.
+ * Called whenever a watch receives a batch of changes. `watch` is the index of the watch, which is now up to date as of
+ * `revision`. `changes` is the number of changes in the batch. `isMerged` is true if the batch omits intermediate
+ * changes.
  */
 export type WatchListener = (watch: number, revision: number, changes: number, isMerged: boolean) => void
 
@@ -86,7 +87,7 @@ export class FailedCall extends Error {
   }
 }
 
-/** Maximum number of keys that one statement writes or reads. */
+/** The maximum number of keys per request when a driver writes or reads keys in bulk. */
 export const KEYS_PER_BATCH = 100
 
 /** Splits the numbers from `from` (inclusive) to `to` (exclusive) into consecutive groups of at most `size`. */
