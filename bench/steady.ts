@@ -22,10 +22,7 @@ import { type Contestant, OVERLOAD_TIMEOUT_MS, type Stage } from './stage.ts'
 const SAMPLE_INTERVAL_MS = 250
 const RESTORE_MS_MAX = 30 * 60_000
 
-/**
- * The maximum length of a measurement period (one table row) in a soak test. Short soak tests use a tenth of their
- * total duration instead.
- */
+/** A measurement period lasts a tenth of the soak test, up to this limit. Each period becomes one row in the report. */
 const SOAK_PERIOD_SECONDS_MAX = 60
 const PERIODS = 10
 /** Load during a soak, as a fraction of peak throughput. */
@@ -33,8 +30,8 @@ const SOAK_SHARE = 0.8
 /** A soak test fails if p99 latency grows by more than this factor between the second period and the last. */
 const SOAK_SLOWDOWN_MAX = 1.3
 /**
- * Returns how much a node's memory usage may grow between the second and the last period of a soak test. The margin
- * allows for fluctuations caused by garbage collection.
+ * Returns how much a node's memory usage may grow by the end of a soak test, if the node used `bytes` in the second
+ * period. Some growth is allowed because garbage collection makes the usage fluctuate.
  */
 const soakGrowth = (bytes: number) => Math.max(bytes * 0.1, 16 * 1024 ** 2)
 
@@ -42,7 +39,10 @@ const soakGrowth = (bytes: number) => Math.max(bytes * 0.1, 16 * 1024 ** 2)
 const OVERLOAD_FACTOR = 20
 /** Under overload, throughput must stay at or above this fraction of its peak. */
 const GOODPUT_MIN = 0.8
-/** Returns how much a node's peak memory usage may grow between the first and second half of the overload phase. */
+/**
+ * Returns how much a node's peak memory usage may grow in the second half of the overload phase, if the peak in the
+ * first half was `bytes`.
+ */
 const overloadGrowth = (bytes: number) => Math.max(bytes * 0.15, 48 * 1024 ** 2)
 
 /**
@@ -95,7 +95,7 @@ export function judgeSoak(periods: readonly Period[], failed: ReadonlyMap<string
   const last = periods.at(-1)
   if (second === undefined || last === undefined) return [...wrong, 'The run was too short to evaluate.']
   wrong.push(...describeMemoryGrowth(second.resident, last.resident, soakGrowth, ' since the second period'))
-  // Negate the comparison so that a NaN also fails the check. The p99 is NaN if there were no calls.
+  // Use `!(a <= b)` instead of `a > b`, so that NaN counts as a failure. The p99 is NaN if there were no calls.
   if (!(last.p99Ms <= second.p99Ms * SOAK_SLOWDOWN_MAX)) {
     wrong.push(
       `p99 was ${second.p99Ms.toFixed(2)} ms in the second period and ${last.p99Ms.toFixed(2)} ms in the last.`,
@@ -108,8 +108,8 @@ export function judgeSoak(periods: readonly Period[], failed: ReadonlyMap<string
 export interface Overload {
   readonly callers: number
   /**
-   * Peak throughput. It is measured before and after the overload phase and averaged, because machine speed varies over
-   * time.
+   * The peak throughput. Because machine speed varies over time, this is the average of two measurements: one before
+   * the overload phase and one after.
    */
   readonly peakPerSecond: number
   readonly p50Ms: number
@@ -122,7 +122,7 @@ export interface Overload {
   readonly leaderChanged: boolean
 }
 
-/** Measures peak throughput, and then overloads the cluster with twenty times as many callers. */
+/** Measures peak throughput, and then overloads the cluster by multiplying the number of callers by twenty. */
 export async function overload(stage: Stage, options: Options, say: ReportProgress): Promise<Findings> {
   const side = await startFilledCluster(stage)
   const { system, callers } = side
@@ -161,7 +161,7 @@ export async function overload(stage: Stage, options: Options, say: ReportProgre
 export function judgeOverload(done: Overload): readonly string[] {
   const { peakPerSecond, periods, doubts, leaderChanged } = done
   const wrong: string[] = []
-  // Negate the comparison so that a NaN also fails the check. A NaN occurs if no peak throughput was measured.
+  // Use `!(a >= b)` instead of `a < b`, so that NaN counts as a failure. The peak is NaN if it was not measured.
   if (!(goodput(periods) >= peakPerSecond * GOODPUT_MIN)) {
     wrong.push(`Less than ${GOODPUT_MIN * 100} % of the peak was answered: ${formatShareOfPeak(done)}.`)
   }
@@ -234,10 +234,10 @@ async function measureMaintenance(
   }
 }
 
-/** Returns one message per failed check. */
+/** Checks that a backup or node replacement did not disrupt the callers. Returns one message per problem. */
 export function judgeMaintenance(before: Period, during: Period, failed: ReadonlyMap<string, number>): string[] {
   const wrong = [...failed].map(([code, count]) => `Calls failed with ${code}: ${count}.`)
-  // Negate the comparison so that a NaN also fails the check. The p99 is NaN if there were no calls.
+  // Use `!(a <= b)` instead of `a > b`, so that NaN counts as a failure. The p99 is NaN if there were no calls.
   if (!(during.p99Ms <= before.p99Ms * MAINTENANCE_SLOWDOWN_MAX)) {
     wrong.push(`p99 was ${before.p99Ms.toFixed(2)} ms before, and ${during.p99Ms.toFixed(2)} ms during the operation.`)
   }
@@ -274,7 +274,10 @@ async function startLoad(
   await callers.look()
 }
 
-/** Measures the callers until `work` completes. Each call's latency is also appended to `all`. */
+/**
+ * Measures throughput, latency and memory usage until `work` completes. Also appends the array of individual call
+ * latencies to `all`.
+ */
 async function observe(
   { system, callers }: DecreeContestant,
   name: string,
@@ -320,8 +323,8 @@ async function verify({ callers }: DecreeContestant, say: ReportProgress): Promi
 }
 
 /**
- * Builds a table with one row per period, labeled with the elapsed time. If `names` is given, the rows are labeled with
- * those names instead, and the memory columns are omitted.
+ * Builds a table with one row per period. Each row normally starts with the elapsed time. If `names` is given, each row
+ * starts with its name instead, and the memory columns are omitted.
  */
 function periodsTable(periods: readonly Period[], names?: readonly string[]): Table {
   const nodes = periods[0]?.resident.map((_, n) => `node ${n + 1} MiB`) ?? []

@@ -3,7 +3,7 @@ import { DecreeError } from './errors.ts'
 import { localChannel } from './in-process/channel.ts'
 import type { Dial } from './session/channel.ts'
 
-/** Opens a store in a PostgreSQL database, for clients in this process. Throws a DecreeError. */
+/** Opens a PostgreSQL-backed store for clients in this process. Throws a DecreeError if the store cannot be opened. */
 export async function openEngine(options: EngineOptions): Promise<PostgresEngine> {
   try {
     return await PostgresEngine.open(options)

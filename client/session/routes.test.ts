@@ -60,7 +60,7 @@ describe('the known servers', () => {
     learn('b', 4, 'b c d')
     expect(known()).toBe('b c d')
     expect(closed).toEqual(['a'])
-    // A stale member list from a node that was offline is ignored.
+    // The client ignores a stale member list, which a node might send after being offline.
     learn('c', 2, 'a b c d')
     expect(known()).toBe('b c d')
   })

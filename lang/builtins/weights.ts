@@ -2,11 +2,11 @@ import { costs } from '../limits.ts'
 import type { Spend } from '../values.ts'
 
 /**
- * The relative costs, or weights, of basic operations. Processing one byte has a weight of 1. Each weight was measured
- * with the largest allowed arguments.
+ * The relative costs, or weights, of basic operations. Processing one byte has a weight of 1. Each operation was
+ * measured with its largest allowed arguments.
  *
- * A program is charged one cost unit for a total weight of 64. That much work should take at most 0.2 µs on a small
- * machine.
+ * Programs are charged in cost units, and one cost unit equals a weight of 64. That much work should take at most 0.2
+ * µs on a small machine.
  */
 export const weights = {
   /** The cost of copying one list element. */
@@ -42,7 +42,7 @@ export const weights = {
   /** The cost of parsing a JSON object: `jsonMap` once, plus `jsonKey` per key. */
   jsonMap: 128,
   jsonKey: 64,
-  /** The fixed cost of writing a float, string or bytes as JSON, excluding the per-byte cost. */
+  /** The fixed cost of converting a float, a string or a byte string to JSON, excluding the per-byte cost. */
   jsonPart: 64,
   /** The cost per UTF-16 code unit of escaping or unescaping a string. */
   escaped: 4,

@@ -50,7 +50,7 @@ export function isWordPart(unit: number): boolean {
   return isWordStart(unit) || isDigit(unit)
 }
 
-/** The end of the word that begins at `start`. */
+/** Returns the offset just past the word that begins at `start`. */
 export function wordEnd(text: string, start: number): number {
   let at = start
   while (isWordPart(text.charCodeAt(at))) at += 1

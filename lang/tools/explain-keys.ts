@@ -22,7 +22,10 @@ export interface KeySets {
   readonly writes: KeySet
 }
 
-/** Returns the combined key sets of the programs. `literals` are the literals of their source text. */
+/**
+ * Returns the keys that any of the programs may access. A parsed program refers to its literals by index, so `literals`
+ * must supply their values.
+ */
 export function keySets(programs: readonly Facts[], literals: readonly Value[]): KeySets {
   const keyUses = programs.flatMap((facts) => facts.keyUses)
   const setOf = (wanted: KeyUse['right']): KeySet => {

@@ -24,27 +24,29 @@ export class Term {
   /** Unsent responses to transactions whose decrees have been chosen. */
   readonly certain = new Fifo<HeldResponse>()
   /**
-   * Responses to retried requests whose results were found in the merged view. They are held back until `established`
-   * is true.
+   * Responses to retries of requests that already have a result in the store. They wait here because the leader may not
+   * respond until `established` is true.
    */
   held: HeldResponse[] = []
   /** Approximate memory used by the responses in `held`. */
   heldBytes = 0
   /** Whether the batch being built is too full for the next queued request. */
   full = false
-  /** The latest slot chosen in this ballot; 0 if there is none. */
+  /** The latest slot chosen in this term, or 0 if none has been chosen yet. */
   chosenSlot = 0
 
-  /** The latest restore of a backup, or null if none is recorded. No program runs until the restore has finished. */
+  /**
+   * The latest restore of a backup, or null if none is recorded. Programs cannot run while a restore is in progress.
+   */
   restore: Restore | null
-  /** The access tokens. Null if there are none, in which case access is unrestricted. */
+  /** The cluster's access tokens, or null if it has none. A cluster without tokens allows unrestricted access. */
   tokens: Tokens | null
   /** The current versions of the modules that were called in this term, by name. */
   readonly modules = new Map<string, Deployment>()
   readonly pace: WaitEstimator
   readonly keyExpiry = new KeyExpiry()
 
-  /** `nowMs` is the latest known monotonic time. */
+  /** `nowMs` is the monotonic time at which the term's `WaitEstimator` starts measuring. */
   constructor(view: ReadView, slot: number, reproposed: Uint8Array | null, nowMs: number) {
     this.layers = new Layers(view, slot, reproposed)
     this.restore = latestRestore(this.layers)
@@ -69,8 +71,9 @@ export class Term {
   }
 
   /**
-   * Whether waiting reads need a new round to confirm this node's leadership. No round is needed if the reads will be
-   * confirmed by a round in progress, or by a decree that is in flight or about to be proposed.
+   * Whether the leader must start a heartbeat round to confirm its leadership before it answers the waiting reads. No
+   * new round is needed if a round in progress, the decree in flight, or the decree about to be proposed will provide
+   * that confirmation.
    */
   get wantsRound(): boolean {
     const { building, flight } = this.layers

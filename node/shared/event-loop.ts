@@ -7,7 +7,7 @@ export interface EventLoop {
   soon(run: () => void): void
   /** Calls `run` once after `ms`. Returns a function that cancels the call. */
   later(ms: number, run: () => void): () => void
-  /** Monotonic time, ms. */
+  /** Returns the current monotonic time in milliseconds. */
   nowMs(): number
   /** The clock used to measure how long work takes. Defaults to `performance.now`. */
   readonly workClock?: WorkClock
@@ -25,9 +25,7 @@ export function after(ms: number, { later }: EventLoop = EVENT_LOOP): Promise<vo
   })
 }
 
-/**
- * A node pauses after reading each chunk of a snapshot or backup. The pause is the read time multiplied by this factor.
- */
+/** After reading a chunk of a snapshot or backup, a node pauses for this many times as long as the read took. */
 const CHUNK_PAUSE_FACTOR = 5
 /** Maximum pause between chunk reads. With a longer pause, the requester would give up and switch to another node. */
 const CHUNK_PAUSE_MS_MAX = 250

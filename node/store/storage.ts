@@ -43,15 +43,15 @@ export interface OpenStorage {
    */
   isDeleted?(): boolean
   /**
-   * Rescues the data after its files were deleted, so that it survives a restart. The node calls this method as soon as
-   * `isDeleted` returns true, and never before.
+   * Saves the data to new files after the original files were deleted, so that the data survives a restart. The node
+   * calls this method as soon as `isDeleted` returns true, and never before.
    *
-   * The implementation must copy the tables to new files and create an empty log. It should capture the tables inside
-   * `checkpoint(act)`, which runs `act` when they contain all earlier writes. Only those writes are rescued: later
-   * writes to the log never become durable.
+   * The implementation must copy the tables and create an empty log. It should capture the tables in a callback passed
+   * to `checkpoint`. The callback runs once all earlier writes have reached the tables. Only those writes are saved:
+   * later writes to the log never become durable.
    *
-   * Rejects with an Error if saving is currently impossible. A StoreError `locked` means that another process is using
-   * the same data, so this process must shut down.
+   * Rejects with an Error if saving is currently impossible. A StoreError with the code `locked` means that another
+   * process is using the same data, so this process must shut down.
    */
   save?(checkpoint: <T>(act: () => T) => Promise<T>): Promise<void>
   /**
@@ -76,7 +76,10 @@ export interface StorageUsage {
   readonly diskBytes: number
   /** Preallocated file space that the write-ahead log can fill before it needs more disk space. Default 0. */
   readonly logReserveBytes?: number
-  /** The name of the resource that limits the storage's size, for use in messages. Default `its disk`. */
+  /**
+   * The resource that limits the storage's size, worded to fit a message about the node, such as "its disk has 5 MiB
+   * left". Defaults to `its disk`.
+   */
   readonly limitedBy?: string
 }
 

@@ -19,8 +19,8 @@ export const CALL_ERROR_CODES = [
 export type CallErrorCode = (typeof CALL_ERROR_CODES)[number]
 
 /**
- * The error `subject` for a rejected access token. It is not used when a valid token merely lacks permission for an
- * operation.
+ * An error has this `subject` if the access token itself was rejected, but not if a valid token merely lacks permission
+ * for the operation.
  */
 export const TOKEN_SUBJECT = 'token'
 

@@ -12,7 +12,10 @@ const FILE = new URL('./first-attempts.txt', import.meta.url)
 const RECORDED = readFileSync(FILE, 'utf8')
 const LESSONS = parseLessons(RECORDED, 'first-attempts.txt')
 
-/** After changing a message, run `npx vitest run test/conformance/first-attempts.test.ts -u` and review the diff. */
+/**
+ * After changing the wording of a diagnostic, run `npx vitest run test/conformance/first-attempts.test.ts -u` and
+ * review the diff.
+ */
 describe('first attempts based on habits from other languages', () => {
   it('produce the recorded diagnostics', async () => {
     await expect(recordLessons(RECORDED, diagnosticsFor)).toMatchFileSnapshot(fileURLToPath(FILE))
@@ -35,7 +38,7 @@ describe('first attempts based on habits from other languages', () => {
   })
 })
 
-/** Runs an attempted program and returns the diagnostics that the REPL would print alongside its result. */
+/** Compiles and runs a program, and returns the error or notes that the REPL would print for it. */
 function diagnosticsFor(program: string, { before, parameters, place }: Case): string {
   let notes: readonly Note[] = []
   try {

@@ -273,8 +273,8 @@ class Checker implements NaiveFacts {
   }
 
   /**
-   * Records an `invalid_key` error if a key or prefix is statically known to be invalid, even in unreachable code. A
-   * constant such as `null` or `true` is always invalid, and a literal must satisfy `isRight`.
+   * Records an `invalid_key` error if a key or prefix is statically known to be invalid, even in unreachable code.
+   * Keywords such as `null` and `true` are always invalid. String and number literals are checked with `isRight`.
    */
   #checkStaticKey(node: Expression, isRight: (value: Value) => boolean): void {
     const isWrong = node.type === 'literal' ? !isRight(this.#literals[node.slot] as Value) : node.type === 'constant'

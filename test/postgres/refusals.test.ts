@@ -49,7 +49,7 @@ describe('connectPostgres', () => {
         message: 'The PostgreSQL URL must name one host: a proxy, or an address that follows the primary server.',
       })
     }
-    // Commas are allowed in the password and in other parameters.
+    // A comma in the password or in `options` must not be mistaken for a separator between hosts.
     const { code } = await connectError('postgres://u:a,b@127.0.0.1:1/db?options=-c%20search_path=a,b')
     expect(code).toBe('unreachable')
   })

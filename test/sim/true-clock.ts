@@ -4,20 +4,22 @@ import { Failure } from './failure.ts'
 export const WALL_CLOCK_MS = 1_700_000_000_000
 
 /**
- * How far a decree's timestamp may exceed the upper bound that `TrueClock` computes. This allows for three sources of
- * error: up to a second of clock skew, half a round trip, and a fast monotonic clock.
+ * How far a decree's timestamp may exceed the upper bound that `TrueClock` computes. The tolerance covers three sources
+ * of error: up to a second of clock skew, the one-way network delay between nodes, and a monotonic clock that runs
+ * fast.
  */
 const TOLERANCE_MS = 1_700
 /**
- * When decree timestamps are ahead of the members' wall clocks, they advance at half speed until the clocks catch up.
- * This is the highest speed that the check allows: 0.5, plus a margin for a monotonic clock that runs fast.
+ * The fastest that decree timestamps may advance, relative to real time, while they are ahead of the members' wall
+ * clocks. The intended rate is 0.5, which lets the wall clocks catch up. The rest is a margin for a monotonic clock
+ * that runs fast.
  */
 const SLOWED_RATE_MAX = 0.7
 
 /**
- * Computes an upper bound on decree timestamps. A timestamp must not exceed the latest time that a majority of the
- * members' clocks have reached. If those clocks are then set back, the bound keeps advancing at the reduced rate
- * `SLOWED_RATE_MAX`.
+ * Computes an upper bound on decree timestamps. Normally, the bound is the latest time that a majority of the members'
+ * clocks have reached. If the clocks are set back, the bound does not move back with them, but keeps advancing at the
+ * reduced rate `SLOWED_RATE_MAX`.
  */
 export class TrueClock {
   #latestMs = 0

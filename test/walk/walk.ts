@@ -60,11 +60,11 @@ export interface Witnesses {
   handoffs: number
   crashes: number
   readsConfirmed: number
-  /** How often a follower counted the votes itself and concluded that a decree was chosen. */
+  /** The number of times that a follower learned that a decree was chosen by counting the votes itself. */
   learned: number
   membersAdded: number
   membersRemoved: number
-  /** Nodes that were notified of their removal. */
+  /** The number of nodes that were notified of their removal. */
   dismissed: number
   disksLost: number
 }
@@ -115,8 +115,8 @@ export class Walk {
     /** Probability that a decree deletes a key. */
     deletes: number
     /**
-     * The probability of tampering with a heartbeat, so that it allows the receiver to drop all tombstones. The
-     * protocol must stay safe for any value of the heartbeat's `collectable` field.
+     * The probability that a heartbeat's `collectable` field is altered to let the receiver drop all tombstones. This
+     * fault tests that the protocol is safe for any value of the field.
      */
     eager: number
     /** The probability that a membership change is requested. */
@@ -233,8 +233,8 @@ export class Walk {
   }
 
   /**
-   * Destroys the node's disk if that is safe. A majority of the members must keep their disks, and no membership change
-   * may be in progress.
+   * Destroys the node's disk. Does nothing if a membership change is in progress, or if the members that still have
+   * disks would no longer form a majority.
    */
   #loseDisk(node: Node): void {
     const { config } = this.#invariants
@@ -412,7 +412,10 @@ export class Walk {
     }
   }
 
-  /** Checks rule E: a confirmed read must see every result that was sent to a client before the read arrived. */
+  /**
+   * Checks that each confirmed read sees every result that was sent to a client before the read arrived. This is rule E
+   * in docs/internals/protocol.md.
+   */
   #checkReads(node: Node, confirmed: number): void {
     const phase = node.core?.state.phase
     if (phase?.type !== 'leading' || phase.stage !== 'established') return
@@ -463,8 +466,8 @@ export class Walk {
   }
 
   /**
-   * Cancels any pending membership change, as an operator would. This is needed because a change that could cost the
-   * cluster its majority stays pending forever.
+   * Cancels any pending membership change, as an operator would. The leader does not complete a change that could leave
+   * the cluster without a working majority, so such a change would otherwise stay pending forever.
    */
   #cancelChange(): void {
     for (const node of this.#nodes) {

@@ -101,14 +101,14 @@ export async function deleteUnlessOwner(request: Request, writes: readonly Write
 }
 
 /**
- * Writes entries and attaches them to their owners. An entry is skipped and reported as blocked if:
+ * Writes entries and attaches them to their owners. An entry is skipped and reported as blocked in any of these cases:
  *
- * - its owner does not exist or is itself owned
- * - the entry now owns other keys
- * - the access token does not cover the owner
- * - the store does not support owners
+ * - Its owner does not exist or is itself owned.
+ * - Its key already owns other keys in the store.
+ * - The access token does not grant access to the owner.
+ * - The store does not support owners.
  *
- * With `check`, reports the blocked entries without writing anything.
+ * Set `check` for a dry run, which reports the blocked entries without writing anything.
  */
 export async function writeOwned(request: Request, writes: readonly Write[], check: boolean): Promise<Outcome> {
   try {

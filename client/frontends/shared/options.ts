@@ -5,17 +5,20 @@ import type { ThreadCall } from '../../../proto/wire/thread-call.ts'
 export interface ServingOptions {
   /** `host:port` to listen on. */
   readonly address: string
-  /** The nodes' `host:port` addresses, starting with the local node. */
+  /** The `host:port` address of each node. The local node's address comes first. */
   readonly servers: readonly string[]
   /**
    * The node's TLS settings, or null if TLS is off. If the settings make TLS optional for clients, HTTP is served
    * unencrypted.
    */
   readonly tls: TlsSettings | null
-  /** The origins of other web pages that may use the API, such as `https://ops.example.org`. */
+  /** The origins from which browsers may make cross-origin (CORS) requests, such as `https://ops.example.org`. */
   readonly origins: readonly string[]
   readonly connectionsMax: number
-  /** Whether the server keeps a history of recent revisions. Defaults to true; false if backed by PostgreSQL. */
+  /**
+   * Whether the server keeps a history of recent revisions. Defaults to true. A server backed by PostgreSQL sets this
+   * to false.
+   */
   readonly hasHistory?: boolean
   /** The Decree version. */
   readonly version: string
@@ -30,8 +33,8 @@ export interface ServingOptions {
 export type FrontendMessage =
   | { readonly type: 'listening' }
   /**
-   * The thread failed to start, because it cannot listen or an option is invalid. `why` gives the reason as a sentence
-   * fragment.
+   * The thread failed to start: either it could not listen on the address, or an option was invalid. `why` is the
+   * reason, as a sentence fragment.
    */
   | { readonly type: 'refused'; readonly why: string }
   | { readonly type: 'call'; readonly call: ThreadCall }

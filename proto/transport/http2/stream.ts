@@ -114,8 +114,8 @@ export class Stream {
   }
 
   /**
-   * Sends a message, or queues it until flow control allows it. The queue is unbounded, so the caller must use
-   * `written` for backpressure.
+   * Sends a message. If the flow-control window is full, the message waits in a queue. The queue is unbounded, so the
+   * caller must use the `written` callback for backpressure.
    */
   write(message: Uint8Array, written?: WriteCallback): void {
     const bytes = frameMessage(message, FRAME_HEADER_BYTES)
@@ -129,7 +129,10 @@ export class Stream {
     this.#sendData(writeFrameHeader(bytes, DATA, 0, this.id), written)
   }
 
-  /** Half-closes the stream after all queued messages. A server passes `trailers`, which finish the whole call. */
+  /**
+   * Half-closes the stream once all queued messages have been sent. A server passes `trailers` to finish the whole
+   * call.
+   */
   end(trailers?: Headers): void {
     const bytes =
       trailers === undefined
