@@ -12,7 +12,7 @@ export interface HandOff {
   readonly leader: string
 }
 
-/** A transfer that was refused or failed. The addresses are null if they are not known. */
+/** A leadership transfer that failed or was refused. An unknown address is null. */
 type FailedHandOff = { readonly [Name in keyof HandOff]: string | null } & { readonly error: DecreeError }
 
 /** Response timeout in ms, long enough for the successor to take over. */

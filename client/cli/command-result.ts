@@ -49,7 +49,8 @@ export async function runAndReport(
   act: (progress: Progress) => Promise<CommandResult>,
   jsonOf?: (error: DecreeError) => string,
 ): Promise<0 | 1> {
-  // Show progress only on a terminal. A scheduled job should write nothing to standard error unless it fails.
+  // Show progress only on a terminal. Without one, the command may be running as a scheduled job, which should write to
+  // standard error only on failure.
   const progress = stderr.isTTY === true && !json ? createProgress(stderr) : NO_PROGRESS
   try {
     const { text, fields } = await act(progress)
@@ -70,9 +71,9 @@ export function entryProgressReporter(progress: Progress, done: string): OnEntri
 }
 
 /**
- * Prompts for confirmation on a terminal. `warning` is printed before the question, so it must be one or more complete
- * sentences. `act` names the action, such as `remove it`. Throws a DecreeError if the user declines or cannot be
- * prompted.
+ * Asks the user to confirm an action on a terminal. The prompt starts with `warning`, which must consist of complete
+ * sentences. It ends with `act` as a question: `remove it` becomes `Remove it? [y/N]`. Throws a DecreeError if the user
+ * declines or cannot be prompted.
  */
 export async function confirm(
   warning: string,

@@ -6,7 +6,7 @@ import { onAbort } from './cancellation.ts'
 /** Maximum delay of Node's timers: 24.8 days. */
 export const TIMER_MS_MAX = 2 ** 31 - 1
 
-/** A deadline shared by all requests of one call. Time spent waiting between requests counts toward the timeout. */
+/** The deadline of a call that makes several requests. Time spent between requests counts towards the timeout. */
 export class Deadline {
   readonly timeoutMs: number
   readonly #signal: AbortSignal | undefined
@@ -34,25 +34,25 @@ export class Deadline {
   }
 
   /**
-   * Returns the backoff delay after the given number of consecutive conflicts. The delay is random, so that the same
-   * calls do not collide again. The maximum delay doubles with each conflict. It is also proportional to the response
-   * time, `answerMs`, which grows under contention.
+   * Returns how long to wait before retrying, given the number of consecutive conflicts. The delay is random, so that
+   * calls that have just conflicted retry at different times. Its upper bound doubles with each conflict. The bound
+   * also scales with the response time, `answerMs`, because responses slow down under contention.
    */
   backoffMs(conflicts: number, answerMs: number): number {
     return Math.min(answerMs * 2 ** conflicts, LIMITS.conflictLastMs, this.timeoutMs / 4) * Math.random()
   }
 
   /**
-   * Whether enough time would remain for another attempt after waiting `restMs`. An attempt should not start just
-   * before the deadline, because a timeout would leave its outcome unknown.
+   * Whether enough time would remain for another attempt after a pause of `restMs`. An attempt should not start just
+   * before the deadline: it could time out, and the caller would not know whether it took effect.
    */
   hasTime(restMs = 0): boolean {
     return performance.now() + restMs + LIMITS.lastSendMs < this.#endMs
   }
 
   /**
-   * Waits for `restMs`. Returns false immediately if that would leave no time for another attempt. Rejects with
-   * `cancelled` when the signal fires.
+   * Pauses for `restMs` before a retry, then returns true. If the pause would leave no time for the retry, returns
+   * false immediately. Rejects with `cancelled` if the abort signal fires.
    */
   async backOff(restMs: number): Promise<boolean> {
     if (!this.hasTime(restMs)) return false
@@ -67,9 +67,9 @@ export class Deadline {
   }
 
   /**
-   * Waits for `work`. Rejects with `timeout` if the deadline passes first, or with `cancelled` if the signal fires
-   * first. In both cases, the work keeps running and its result is ignored. The `late` callback can replace either
-   * error.
+   * Runs `work` and waits for its result. Rejects with `timeout` if the deadline passes first, or with `cancelled` if
+   * the abort signal fires first. In both cases, the work keeps running and its result is ignored. `late` receives the
+   * `timeout` or `cancelled` error and returns the error to reject with.
    */
   wait<T>(work: () => T | Promise<T>, late: (error: DecreeError) => DecreeError = (error) => error): Promise<T> {
     return new Promise<T>((resolve, reject) => {
@@ -112,7 +112,9 @@ export const LATE = Symbol('late')
 
 /**
  * Returns a function that waits up to `ms` for `work` and resolves with `LATE` on timeout. The function may be called
- * repeatedly, but not concurrently. This avoids `Promise.race`, which would leak a callback on every wait.
+ * repeatedly, but not concurrently.
+ *
+ * Use `repeatedlyWithin` instead of `Promise.race` in a loop, because each race would leak a callback on `work`.
  */
 export function repeatedlyWithin<T>(work: Promise<T>): (ms: number) => Promise<T | typeof LATE> {
   let isOver = false

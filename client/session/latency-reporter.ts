@@ -15,7 +15,7 @@ const TIMEOUT_MS = 2_000
 export class LatencyReporter {
   readonly #credentials: ChannelCredentials
   readonly #intervalMs: number
-  /** The nodes to measure, as announced by the server. Empty if the server has not requested latency reports. */
+  /** The nodes whose latency the server has asked for. Empty if the server has not requested latency reports. */
   #nodes: readonly string[] = []
   readonly #clients = new Map<string, StoreClient>()
   readonly #reporters = new Map<string, NearClient>()
@@ -35,7 +35,7 @@ export class LatencyReporter {
     this.#leader = address
   }
 
-  /** Called when the server accepts a stream. Reads the list of nodes to measure from the response headers. */
+  /** Handles the response headers of a newly accepted stream. They may list nodes whose latency should be reported. */
   onAccepted(headers: Metadata): void {
     const [nodes] = headers.get(HEADERS.nodes)
     if (nodes !== undefined && this.#nodes.length === 0) this.#nodes = String(nodes).split(',')
@@ -59,7 +59,7 @@ export class LatencyReporter {
     this.#setNodes([])
   }
 
-  /** Sets the nodes to measure, and closes the connections to all other nodes. */
+  /** Sets the nodes whose latency is measured, and closes this reporter's connections to all other nodes. */
   #setNodes(nodes: readonly string[]): void {
     this.#nodes = nodes
     for (const clients of [this.#clients, this.#reporters]) {
@@ -87,8 +87,8 @@ export class LatencyReporter {
   }
 
   /**
-   * Returns the shortest of several round-trip times, which is the one least distorted by delays. Returns Infinity if
-   * the node does not respond.
+   * Measures the round-trip time to a node, in ms. Takes several samples and returns the lowest, to filter out
+   * temporary slowdowns. Returns Infinity if the node never responds.
    */
   async #measure(address: string): Promise<number> {
     const client = this.#clients.get(address) ?? new StoreClient(address, this.#credentials, CHANNEL_OPTIONS)
@@ -103,7 +103,7 @@ export class LatencyReporter {
         shortest = Math.min(shortest, performance.now() - fromMs)
       }
     } catch {
-      // Skip the remaining measurements of a node that does not respond.
+      // The request failed, so take no more samples from this node for this report.
     }
     return shortest
   }

@@ -10,8 +10,8 @@ export type ServerEvent =
 export type ServerListener = (event: ServerEvent) => void
 
 /**
- * Wraps the application's `onServer` callback so that it is called only when a server's status changes. Returns
- * undefined if `onServer` is not set, and throws `invalid_argument` if it is not a function.
+ * Returns a listener that calls the application's `onServer` callback only when a server's status changes. Returns
+ * undefined if there is no callback. Throws `invalid_argument` if `onServer` is not a function.
  */
 export function createServerListener({
   onServer,

@@ -33,7 +33,7 @@ export class FakeEtcd {
   readonly leases = new Map<bigint, bigint>()
   /** The password shared by all users, or undefined if there are no users. */
   password: string | undefined
-  /** The only valid token. */
+  /** The authentication token that the fake issues at login. If `password` is set, no other token is accepted. */
   token = 'first'
   /** Called before a range is read. */
   onRange: (request: RangeRequest) => void = () => {}

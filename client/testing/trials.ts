@@ -8,14 +8,17 @@ import { Store } from './store.ts'
  */
 export type Trial = (db: Database, name: string) => Promise<unknown>
 
-/** Runs the trial on a server that executes programs but drops every second response. Call `closeAll` afterwards. */
+/** Runs the trial on a server that executes programs but drops one response in two. Call `closeAll` afterwards. */
 export async function withLostResponses(trial: Trial): Promise<void> {
   const store = new Store()
   const db = await join(await serve(store.handleWithLostResponses))
   for (let round = 0; round < 3; round += 1) await trial(db, `lost ${round}`)
 }
 
-/** Runs the trials concurrently in a loop while the leader is killed and another node takes over. */
+/**
+ * Tests the trials during failover. Each trial repeats in its own loop while this function forces two leader changes by
+ * killing the current leader.
+ */
 export async function withNewLeader(trials: readonly Trial[]): Promise<void> {
   await using cluster = await startCluster()
   await using db = await cluster.connect()

@@ -65,7 +65,7 @@ describe('a transaction', () => {
       const entries: unknown[] = []
       for await (const { key, value, revision } of tx.scan('p/')) {
         entries.push([key, value, revision > 0n])
-        // This write is visible only to scans that begin after it.
+        // The scan in progress does not see this write, but later scans do.
         tx.put('p/h', 2)
       }
       const parts = [{ after: 'p/a', limit: 2 }, { limit: 1 }, { limit: 0 }, { after: 'p/g' }]
@@ -183,8 +183,8 @@ describe('a conflict', () => {
   }
 
   /**
-   * Runs a transaction and returns the number of attempts it took. Each attempt calls `read`, followed by `then`. In
-   * the first attempt, `act` modifies the store between the two calls.
+   * Runs a transaction and returns the number of attempts it took. Each attempt runs the `read` and `then` callbacks,
+   * in that order. In the first attempt only, `act` runs between them to simulate a concurrent write.
    */
   async function attempts(
     act: (store: Store) => void,
@@ -263,7 +263,7 @@ describe('a conflict', () => {
     const first = (tx: Transaction) => keysOf(tx.scan('p/', { limit: 1 }))
     expect(await attempts((store) => store.put('p/b', null), first)).toBe(1)
     expect(await attempts((store) => store.put('p/0', 1n), first)).toBe(2)
-    // After the delete, the scan still finds one entry, but a different one, so this is a conflict.
+    // Deleting `p/a` makes the scan find `p/b` instead. That is a conflict, even though the entry count is unchanged.
     expect(await attempts((store) => store.put('p/a', null), first)).toBe(2)
     const second = (tx: Transaction) => keysOf(tx.scan('p/', { after: 'p/a' }))
     expect(await attempts((store) => store.put('p/a', 1n), second)).toBe(1)
@@ -344,7 +344,7 @@ describe('a conflict', () => {
   test('is reported to the caller if it recurs until the deadline', async () => {
     const { store, db } = await joinStore()
     let count = 0
-    // The first two backoffs are zero, and the third exceeds the deadline.
+    // Make the first two backoff delays zero, and the third so long that it would end after the deadline.
     vi.spyOn(Math, 'random').mockImplementation(() => (count < 3 ? 0 : 10_000))
     const work = async (tx: Transaction) => {
       count += 1
@@ -406,6 +406,7 @@ test('hundreds of concurrent transactions on one key all commit with few retries
   }
   await Promise.all(Array.from({ length: 300 }, () => db.transact(increment, { timeoutMs: 30_000 })))
   expect(await db.get('n')).toBe(300)
-  // The first attempts all run concurrently, but retries run one at a time, which keeps the total number of runs low.
+  // The 300 transactions make their first attempts concurrently, but they retry one at a time. The total number of
+  // attempts therefore stays low.
   expect(runs).toBeLessThan(1_000)
 })

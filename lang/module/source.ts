@@ -4,7 +4,7 @@ import { codePoints } from '../source.ts'
 /** An inclusive range of token indexes. */
 export type TokenRange = readonly [first: number, last: number]
 
-/** The source of a module. It records the tokens and documentation comments while the text is scanned. */
+/** Holds a module's source text, and collects the tokens and doc comments that the scanner finds in it. */
 export class ModuleSource implements ScanListener {
   readonly #text: string
   readonly #tokens: { readonly start: number; readonly end: number }[] = []

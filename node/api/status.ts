@@ -13,9 +13,12 @@ export interface HeldStatus {
   readonly sessions: number
   /** Number of tombstones left by expired sessions. */
   readonly expiredSessions: number
-  /** Size of the data, updated at least every second. */
+  /** Size of the data. This figure is at most one second old. */
   readonly usedBytes: number
-  /** Size of the data files. Free space in the files is reused, and is released to the file system at startup. */
+  /**
+   * Size of the data files, including free space. The node reuses that space while it runs. At startup, it returns the
+   * free space to the file system.
+   */
   readonly fileBytes: number
   /** The process's memory usage, excluding memory-mapped files. */
   readonly memoryBytes: number
@@ -29,7 +32,7 @@ export interface HeldStatus {
   readonly delay: DelayStatus | null
 }
 
-/** A member that delays tombstone removal: the other members keep tombstones only because this member needs them. */
+/** A member that may still need old tombstones, and so prevents the other members from removing them. */
 export interface DelayStatus {
   /** `host:port` */
   readonly address: string
@@ -43,8 +46,8 @@ export interface DelayStatus {
   /** When the member became unreachable, in ms since 1970; null if it is not away. */
   readonly sinceMs: number | null
   /**
-   * The maximum time until the other members stop keeping tombstones for this member, in ms. Null if there is no time
-   * limit, in which case they wait until this member returns, catches up or is upgraded.
+   * The other members will keep tombstones for this member for at most this many more milliseconds. Null means no time
+   * limit: they keep the tombstones until this member returns, catches up or is upgraded.
    */
   readonly leftMs: number | null
 }
@@ -91,9 +94,9 @@ export interface ProcessStatus {
   readonly clients: number
   /** Maximum number of client connections, derived from the open file limit. May be infinite. */
   readonly clientsMax: number
-  /** Number of files that the process may open. May be infinite. */
+  /** Maximum number of file descriptors that the process may have open at once. May be infinite. */
   readonly filesMax: number
-  /** Number of files reserved for the node itself and for connections to the other nodes. */
+  /** Number of file descriptors reserved for the node's own use and for its connections to other nodes. */
   readonly filesReserved: number
   /** Memory still available to the process. */
   readonly freeMemoryBytes: number
@@ -106,7 +109,7 @@ export interface ProcessStatus {
 
 /** Reports that the files in the data directory were deleted while the node was running. */
 export interface DeletedFiles {
-  /** When the node detected the deletion, in ms since 1970. */
+  /** When the node noticed that its files had been deleted, in ms since 1970. */
   readonly timeMs: number
   /** Whether the node has recreated the files. */
   readonly saved: boolean
@@ -146,25 +149,22 @@ export interface NodeStatus {
   readonly role: 'forming' | 'follower' | 'candidate' | 'leader'
   /** Null if no leader is known. */
   readonly leader: NodeId | null
-  /** Counter of the highest promised ballot. */
+  /** The counter component of the highest ballot that this node has promised. */
   readonly ballot: number
-  /** The highest slot that has been merged into this node's data. Earlier slots may still be missing. */
+  /** The highest slot whose decree has been merged into this node's data. Earlier decrees may still be missing. */
   readonly applied: number
-  /** The decrees of all slots up to this one have been merged into this node's data, and are durable. */
+  /** The slot up to which this node has merged every decree into its data and made it durable. */
   readonly complete: number
   /** The revision of the latest write transaction in this node's data. */
   readonly revision: number
-  /** Statistics for the compiled program cache. */
+  /** Statistics for the cache of compiled programs. */
   readonly programs: CacheStats
   /**
-   * How far this machine's clock is ahead of the clocks of most members. Negative if it is behind, and 0 if the
-   * difference is within a second.
+   * How far this machine's clock is ahead of most members' clocks; negative if it is behind. A difference of up to one
+   * second is reported as 0.
    */
   readonly clockAheadMs: number
-  /**
-   * The amount by which decree timestamps run ahead of most members' clocks. Differences within a second are reported
-   * as 0.
-   */
+  /** How far decree timestamps are ahead of most members' clocks. A difference of up to one second is reported as 0. */
   readonly timeAheadMs: number
   readonly held: HeldStatus
   /** Up to 100 faults, found by comparing this node's data with the other members' data. */
@@ -186,7 +186,7 @@ export interface NodeStatus {
   readonly change: ChangeStatus | null
   /** The other members. */
   readonly peers: readonly PeerStatus[]
-  /** Null if the node does not run in a dedicated process. */
+  /** The status of the node's process; null if the node does not have a process to itself. */
   readonly process: ProcessStatus | null
   /** The cluster id; empty while the cluster is being formed. */
   readonly cluster: string
@@ -233,8 +233,8 @@ function withoutNulls<T extends object>(fields: T) {
 }
 
 /**
- * Removes the key names and session names that a non-admin caller may not see. `holder` is null if the caller's token
- * has just been revoked.
+ * Returns the status as a non-admin caller may see it. Faults reveal keys and session names, so a fault is included
+ * only if it concerns a key that the caller may read. `holder` is null if the caller's token has just been revoked.
  */
 export function visibleTo(holder: Holder | null, status: NodeStatus): NodeStatus {
   const faults = status.faults.filter(({ key }) => key !== undefined && holder?.guard?.mayRead(key) === true)

@@ -71,8 +71,8 @@ function simulateCallers(
 }
 
 /**
- * Simulates a leader with 20 ms slots that serves one caller repeatedly. `gapsMs` lists the delays between each
- * response and the caller's next request. Returns the leader's `SlotTiming` and the final simulated time.
+ * Simulates one caller that sends a series of requests to a leader. Each slot takes 20 ms. After response `i`, the
+ * caller pauses for `gapsMs[i]`. Returns the leader's `SlotTiming` and the final simulated time.
  */
 function simulateOneCaller(gapsMs: readonly number[]): { readonly timing: SlotTiming; readonly nowMs: number } {
   const timing = new SlotTiming()
@@ -97,8 +97,8 @@ const last = (waits: readonly number[] | undefined) => waits?.slice(-10).map((ms
 describe('slot timing on a leader that is far from a majority', () => {
   it('waits for callers that send again right after a response', () => {
     const [here, there] = simulateCallers([1, 20], 20)
-    // The leader delays each slot slightly. Without that delay, the nearby caller would always just miss a slot and
-    // have to wait for the next one.
+    // The leader waits briefly before it starts each slot. Otherwise, the nearby caller's request would always arrive
+    // just after a slot had started, and would have to wait for the next slot.
     expect(Math.max(...last(here))).toBeLessThanOrEqual(22)
     expect(Math.max(...last(there))).toBeLessThanOrEqual(24)
     expect(Math.max(...last(simulateCallers([1, 20], 1)[0]))).toBeGreaterThan(35)
@@ -126,8 +126,8 @@ describe('slot timing on a leader that is far from a majority', () => {
 
   it('waits at most half a slot for a request that never arrives', () => {
     const { timing, nowMs } = simulateOneCaller([...Array.from({ length: 29 }, () => 4), 0])
-    // The caller has just received a response and is expected to send again soon. Meanwhile, a request from another
-    // session is waiting.
+    // Session `s1` has just received a response, so the leader expects another request from it soon. Meanwhile, a
+    // request from `s2` is waiting.
     const clock = () => nowMs
     timing.trackRequest(requestOf('s2'), () => undefined, clock)
     const beginAtMs = timing.beginAtMs(nowMs)

@@ -9,12 +9,12 @@ export interface Merged {
 }
 
 /**
- * The result of the first check of a row that differs between two nodes.
+ * The initial verdict on a row that differs between two nodes.
  *
  * - `difference`: one of the two nodes holds wrong data.
  * - `pending`: the mismatch may be due to a decree that only one node has merged.
- * - `unclear`: the mismatch may be due to a delete that only one node has merged, or this node's row is unreadable. The
- *   row must be rechecked.
+ * - `unclear`: `recheckMismatch` must decide later. Either this node's row is unreadable, or one node lacks the row and
+ *   may have merged a delete that the other node has not merged yet.
  */
 export type Verdict = 'difference' | 'pending' | 'unclear'
 
@@ -52,11 +52,11 @@ export type RecheckVerdict = 'difference' | 'restorable' | 'damaged' | 'pending'
  * Rechecks a row whose first verdict was `unclear`. At the time of the first check, no slot above `bound` had been
  * chosen or merged. There are two cases:
  *
- * - Only one node has the row. If that node has merged all slots up to `bound` and the row is unchanged, then none of
- *   those slots deleted the row. The mismatch is therefore an error.
- * - This node's record is unreadable. The peer's copy may replace it if that copy's slot is at most `bound`, and both
- *   nodes have merged all slots up to `bound`. No newer write can be lost, because such a write would have overwritten
- *   the damaged record.
+ * - Only one node has the row. The other node may have deleted it, but only in a slot up to `bound`. If the first node
+ *   has now merged all those slots and its row is unchanged, there was no such delete, so the mismatch is an error.
+ * - This node's row is unreadable. The peer's copy may replace it if that copy's slot is at most `bound`, and both
+ *   nodes have merged all slots up to `bound`. The replacement cannot undo a newer write, because a newer write would
+ *   have made the row readable again.
  */
 export function recheckMismatch(before: Slots, now: Slots, merged: Merged, bound: number): RecheckVerdict {
   if (before.own !== now.own) return 'pending'

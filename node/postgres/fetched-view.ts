@@ -7,7 +7,7 @@ import { type Entry, type ReadView, type RecordCounts, type Session, StoreError 
 export class FetchSet {
   readonly keys = new Set<string>()
   readonly sessions = new Set<string>()
-  /** The key ranges that scans still need to fetch. Each range is keyed by its string form. */
+  /** The key ranges to fetch for scans. The map is keyed by each range's JSON text, to eliminate duplicates. */
   readonly scans = new Map<string, ScanRange>()
 
   /** Merges another `FetchSet` into this one and returns `this`. */
@@ -24,8 +24,9 @@ export class FetchSet {
 }
 
 /**
- * Thrown on access to data that has not been fetched yet. The executor propagates store errors, so the program is
- * aborted without effect, and is retried once the data is available.
+ * Thrown when a program reads data that has not been fetched yet. This class extends `StoreError` because the executor
+ * passes store errors on to its caller. The program is thus aborted without effect, and can be retried once the data
+ * has been fetched.
  */
 export class NotFetched extends StoreError {}
 
@@ -39,15 +40,15 @@ interface Page {
 const NOTHING_HELD: RecordCounts = { entries: 0, tombstones: 0, sessions: 0, expiredSessions: 0 }
 
 /**
- * Checks whether the database backend supports a feature level (see `MemberBelow`). Returns null if it does, and
- * otherwise a description for the error message. Levels above 1 are unsupported, because the tables have no columns for
- * a key's owner or creation revision.
+ * Implements `MemberBelow` for the PostgreSQL backend. Returns null if the backend supports the feature level.
+ * Otherwise returns a description of the backend, for use in an error message. Levels above 1 are unsupported, because
+ * the tables have no columns for a key's owner or creation revision.
  */
 export function memberBelow(level: number): string | null {
   return level > 1 ? 'a cluster that keeps its data in PostgreSQL' : null
 }
 
-/** The executor's view of the state that a database transaction has fetched. */
+/** Holds the data that a database transaction has fetched so far, and lets the executor read that data. */
 export class FetchedView implements ReadView {
   /** The data that programs have tried to read but that has not been fetched yet. `takeWanted` resets it. */
   #wanted = new FetchSet()
@@ -97,8 +98,8 @@ export class FetchedView implements ReadView {
   }
 
   /**
-   * Like `session`, but returns undefined instead of throwing if the session was not fetched. That is the case for a
-   * session opened by this transaction.
+   * Like `session`, but returns undefined instead of throwing if the session was not fetched. For example, a session
+   * that this database transaction has just opened was never fetched.
    */
   sessionIfFetched(id: string): Session | undefined {
     return this.#sessions.get(id)
@@ -115,7 +116,7 @@ export class FetchedView implements ReadView {
     return this.#pages.get(prefix)?.length ?? 0
   }
 
-  /** The entries that have expired by `timeMs`, although no transaction has deleted them yet. */
+  /** The fetched keys that have expired as of `timeMs` but have not been deleted yet. */
   get expired(): readonly string[] {
     return this.#expiring.filter(([, expiresMs]) => expiresMs <= this.timeMs).map(([key]) => key)
   }
@@ -171,7 +172,7 @@ export class FetchedView implements ReadView {
     return this.#restores
   }
 
-  /** Always empty, because this backend does not support attaching keys to an owner. See `memberBelow`. */
+  /** Always empty, because keys cannot have owners in this backend: the PostgreSQL tables have no owner column. */
   owned(): Iterable<never> {
     return []
   }

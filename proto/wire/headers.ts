@@ -4,11 +4,11 @@ export const HEADERS = {
   nodes: 'decree-nodes',
   /** The current members, as encoded by `encodeMembers`. */
   members: 'decree-members',
-  /** If present, the node forwards requests to the leader instead of redirecting the client. */
+  /** Announces that the node forwards requests to the leader instead of redirecting the client. */
   passesOn: 'decree-passes-on',
-  /** If present, the node forwards a request when the client asks it to. */
+  /** Announces that the node will forward a request to the leader if the client asks for forwarding. */
   canPassOn: 'decree-can-pass-on',
-  /** If present, the client may run read-only programs without opening a session. */
+  /** Announces that the client may run read-only programs without opening a session. */
   freeReads: 'decree-reads-need-no-session',
 } as const
 
@@ -18,7 +18,7 @@ interface Members {
   readonly addresses: readonly string[]
 }
 
-/** Encodes the version, a space, and the comma-separated addresses: `3 10.0.0.1:50051,10.0.0.2:50051`. */
+/** Formats a membership's version and addresses as a header value, such as `3 10.0.0.1:50051,10.0.0.2:50051`. */
 export function encodeMembers({ version, addresses }: Members): string {
   return `${version} ${addresses.join()}`
 }

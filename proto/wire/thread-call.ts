@@ -2,9 +2,9 @@ import type { IncomingHttpHeaders } from 'node:http'
 import type { MessagePort } from 'node:worker_threads'
 
 /**
- * A call to the node from another thread in the same process. It carries the same frames as the equivalent gRPC call.
- * The node requests an acknowledgement by sending null, and the client replies with null. The call ends when its port
- * is closed.
+ * A call to the node from another thread in the same process. The call carries the same frames as the equivalent gRPC
+ * call, and ends when its port is closed. The node sends null to ask the client to acknowledge the frames sent so far.
+ * The client acknowledges them by sending null back.
  */
 export interface ThreadCall {
   readonly method: 'session' | 'watch'

@@ -9,7 +9,7 @@ import { type Options, parseOptions } from './options.ts'
 import { formatRound, formatSummary } from './report.ts'
 import { type RoundResult, runRound } from './round.ts'
 
-/** A round lasts about `ROUND_MS`, of which `RECOVERY_MS` is reserved for recovery after fault injection stops. */
+/** The approximate length of a round. No faults are injected in its last `RECOVERY_MS`, so the cluster can recover. */
 const ROUND_MS = 60_000
 const RECOVERY_MS = 10_000
 const STORM_MS_MIN = 10_000

@@ -22,7 +22,10 @@ it('modules and grants survive restarts, membership changes, a restore, and copi
   let { hash } = await adminOf(founder).modules.deploy(COUNTER)
   let calls = 0
 
-  /** Calls the counter module with a token that permits only calls, then deploys a new version of the module. */
+  /**
+   * Checks that the `caller` token can call `counter.next` but cannot read keys directly. Then deploys a new version of
+   * the counter module.
+   */
   const use = async (servers: string) => {
     await using db = await connect({ servers, token: caller, ...LONG_TIMEOUT })
     calls += 1

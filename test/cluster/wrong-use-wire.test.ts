@@ -192,8 +192,8 @@ describe('three nodes that receive malformed traffic', () => {
   })
 
   /**
-   * A node logs each error once per sender. It sees these tests as two senders, because some streams identify
-   * themselves with a hello and others do not.
+   * A node logs each error once per sender. These tests count as two senders, because some of their streams identify
+   * the sender in a hello message and the rest are anonymous.
    */
   const SENDERS = 2
 

@@ -68,7 +68,8 @@ describe('the CommonJS build in a Jest-like sandbox', () => {
 
 it('Node.js resolves import and require to the same build, so that they share error classes', async () => {
   const require = createRequire(import.meta.url)
-  // Resolve `decree` from inside the package. Node.js applies the same rules as for an application that depends on it.
+  // The package refers to itself by name here. Node.js resolves that name by the same rules as in an application that
+  // depends on `decree`.
   expect(require.resolve('decree')).toBe(fileOf('index').replace(/\.cjs$/, '.js'))
   expect(import.meta.resolve('decree/local')).toBe(new URL('../../dist/package/local.js', import.meta.url).href)
 })

@@ -1,11 +1,13 @@
 import type { Random } from '../support/random.ts'
 import type { Schedule } from './schedule.ts'
 
-/** The behaviour of the network. Rates are probabilities. */
+/** The behaviour of the simulated network. `loss` and `duplication` are probabilities per message. */
 export interface NetworkBehavior {
   loss: number
   duplication: number
-  /** Typical delay in ms. The actual delay varies by up to 50%, so that messages can be reordered. */
+  /**
+   * Typical delay in ms. Each message's delay is up to 50% shorter or longer, which lets messages arrive out of order.
+   */
   delayMs: number
   /** The probability that a message gets an extra delay. That delay can reach `tailMs`, but is usually much shorter. */
   tail: number
@@ -40,8 +42,8 @@ export class SimNetwork {
   }
 
   /**
-   * Calls `deliver` after a delay, unless the message is lost. If `mayDuplicate` is true, the message can arrive twice.
-   * A message is also lost if its link is cut while the message is in flight.
+   * Simulates sending a message, and calls `deliver` when the message arrives. The message may be lost, either at
+   * random or because its link is cut before it arrives. If `mayDuplicate` is true, the message may arrive twice.
    */
   send(from: string, to: string, deliver: () => void, mayDuplicate = true): void {
     const { manners, counts } = this

@@ -5,7 +5,10 @@ import type { Machine, MachineOptions } from './machine.ts'
 import { LONG_TICKS } from './truth.ts'
 import { World } from './world.ts'
 
-/** Round trips between three regions in ms, as in the CASPaxos paper. The leader is in the first region. */
+/**
+ * The round-trip times between three regions, from the CASPaxos paper. Each row is `[region, region, ms]`. The leader
+ * is in region 0.
+ */
 const ROUND_TRIPS_MS = [
   [0, 1, 21.8],
   [0, 2, 169],
@@ -45,8 +48,9 @@ const LOCAL_DELAY_MS = 0.1
 const INCREMENT = 'put $key get $key + 1;'
 
 /**
- * Starts one caller per region, and returns each caller's median latency in ms. A caller runs the program `text` on its
- * own key in a loop. It uses its local node if `isForwarding` is set, and otherwise contacts the leader directly.
+ * Starts one caller per region, and returns each caller's median latency in ms. Each caller has its own key and runs
+ * the program `text` on that key repeatedly. Requests go to the caller's local node if `isForwarding` is set, and
+ * otherwise directly to the leader.
  */
 async function medianLatencies(isForwarding: boolean, text = INCREMENT): Promise<readonly number[]> {
   const world = new World(
@@ -66,8 +70,8 @@ async function medianLatencies(isForwarding: boolean, text = INCREMENT): Promise
   const regions = [...machines].sort((a, b) => Number(b.leads) - Number(a.leads))
   const nameOf = (region: number) => regions[region]?.name ?? ''
   for (const [one, other, ms] of ROUND_TRIPS_MS) network.setLinkDelay(nameOf(one), nameOf(other), ms / 2)
-  // Wait for the old round-trip samples to expire. They were taken before the delays were added, and would hide those
-  // delays because nodes use the lowest recent sample.
+  // Nodes estimate a round-trip time from the lowest recent sample, so they notice the new link delays only after the
+  // older samples have expired. Wait until then.
   await schedule.run(schedule.now + 5_000)
 
   const waits = regions.map((beside): readonly number[] => {
@@ -124,7 +128,8 @@ describe('latency across three regions with one caller in each', () => {
     const [first = 0, second = 0, third = 0] = await medianLatencies(true)
     expect(first).toBeLessThan(21.8 + 2)
     expect(second).toBeLessThan(21.8 + 2)
-    // The leader proposes one slot at a time, so the request may also have to wait for the slot in flight.
+    // Allow one round trip (169 ms) plus one slot (21.8 ms). The leader proposes one slot at a time, so the request may
+    // have to wait for the previous slot to be chosen.
     expect(third).toBeLessThan(169 + 21.8)
   })
 })

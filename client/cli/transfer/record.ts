@@ -5,14 +5,17 @@ import type { Input } from '../../value.ts'
 /** The default name of the column or field that contains the key. `--key` overrides it. */
 export const KEY = 'key'
 /**
- * The name of the value column or field. A record with only a key and this field, such as `{"key": "a", "value": 1}`,
- * is stored as the value 1 rather than as a map.
+ * The name of the column or field that contains the value. If a record has no other data fields, the value is not
+ * wrapped in a map. For example, `{"key": "a", "value": 1}` stores 1 under the key `a`.
  */
 export const VALUE = 'value'
 /** The name of the expiry column or field. The `$` makes a collision with the user's own field names unlikely. */
 export const EXPIRES = '$expires'
 
-/** Finds a name in a header or record. The match is case-insensitive unless that would be ambiguous. */
+/**
+ * Returns the index of a column or field name. Prefers an exact match, and otherwise ignores case. Returns -1 if
+ * nothing matches or the case-insensitive match is ambiguous.
+ */
 export function indexOfName(names: readonly string[], name: string): number {
   const exact = names.indexOf(name)
   if (exact >= 0) return exact
@@ -22,8 +25,8 @@ export function indexOfName(names: readonly string[], name: string): number {
 }
 
 /**
- * Converts a JSON record to an entry, or returns an error message. The record can be a `[key, value]` list or an
- * object. For an object, `name` specifies which field holds the key.
+ * Converts a JSON record to an entry. The record is either a `[key, value]` list or an object. For an object, `name`
+ * specifies which field holds the key. Returns an error message if the record is invalid.
  */
 export function entryOf(record: Input, name = KEY): Entry | string {
   if (Array.isArray(record)) {
@@ -45,9 +48,10 @@ export function entryOf(record: Input, name = KEY): Entry | string {
 }
 
 /**
- * Validates a key, a value and an expiry time, and returns the entry or an error message. The key may also be an int.
- * In JSON files, the expiry time is in ms since 1970. Tables use ISO 8601 instead, because spreadsheets round long
- * numbers.
+ * Builds an entry, or returns an error message if an argument is invalid. The key must be a string or an integer.
+ *
+ * The expiry time has two formats. JSON files use ms since 1970. Tabular files such as CSV use ISO 8601, because
+ * spreadsheets round long numbers.
  */
 export function validateEntry(key: Input | undefined, value: Input, expires: Input = null): Entry | string {
   const expiresMs = typeof expires === 'string' && ISO_TIME.test(expires) ? Date.parse(expires) : Number(expires)

@@ -1,7 +1,7 @@
 import { countText } from '../ui/format.ts'
 import type { Batch, KeyChange } from './batch.ts'
 
-/** The number of lines that are kept. */
+/** The maximum number of lines in the change list. */
 export const LINES_MAX = 500
 
 /** A line in the change list: either a change, or a remark about the lines below it. */
@@ -11,8 +11,8 @@ export type Line = { readonly number: number; readonly at: Date } & (
 )
 
 /**
- * Adds a batch's changes to the top of the list, below an explanatory remark if the batch needs one. Drops the oldest
- * lines beyond `LINES_MAX`.
+ * Returns the list with a batch's changes prepended. If the batch needs an explanation, a remark is added above its
+ * changes. Only the newest `LINES_MAX` lines are kept.
  */
 export function withBatch(lines: readonly Line[], batch: Batch, at: Date): readonly Line[] {
   const known = valuesIn(lines)

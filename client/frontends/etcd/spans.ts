@@ -18,7 +18,9 @@ export function characterFrom(code: number): string {
   return String.fromCodePoint(code >= 0xd800 && code < 0xe000 ? 0xe000 : code)
 }
 
-/** Returns the smallest valid key that sorts after every key with this prefix, such as `ac` for `ab`. */
+/**
+ * Returns the smallest valid key that sorts after every key with this prefix. For example, `afterPrefix('ab')` is `ac`.
+ */
 export function afterPrefix(prefix: string): string {
   const characters = [...prefix]
   for (let last = characters.pop(); last !== undefined; last = characters.pop()) {
@@ -52,7 +54,10 @@ export function subtract(spans: readonly Span[], removed: readonly Span[]): read
   return remaining
 }
 
-/** The operands of a scan. The bounds are relative to the prefix, and a null `to` is unbounded. */
+/**
+ * The operands of a scan, which reads from `prefix + from` up to `prefix + to`. If `to` is null, the scan continues
+ * through the last key that has the prefix.
+ */
 export type Scan = readonly [prefix: string, from: string, to: string | null]
 
 /**

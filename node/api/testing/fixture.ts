@@ -93,7 +93,7 @@ export class FakeHandler implements ApiHandler {
   readonly asked: { readonly request: Request; readonly respond: Respond }[] = []
   stopping = false
   membership: Membership | null = null
-  /** Tests must call this after changing `membership`. */
+  /** Notifies the server of a membership change. Tests must call this after setting `membership`. */
   changed: () => void = () => {}
   /** If set, this function answers each request immediately. */
   answer: ((request: Request) => Response) | null = null

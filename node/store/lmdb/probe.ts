@@ -8,8 +8,8 @@ import { reasonOf } from '../../shared/reason.ts'
 import { StoreError } from '../errors.ts'
 import { checkMetaPages } from './meta.ts'
 
-// Some damaged data files make lmdb crash the process instead of throwing an error. These functions detect such files
-// before lmdb opens them.
+// Some damaged data files make lmdb crash the process instead of throwing an error. The functions in this file detect
+// the damage before it can cause a crash.
 
 /** Throws a StoreError `corrupt` or `unusable` if lmdb would be unable to open the files in the directory. */
 export function throwIfUnopenable(directory: string): void {
@@ -24,7 +24,10 @@ export function throwIfUnopenable(directory: string): void {
   if (fault !== null) throw new StoreError('corrupt', `The data file in ${directory} ${fault}.`)
 }
 
-/** Opens a file for reading and writing, and returns the result of `look`. Returns null if the file does not exist. */
+/**
+ * Opens a file for reading and writing, and passes its descriptor to `look`. Returns the problem that `look` finds, or
+ * null if there is no problem or the file does not exist.
+ */
 function inspect(file: string, look: (descriptor: number) => string | null): string | null {
   if (!existsSync(file)) return null
   const descriptor = openSync(file, 'r+')
