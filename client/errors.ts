@@ -81,13 +81,11 @@ export class DecreeError extends Error {
    */
   declare readonly readable?: readonly string[]
   /**
-   * Identifies what the server rejected:
+   * Identifies what the server rejected. Only these error codes can have a subject:
    *
-   * - For `limit_exceeded`, it is the name of the language limit.
-   * - For `unknown_parameter` and `type_error`, it is the parameter name.
-   * - For `not_allowed`, it is `token` if the credentials are missing or invalid.
-   *
-   * It is absent in all other cases.
+   * - `limit_exceeded`: the name of the language limit.
+   * - `unknown_parameter` and `type_error`: the name of the parameter.
+   * - `not_allowed`: the string `token`, if the credentials are missing or invalid.
    */
   declare readonly subject?: string
 
@@ -109,15 +107,18 @@ export class DecreeError extends Error {
     if (subject !== undefined) this.subject = subject
   }
 
-  /** Returns the error's properties, including the message, which `JSON.stringify` would otherwise omit. */
+  /** Returns the error's properties. Without this method, `JSON.stringify` would omit `message`. */
   toJSON(): object {
     return { ...this, message: this.message }
   }
 
-  /** Returns a `DecreeError` unchanged. Wraps anything else as `internal`, with the original as `cause`. */
+  /**
+   * Converts a thrown value to a `DecreeError`, unless it already is one. The new error has the code `internal`, and
+   * its `cause` is the thrown value.
+   */
   static from(error: unknown): DecreeError {
     if (error instanceof DecreeError) return error
-    // Under Jest, Node's own errors come from another realm, where `instanceof` fails.
+    // Jest gives tests a separate `Error` class, so `instanceof` alone would miss the errors that Node.js creates.
     const message = error instanceof Error || isNativeError(error) ? error.message : String(error)
     return new DecreeError('internal', message, { cause: error, outcome: 'unknown' })
   }
@@ -138,7 +139,10 @@ export function isProgramError(code: ErrorCode): boolean {
   return code === 'unknown_program' || LANGUAGE_ERROR_CODES.some((known) => known === code)
 }
 
-/** Whether a server could not compile the program. A server of another version may accept the same text. */
+/**
+ * Whether the error code means that the program failed to compile. A server that runs a different version of Decree may
+ * still accept the program.
+ */
 export function isCompileError(code: ErrorCode): boolean {
   return code === 'syntax_error' || code === 'unknown_name'
 }

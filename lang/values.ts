@@ -31,9 +31,11 @@ export function isMap(value: Opened): value is ReadonlyMap<string, Value> {
 }
 
 /**
- * Compares keys and strings by code point, which matches the order of their UTF-8 bytes. Returns a negative number,
- * zero or a positive number if `a` is less than, equal to or greater than `b`. JavaScript's own comparison differs: it
- * uses UTF-16 code units, which sorts U+E000 to U+FFFF after all higher code points.
+ * Compares keys and strings by code point, which matches the order of their UTF-8 bytes. The result is negative if `a`
+ * sorts first, positive if `b` sorts first, and zero if they are equal.
+ *
+ * JavaScript's `<` compares UTF-16 code units instead, so it sorts the range U+E000 to U+FFFF after all higher code
+ * points.
  */
 export function compareKeys(a: string, b: string): number {
   if (a === b) return 0
@@ -71,12 +73,12 @@ function rank(unit: number): number {
 export type Spend = (units: number) => void
 
 /**
- * Whether two values are equal. An int equals a float if both are exactly the same number.
+ * Whether two values are equal. Ints and floats are compared by their exact numeric values.
  *
- * By default, null equals the empty string, because an absent key reads as the empty string. This rule also applies
- * inside lists and maps. `isStrict` turns it off.
+ * Unless `isStrict` is set, null equals the empty string, even inside lists and maps. This is because an absent key
+ * reads as the empty string.
  *
- * Throws a TokenError at `at` if the values are nested too deeply.
+ * Throws a TokenError if the values are nested too deeply. `at` is the index of the token that the error points to.
  */
 export function equalValues(a: Value, b: Value, spend: Spend = FREE, at?: number, isStrict = false): boolean {
   return areEqual(a, b, 0, spend, at, isStrict)
@@ -130,7 +132,8 @@ function areContentsEqual(
   }
   if (!isMap(a) || !isMap(b) || a.size !== b.size) return false
   for (const [key, value] of a) {
-    // Charge three steps per entry, because a lookup in a large map takes longer than comparing two list elements.
+    // A list element costs one step. A map entry costs three, because it also needs a lookup, which is slow in a large
+    // map.
     spend(3 * costs.step)
     spendBytes(key.length, spend)
     const other = b.get(key)
@@ -167,7 +170,7 @@ function FREE(): void {}
 /** Up to this length, looping over code units is as fast as the native string comparison. */
 const SHORT_UNITS = 64
 /**
- * Matches code units from U+D800 upwards. The test is cheap for Latin-1 strings, which V8 can reject without searching
- * them.
+ * Matches code units from U+D800 upwards. Testing a Latin-1 string is cheap, because V8 knows without scanning the
+ * string that it cannot match.
  */
 const HIGH_CODE_UNIT = /[\ud800-\uffff]/

@@ -7,8 +7,8 @@ import { FileDescriptorSetSchema } from '@bufbuild/protobuf/wkt'
 /** @import { DescField, DescMessage } from '@bufbuild/protobuf' */
 
 /**
- * Returns a TypeScript module for each .proto file, with one enum for each message: the tag of `Patch.time_ms` is
- * `PatchTag.timeMs`. The bundler replaces the members of enums with their numbers.
+ * Returns a TypeScript module for each .proto file, with one enum per message. For example, the tag of `Patch.time_ms`
+ * becomes `PatchTag.timeMs`. The bundler later inlines the enum values.
  * @param {Uint8Array} descriptors An encoded `FileDescriptorSet`.
  */
 export function generateTagModules(descriptors) {
@@ -21,7 +21,7 @@ export function generateTagModules(descriptors) {
 
 /**
  * @param {readonly DescMessage[]} messages
- * @param {string} prefix The names of the enclosing messages.
+ * @param {string} prefix The concatenated names of the enclosing messages. Empty at the top level.
  * @returns {string[]}
  */
 function declareEnums(messages, prefix) {
@@ -32,8 +32,8 @@ function declareEnums(messages, prefix) {
 }
 
 /**
- * Declares the enum members for a field. Protobuf decoders must accept a packed list in unpacked form too, so such a
- * field gets a second tag with the suffix `Unpacked`.
+ * Declares the enum members for a field. A packed list gets a second member with the suffix `Unpacked`, because
+ * protobuf decoders must also accept the list in unpacked form.
  * @param {DescField} field
  */
 function declareMembers(field) {

@@ -98,8 +98,8 @@ class Estimator {
   readonly #module: ModuleCosts | undefined
   readonly #reasons = new Set<CostReason>()
   /**
-   * The keys of every `get` that takes a literal or a parameter. `RunResult.reads` includes these keys even if the
-   * `get` does not run.
+   * The keys that the program reads in the form `get "a"` or `get $key`. `RunResult.reads` includes such a key even if
+   * its `get` never runs.
    */
   readonly #readSetKeys = new Set<string>()
   /**
@@ -112,20 +112,20 @@ class Estimator {
   /** The keys whose entries may already have been fetched by any operation, including a write. */
   readonly #touched = new Set<string>()
   #hasAbort = false
-  /** The number of calls so far to programs that can abort. */
+  /** Counts the calls analyzed so far whose callee can abort. */
   #abortingCalls = 0
   /** Whether the program has a `get` whose key is not a literal. */
   hasOtherGets = false
 
   /**
-   * `isPlain` selects how the minimum cost is calculated.
+   * `isPlain` selects how reads contribute to the minimum cost:
    *
-   * A literal key, as in `get "a"`, is always read, even if the `get` is in a branch that does not run. If `isPlain` is
-   * false, the estimator therefore adds one read per literal key to every execution path.
+   * - If false, every execution path is charged one read per literal key. This is because `get "a"` reads its key even
+   *   in a branch that does not run.
+   * - If true, a path is charged only for the `get` operations that it runs.
    *
-   * That can overestimate the minimum if the program also contains `get $key` or reads a computed key. If `$key` is
-   * `"a"`, the same read is counted twice. Set `isPlain` for such a program, so that a path is charged only for the
-   * `get` operations that it runs.
+   * Pass true if the program contains `get $key` or reads a computed key. Such a key might equal a literal key, and the
+   * same read would otherwise be counted twice.
    */
   constructor(literals: readonly Value[], isPlain: boolean, module?: ModuleCosts) {
     this.#module = module
@@ -191,8 +191,8 @@ class Estimator {
         if (steps.length > 0 || operator !== '=') this.#reasons.add('values')
         const own = costs.step * (1 + steps.length + (operator === '=' ? 0 : 1))
         const { least, most } = sumCosts(own, ...this.#indexes(steps), this.#expression(value))
-        // Lower the minimum if the right-hand side is a call that can modify a list or map in place. An in-place update
-        // is charged as a step rather than as a call.
+        // Some calls can update a list or map in place, and then cost `costs.step` instead of `costs.call`. For the
+        // minimum, assume the cheaper case.
         return { least: least - (isInPlaceCall(statement) ? costs.call - costs.step : 0), most }
       }
       case 'break':
@@ -402,8 +402,8 @@ class Estimator {
   }
 
   /**
-   * Estimates the extra cost of a write, on top of `costs.step`. A write must fetch the old entry, unless the program
-   * has already read it.
+   * Estimates the cost of fetching the entry that a write replaces. The fetch is free if the program has already
+   * accessed the key. The estimate excludes `costs.step`.
    */
   #write(key: Expression): Cost {
     this.#reasons.add('values')

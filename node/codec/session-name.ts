@@ -1,8 +1,8 @@
 /**
  * The kinds of sessions:
  * - `client`: opened by a decree and used for many requests.
- * - `execute` and `lattiStore`: used for a single request, so that a retry gets the same response.
- * - `reads`: a placeholder for requests on a stream without a session. No results are recorded.
+ * - `execute` and `lattiStore`: record the result of a single request, so that a retry gets the same response.
+ * - `reads`: a placeholder that a stream uses while it has no real session. No results are recorded.
  * - `restore`: records the progress of restoring a backup.
  */
 export type SessionKind = 'client' | 'execute' | 'lattiStore' | 'reads' | 'restore'
@@ -16,7 +16,10 @@ const LETTERS: Readonly<Record<SessionKind, string>> = {
   restore: 'b',
 }
 
-/** The name by which requests and records refer to a session. `id` must be unique among sessions of the same kind. */
+/**
+ * Builds the name that identifies a session in requests and stored records. `id` must be unique among sessions of the
+ * same kind.
+ */
 export function sessionName(kind: SessionKind, id: string | number | bigint): string {
   return `${LETTERS[kind]}${id}`
 }

@@ -23,7 +23,7 @@ export class Watching {
   #isWatched = false
   #tombstones = 0
 
-  /** `state` returns the core's state, or null if there is no core. */
+  /** `state` returns the Paxos core's state, or null if the core has not started yet or has stopped. */
   constructor(options: Options, state: () => State | null, loop: Omit<HistoryHost, 'refusal'>) {
     this.#view = options.view
     this.#state = state
@@ -47,19 +47,19 @@ export class Watching {
   }
 
   /**
-   * Whether this node has watchers or keeps a history. Such a node needs the changes of each individual transaction,
-   * and should learn of new decrees without delay.
+   * Whether this node has watchers or keeps a history of past revisions. Such a node must know what each transaction
+   * changed, and should learn of new decrees without delay.
    */
   get hasReaders(): boolean {
     return this.watches.size > 0 || this.history !== undefined
   }
 
-  /** Called when a member responds to a ping and reports whether it has watchers. */
+  /** Records whether another member has watchers, as reported in its response to a ping. */
   onPong(member: NodeId, isWatched: boolean): void {
     this.#audience.onPong(member, isWatched, this.#state()?.tick ?? 0)
   }
 
-  /** The slot up to which watchers no longer need tombstones. Call on every tick. */
+  /** Returns the highest slot whose tombstones may be dropped. Call this on every tick. */
   collectMax({ tick, marks }: State): number {
     return this.#retention.tick(tick, marks.complete, this.#isWatched, () => this.#countTombstones())
   }
@@ -86,8 +86,8 @@ export class Watching {
     const { history } = this
     if (history === undefined) return
     const { window } = history
-    // The history window holds the most recent changes and must have no gaps, so close it if it has missed slots. This
-    // can happen when a new leader catches up from snapshots and therefore never sees the individual decrees.
+    // The history window holds the most recent changes and must have no gaps, so close it if it has missed slots. For
+    // example, a new leader misses slots when it catches up from snapshots instead of from individual decrees.
     if (this.#view.isMerging !== true && window.slot < (this.#state()?.marks.complete ?? 0)) window.close()
     if (!window.isOpen) {
       // Open the history window only if the store holds exactly the state as of slot `complete`. Checking slot numbers
@@ -100,7 +100,7 @@ export class Watching {
     history.wake()
   }
 
-  /** Called after the core has handled a tick. */
+  /** Updates the history, the watches and `isWatched`. Call this after the Paxos core has handled a tick. */
   tick(core: Core): void {
     this.history?.window.tick()
     this.#wakeHistory()
@@ -125,7 +125,7 @@ function* mergedDecrees(writes: readonly Write[]): Iterable<{ readonly slot: num
 /** How long a member's report that it has watchers stays valid: three seconds. Members report twice a second. */
 const REPORT_EXPIRY_TICKS = 300
 
-/** Tracks whether any node in the cluster has watchers. */
+/** Tracks whether any other node has watchers. */
 class RemoteWatchers {
   /** The tick at which each member last reported having watchers. */
   readonly #watchedAt = new Map<NodeId, number>()
@@ -146,7 +146,8 @@ class RemoteWatchers {
 }
 
 /**
- * Watchers should switch to another node once this node has been out of contact or lagging for this many ticks (1 s).
+ * How long this node may lag behind the cluster or be cut off from it: one second. After that, its watchers should
+ * switch to another node.
  */
 const LAG_TICKS_MAX = 100
 
@@ -157,12 +158,15 @@ export class ContactMonitor {
   /** The latest heartbeat round that a majority confirmed while this node was the leader. */
   #confirmed = 0
   /**
-   * The slot that this node must catch up to. `at` is the tick at which the slot was known to be chosen. The target is
-   * null while this node is out of contact with its peers.
+   * Used to measure how far this node lags. `slot` is the highest chosen slot that the node knew of at tick `at`. Once
+   * the node has caught up to that slot, it sets a new target. Null while the node is out of contact with its peers.
    */
   #target: { readonly slot: number; readonly at: number } | null = null
 
-  /** Returns the reason why clients should switch to another node, or null. Call on every tick. */
+  /**
+   * Returns null if this node can serve watchers, and otherwise the reason why it cannot. Call this on every tick.
+   * `isComplete` is true if the node knows the revision at slot `marks.complete`.
+   */
   tick({ state }: Core, isComplete: boolean): string | null {
     const { tick, phase, marks, knownChosen } = state
     if (phase.type !== 'leading') this.#lastContactAt = Math.max(this.#lastContactAt, state.leaderHeardAt)

@@ -17,15 +17,21 @@ const SWEEP_INTERVAL_MS = 500
 const CLEANUP_INTERVAL_MS = 60_000
 /** Maximum number of expired keys deleted per sweep. */
 const EXPIRED_MAX = 500
-/** Maximum number of tombstones that one statement drops, so that it finishes in time even after a mass deletion. */
+/**
+ * Maximum number of tombstones dropped per SQL statement. Without a limit, the statement could time out after a mass
+ * deletion.
+ */
 const TOMBSTONES_MAX = 10_000
 
 /** How long the result of `usage` is cached. */
 const USAGE_CACHE_MS = 1_000
 
 /**
- * Runs maintenance twice a second: reloads the access tokens, and deletes expired keys, tombstones and sessions. Every
- * Decree server that shares the database sweeps the whole store. Errors can be ignored, because the next sweep retries.
+ * Runs periodic maintenance. Twice a second, it reloads the access tokens and deletes expired keys. About once a
+ * minute, it also drops old tombstones and idle sessions.
+ *
+ * Every Decree server that shares the database sweeps the whole store. Errors can be ignored, because a later sweep
+ * retries the work.
  */
 export type Sweeper = ReturnType<typeof sweeper>
 
@@ -52,8 +58,7 @@ export function sweeper(connector: Connector, writes: Lane, onTokens: (tokens: T
     const rows = await connection.run(statements.expired, [EXPIRED_MAX])
     if (rows.length > 0) {
       const keys = rows.map(({ key }) => toName(key))
-      // Fetching the keys is enough, because a transaction deletes any expired key that it fetches. The `change`
-      // callback therefore does nothing.
+      // A transaction automatically deletes any expired key that it fetches, so `change` has nothing to do.
       writes.do({ keys, change: () => {}, deadlineMs: performance.now() + SWEEP_INTERVAL_MS, failed: () => {} })
     }
     if (performance.now() < nextRecordsMs) return
@@ -95,7 +100,7 @@ export function sweeper(connector: Connector, writes: Lane, onTokens: (tokens: T
   }
 }
 
-/** Returns null if the database engine does not report usage. */
+/** Reads the number of entries, sessions and bytes stored. Returns null if the database engine does not report them. */
 async function readUsage(connection: Connection) {
   if (connection.statements.usage === null) return null
   const [row] = await connection.run(connection.statements.usage)

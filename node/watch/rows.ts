@@ -13,8 +13,8 @@ export interface WatchedRows {
 }
 
 /**
- * A watch's work is measured in rows. Every `ROW_BYTES` bytes of a large row count as one extra row, because reading
- * that much data takes about as long as reading a small row.
+ * The number of bytes that take about as long to read as one small row. Watches measure their work in rows, and count
+ * one extra row for every `ROW_BYTES` bytes in a large row.
  */
 export const ROW_BYTES = 1_024
 

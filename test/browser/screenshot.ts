@@ -2,8 +2,8 @@ import { captureGallery } from './gallery.ts'
 import { loadSampleData, runWorkload } from './shop.ts'
 import { ConsoleFixture } from './stage.ts'
 
-// `node scripts/launch.mjs test/browser/screenshot` regenerates the web console screenshots in docs. Given a directory,
-// it saves screenshots of every page there instead.
+// Regenerates the web console screenshots in `docs/`. Run it with `node scripts/launch.mjs test/browser/screenshot`. To
+// capture every page of the console instead, pass an output directory as the argument.
 
 const VIEW = { viewport: { width: 1_440, height: 800 }, colorScheme: 'light' } as const
 const ADDRESSES = ['127.40.0.1:50051', '127.40.0.2:50051', '127.40.0.3:50051']
@@ -11,7 +11,7 @@ const ADDRESSES = ['127.40.0.1:50051', '127.40.0.2:50051', '127.40.0.3:50051']
 const WORK_MS = 75_000
 const CALLERS = 8
 
-/** Takes the screenshots for docs. */
+/** Takes the screenshots that appear in the documentation. */
 async function captureDocScreenshots(stage: ConsoleFixture): Promise<void> {
   const page = await stage.visit('#/cluster/', VIEW)
   const startMs = performance.now()

@@ -99,7 +99,7 @@ function allParties({ nodes }: FaultContext): readonly Party[] {
   return [...nodes.addresses, CLIENTS]
 }
 
-/** A random selection of `count` addresses, or all of them if there are fewer. */
+/** Picks `count` addresses at random. If the list is too short, returns all of its addresses. */
 function sample({ random }: FaultContext, addresses: readonly string[], count: number): readonly string[] {
   const left = [...addresses]
   const drawn: string[] = []
@@ -142,7 +142,7 @@ async function killAndRestart(field: FaultContext, victims: readonly string[]): 
   return true
 }
 
-/** Kills a node several times while it is starting. */
+/** Kills and restarts a node several times in quick succession, to interrupt its startup. */
 async function crashLoop(field: FaultContext, victims: readonly string[]): Promise<boolean> {
   const { nodes, random } = field
   const [victim] = victims

@@ -19,7 +19,7 @@ import { storm } from './storm.ts'
 export interface RoundResult {
   readonly drawn: RoundPlan
   readonly counts: Recorder['counts']
-  /** How often each selected kind of fault was injected. */
+  /** The number of injections for each kind of fault selected for this round. */
   readonly faults: ReadonlyMap<string, number>
   /** Duration of the fault injection phase, in ms. */
   readonly stormMs: number
@@ -32,7 +32,7 @@ export interface RoundResult {
   readonly logs: readonly string[]
 }
 
-/** The minimum commit rate during fault injection. With fewer commits, the round is inconclusive. */
+/** A round is inconclusive if its average commit rate during fault injection is below this value. */
 const COMMITS_PER_SECOND_MIN = 3
 /** After fault injection stops, the cluster must recover within this time, in ms. */
 const RECOVERY_MS_MAX = 90_000
@@ -112,7 +112,10 @@ async function areCaughtUp({ addresses, leader }: Nodes): Promise<boolean> {
   return leader !== undefined && Math.max(...completes) - Math.min(...completes) < NEAR_SLOTS
 }
 
-/** Kills all nodes and records their disk contents. Returns a message for each disk with missing data. */
+/**
+ * Kills all nodes, and adds a hash of each node's stored state to the history for the checkers to compare. Returns a
+ * message for each node that lost completed slots.
+ */
 async function compareDisks(nodes: Nodes, clients: JudgedClients): Promise<readonly string[]> {
   const state = await waitFor('all nodes to converge', () => commonState(nodes.addresses), RECOVERY_MS_MAX)
   const problems: string[] = []

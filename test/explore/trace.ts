@@ -75,7 +75,7 @@ function isPossible({ core, pending }: NodeModel, happening: NodeEvent, sent: Re
 
 /**
  * Converts the actions to a list of events to replay. The explorer delivers some messages implicitly, without recording
- * an action. Such a delivery is added to the list only if a later action needs its response.
+ * an action. The list includes such a delivery only if a later action depends on the recipient's reply.
  */
 function traceStepsOf(worlds: Worlds, actions: readonly Action[]): TraceStep[] {
   const steps: {
@@ -106,11 +106,11 @@ function traceStepsOf(worlds: Worlds, actions: readonly Action[]): TraceStep[] {
       wanted.add(letter)
       traceSteps.push({ node, happening: { type: 'deliver', message: worlds.letters.at(letter) } })
     }
-    // Every message that the trace delivers must be produced by an earlier step. `wanted` holds the messages for which
-    // we are still looking for that step.
+    // Every message that the trace delivers must be produced by an earlier step. `wanted` holds the messages whose
+    // producer has not been found yet.
     //
-    // A `persist` does not count as producing a message. It might just be releasing the reply to an earlier delivery,
-    // in which case the trace needs that delivery too.
+    // A `persist` does not count as a producer. A node can hold a reply back until its writes are durable, so the real
+    // producer may be an earlier delivery, which the trace must also include.
     if (kindOf(action) !== 'persist') for (const some of sent) wanted.delete(some)
     if (kindOf(action) === 'deliver') wanted.add(messageIdOf(action))
     traceSteps.push({ node: nodeOf(action), happening: eventOf(action, worlds.letters) })

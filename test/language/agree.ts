@@ -54,8 +54,12 @@ export type AgreedOutcome = 'committed' | 'wrote' | 'aborted' | 'skipped' | Lang
 
 /**
  * Runs a case on both the production interpreter and the naive reference interpreter. Throws with full diagnostics if
- * they disagree. By default, the production interpreter compiles the case's syntax tree. To test source text instead,
- * pass `text` and a `program` function that compiles it. `reached` collects the language constructs that were executed.
+ * they disagree.
+ *
+ * By default, the production interpreter compiles the case's syntax tree. To test source text instead, pass `text` and
+ * a `program` function that compiles it.
+ *
+ * If `reached` is given, every language construct that the case executes is added to it.
  */
 export function agree(
   given: Case & LaidOut,
@@ -79,7 +83,7 @@ export function agree(
   return real.code
 }
 
-/** Returns the index of the token that starts at `position`, or -1. */
+/** Returns the index of the token that starts at `position`, or -1 if no token starts there. */
 function tokenAt(text: string, position: Position): number {
   const offset = offsetAt(text, position)
   let token = -1

@@ -96,8 +96,8 @@ async function backup(
     throw new UsageError('A backup is binary; specify a file or redirect standard output.')
   }
   const { directory, survivors } = given
-  // Set a failure exit status in advance. If the reader closes the pipe early, the process exits immediately, and a
-  // truncated backup must not look like a success.
+  // Assume failure until the backup is complete. If the command at the other end of the pipe closes it early, this
+  // process exits immediately, and the exit status must show that the backup was cut short.
   if (file === '-' && stdout === process.stdout) process.exitCode = 1
   const to = file === '-' ? stdout : file
   const saving = {
@@ -119,7 +119,10 @@ async function backup(
   }
 }
 
-/** `backup --every`: runs until terminated by a signal. Reports failures and continues. */
+/**
+ * Implements `backup --every`, which takes backups until a signal terminates the process. A failed backup is reported
+ * and retried.
+ */
 async function runScheduledBackups(
   given: BackupCommandOptions,
   directory: string,
@@ -159,7 +162,10 @@ async function runScheduledBackups(
   return 1
 }
 
-/** Returns the cluster's addresses and credentials, rereading the token file if there is one. Throws a DecreeError. */
+/**
+ * Returns the cluster's addresses and credentials. If a token file was specified, each call reads it again. Throws a
+ * DecreeError if the credentials cannot be loaded.
+ */
 async function accessOf(given: SharedOptions): Promise<ClusterAccess> {
   if (given.tokenFile === undefined) return clusterOf(given)
   try {

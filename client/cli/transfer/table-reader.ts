@@ -7,7 +7,9 @@ import { parseRows, type TableHeader } from './table-head.ts'
 const LINE_FEED = 10
 const SPACE = 32
 const TAB = 9
-/** A quote that is still open after this many bytes is treated as an error. A larger cell could not be stored. */
+/**
+ * A quoted cell must end within this many bytes. A longer cell would be too large to store, so it counts as malformed.
+ */
 const OPEN_BYTES_MAX = 2 ** 21
 /** The maximum length of a line in a table. A file with a longer line is rejected. */
 const LINE_BYTES_MAX = 2 ** 24
@@ -22,7 +24,7 @@ export async function* readTable(
   /** The line on which the next row begins. */
   let line = head.line + countLines(head.raw) + 1
 
-  /** Advances past a row and returns its location. */
+  /** Returns the location of `row` in the file, and advances `line` to the next row. */
   const take = (row: Buffer): FilePlace => {
     let [start, first] = [0, line]
     for (let end = row.indexOf(LINE_FEED); end >= 0; end = row.indexOf(LINE_FEED, end + 1)) {
@@ -35,13 +37,13 @@ export async function* readTable(
     }
     return { line: first, raw: () => row.toString('utf8', start).replace(/\n$/, '') }
   }
-  /** Whether a row is empty or repeats the header, as in concatenated files. */
+  /** Whether a row is empty or is a copy of the header. Such copies appear when files are concatenated. */
   const isSkipped = (cells: readonly string[], { raw }: FilePlace) =>
     cells.every((cell) => cell === '') || (cells[0] === head.names[0] && raw() === head.raw)
 
   /**
-   * Parses the rows of a chunk that ends at a line boundary. `bytes` is the number of bytes consumed. Any remainder is
-   * a row that may continue in the next chunk.
+   * Parses the rows in `text`, which must end at a line boundary. Returns the records and the number of bytes consumed.
+   * The last row is left unconsumed if it may continue in the next chunk.
    */
   const read = (text: Buffer, isLast: boolean): { readonly all: ParsedRecord[]; readonly bytes: number } => {
     const all: ParsedRecord[] = []

@@ -31,8 +31,10 @@ askBeforeClosing(() => isUnsaved(program.value) || entered.value !== baseline.en
 const analysis = signal<{ readonly text: string; readonly outcome: Outcome<Explanation> } | undefined>(undefined)
 
 /**
- * The most recently analysed program text and its analysis. This lags behind the editor while the user types. `mistake`
- * is the program's compile or runtime error. `explanation` is undefined if the text is empty or does not compile.
+ * The result of the latest analysis:
+ * - `text` is the program that was analysed. The user may have edited it since.
+ * - `mistake` is the program's compile or runtime error, if any.
+ * - `explanation` is undefined if the program is empty or does not compile.
  */
 export const examined = computed(() => {
   const { text = '', outcome } = analysis.value ?? {}

@@ -10,19 +10,20 @@ interface StoredEntry {
   readonly version: number
   readonly revision: number
   /**
-   * The revision at which the key was created, or 0 if that was not recorded. For a key that has never been updated,
-   * `revision` gives the same information.
+   * The revision at which the key was created, or 0 if it was not recorded. A key that has never been updated was
+   * created at `revision`.
    */
   readonly created: number
-  /** The key that owns this entry, such as a lease, or an empty string if the entry has no owner. */
+  /** The key of this entry's owner, or an empty string if there is no owner. An etcd lease is one kind of owner. */
   readonly owner: string
 }
 
 export function keyValue(key: string, { value, version, revision, created, owner }: StoredEntry): KeyValue {
   return {
     key: bytesOf(key),
-    // Older Decree versions did not record creation revisions. If the creation revision is missing and the key has been
-    // updated, report 1, so that the key looks neither newly created nor absent.
+    // Older Decree versions did not record creation revisions. Once such a key has been updated, its creation revision
+    // is lost, so report 1. To an etcd client, 0 would mean that the key is absent, and `revision` would mean that it
+    // is new.
     createRevision: BigInt(created || (version === 0 ? revision : 1)),
     modRevision: BigInt(revision),
     version: BigInt(version + 1),
@@ -32,8 +33,8 @@ export function keyValue(key: string, { value, version, revision, created, owner
 }
 
 /**
- * Decodes a result of `entry(key)`. Returns undefined if the key does not exist. Some programs set the entry's `value`
- * field to null and deliver the value separately, in `reads`.
+ * Decodes a result of `entry(key)`. Returns undefined if the key does not exist. If the entry's `value` field is null,
+ * the value is taken from `reads`, because some programs return it only there.
  */
 export function foundEntry(key: string, entry: WireValue | undefined, reads?: Reads): KeyValue | undefined {
   if (isNull(entry)) return undefined

@@ -55,7 +55,7 @@ export class EtcdWatch implements FeedConsumer {
   #isQuiet = true
   #isClosed = false
 
-  /** @param now The cluster's current revision. By default, the watch starts after it. */
+  /** @param now The cluster's current revision. If the request has no start revision, the watch starts at `now + 1`. */
   constructor(id: bigint, request: WatchCreateRequest, now: number, context: WatchContext, onClose: () => void) {
     this.#id = id
     this.#request = request
@@ -69,13 +69,14 @@ export class EtcdWatch implements FeedConsumer {
 
   get prefix(): string {
     const prefix = prefixOf(this.#range)
-    // Nodes reject a prefix longer than any key. Truncating it is safe, because that only selects more changes.
+    // Nodes reject a prefix that exceeds the maximum key length. Truncating is safe, because the shorter prefix still
+    // matches every key in the range.
     return Buffer.byteLength(prefix) > limits.keyBytesMax
       ? [...prefix].slice(0, limits.keyBytesMax / 4).join('')
       : prefix
   }
 
-  /** Starts the watch. Resolves when the node has accepted or rejected it. */
+  /** Starts the watch. Resolves once the client's create request has been accepted or rejected. */
   begin(): Promise<void> {
     return new Promise((resolve) => {
       this.#resolveBegin = resolve
@@ -89,7 +90,10 @@ export class EtcdWatch implements FeedConsumer {
     })
   }
 
-  /** Whether the client has all events up to this revision, and no later ones. */
+  /**
+   * Whether a progress notification may report `revision`. All events up to that revision must have been queued for the
+   * client, and no higher revision may have been reported. If so, records `revision` as reported.
+   */
   isAt(revision: number): boolean {
     this.#context.feed.credit(this.#feedId)
     const isAt = this.#resolveBegin === null && this.#reportedRevision <= revision && revision <= this.after
@@ -158,9 +162,9 @@ export class EtcdWatch implements FeedConsumer {
    * Whether a batch may be missing events that the client wants. For example, a merged batch contains only the latest
    * change to each key.
    *
-   * A merged batch is still complete if all its changes are at revision `after + 1`. Any dropped changes are older than
-   * that, so the client did not ask for them. Accepting such a batch lets a client start a watch at the oldest readable
-   * revision, as it can in etcd.
+   * A merged batch is acceptable if all its changes are at revision `after + 1`, the first revision that the client
+   * needs. Merging can then have removed only changes from earlier revisions. This exception lets a client start a
+   * watch at the oldest readable revision, as it can in etcd.
    */
   #lacksEvents({ reset, merged, revision }: WatchBatch, changes: readonly KeyChange[]): boolean {
     if (reset && this.after > 0) return true
@@ -202,7 +206,7 @@ export class EtcdWatch implements FeedConsumer {
   #resume(): void {
     const { feed } = this.#context
     if (this.#isClosed) return
-    // Check the watch limit here. If it were exceeded, the node would close the whole feed, which other clients share.
+    // Never add a watch to a full feed. The node would respond by closing the feed, which other clients also use.
     if (feed.isFull) this.end(new EtcdError(status.RESOURCE_EXHAUSTED, 'too many watches'))
     else this.#feedId = feed.add(this)
   }

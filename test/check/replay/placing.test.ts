@@ -8,8 +8,8 @@ import { judgeReplay } from './replay.ts'
 
 /**
  * These tests generate small histories of interdependent programs. Some programs have an unknown outcome, and some
- * report a wrong value. The replay checker must accept a history if and only if a brute-force search finds valid
- * positions for the unknown-outcome programs.
+ * report a wrong value. The replay checker must accept a history if and only if a brute-force search finds an execution
+ * order that explains all reported results.
  */
 
 type Contents = ReadonlyMap<string, Value>
@@ -60,8 +60,8 @@ function story(random: Random): HistoryBuilder {
     const { told, after, wrote } = run(text, state)
     if (random.chance(0.4)) {
       events.begin(process, { program: text }).info(process)
-      // Decide at random whether the unknown-outcome program takes effect. If it has no effect, sometimes consume a
-      // revision anyway, to simulate a client opening a session.
+      // The outcome is unknown, so decide at random whether the program takes effect. If it does not, sometimes advance
+      // the revision anyway, as a real cluster does when a client opens a session.
       if (random.chance(0.5) && wrote) {
         state = after
         revision += 1
@@ -78,8 +78,8 @@ function story(random: Random): HistoryBuilder {
 }
 
 /**
- * Checks by brute force whether the unknown-outcome programs can be assigned revisions that explain all reported
- * results.
+ * Whether some execution order explains all reported results. Tries every possible revision for each program whose
+ * outcome is unknown.
  */
 function agrees(operations: readonly Operation[]): boolean {
   const known = operations.filter(({ outcome }) => outcome === 'committed')
@@ -123,8 +123,8 @@ test('the search for positions of unknown-outcome programs agrees with brute for
     const { operations } = story(new Random(seed)).history()
     const expected = agrees(operations)
     const { valid, findings, counted } = judgeReplay(operations)
-    // Ignore `revision-order` findings. A corrupted value can also make the revisions contradict real time, which this
-    // test does not cover.
+    // Ignore `revision-order` findings. A corrupted value can cause them, but this test does not check that revisions
+    // follow real-time order.
     const replayed = findings.find(({ anomaly }) => anomaly !== 'revision-order')?.anomaly
     expect({ seed, valid: replayed === undefined, undecided: valid === 'unknown' }).toEqual({
       seed,

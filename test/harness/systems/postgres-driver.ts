@@ -5,7 +5,7 @@ import { type Driver, type DriverOptions, FailedCall, type Operation } from '../
 import type { Keys } from '../callers/keys.ts'
 
 interface Statement {
-  /** The name under which the statement is prepared, once per connection. */
+  /** The name of the prepared statement. Each connection prepares the statement only once. */
   readonly name: string
   readonly text: string
   readonly values: unknown[]

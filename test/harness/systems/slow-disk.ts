@@ -1,11 +1,11 @@
 /**
- * Slows down file syncs, to imitate a typical cloud disk. Preload this module with `node --import`. It does not affect
- * lmdb's syncs, but those are rare.
+ * Imitates a typical cloud disk by delaying the `fdatasync` calls made through `node:fs`. LMDB bypasses the delay, but
+ * it rarely syncs. Preload this module with `node --import`.
  */
 import fs from 'node:fs'
 import { syncBuiltinESMExports } from 'node:module'
 
-/** The added delay, in ms. */
+/** The delay added to each file sync, in ms. */
 const SYNC_MS = 3
 
 const { fdatasync, fdatasyncSync } = fs
