@@ -26,18 +26,20 @@ export interface ConnectOptions extends AccessOptions, NoteWarningsOption {
   readonly timeoutMs?: number | undefined
   /** Aborting this signal makes `connect` fail with `cancelled`. */
   readonly signal?: AbortSignal | undefined
-  /** Called when a server is found or lost, starting with the first connection attempt. */
+  /** Called whenever the client finds or loses a server, even before `connect` has resolved. */
   readonly onServer?: (event: ServerEvent) => void
 }
 
 /**
- * Connects to a cluster. Takes server addresses, or an object with more options. Without `servers`, the addresses,
- * certificates and token are read from the environment, as with the `client` command. Resolves when a server has
- * responded. An open connection keeps the process alive: call `close`, or declare the database with `await using`.
+ * Connects to a cluster, and resolves once a server has responded. Takes either server addresses or an options object.
+ * If `servers` is omitted, the addresses, certificates and token come from the environment, as they do for the `client`
+ * command. An open connection keeps the process alive, so call `close` or declare the database with `await using`.
  *
- * Throws `DecreeError`: `unreachable` at the deadline, with the servers that were tried and their errors;
- * `invalid_argument` for an invalid address or option; `version_mismatch` or `protocol_error` if a server speaks
- * another protocol or version; `cancelled`.
+ * Throws a `DecreeError` with one of these codes:
+ * - `unreachable` if no server responds in time. The error lists each server that was tried and why it failed.
+ * - `invalid_argument` if an address or option is invalid.
+ * - `version_mismatch` or `protocol_error` if a server uses an incompatible version or protocol.
+ * - `cancelled` if `signal` is aborted.
  */
 export function connect(): Promise<Database>
 export function connect(

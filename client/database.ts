@@ -99,14 +99,16 @@ export class Database implements AsyncDisposable {
   }
 
   /**
-   * Runs a program as one transaction. It runs exactly once, even if the request is sent several times.
+   * Runs a program as one transaction. The program runs exactly once, even if the request is sent several times.
    *
-   * Takes either a `program` template and options, or the text, its parameters and options. Throws `DecreeError`. An
-   * `abort` in the program is a result with the status `aborted`, not an error. With `reads: false`, the result
-   * leaves out the values that the program has read.
+   * Call `run(template, options)` with a `program` template, or `run(text, parameters, options)` with source text. With
+   * the option `reads: false`, the result leaves out the values that the program has read.
    *
-   * `run<number>(…)` types the result's `value` as `number` without checking it, and `run<number, string>(…)` types it as
-   * `string` if the program aborts.
+   * Throws `DecreeError` on failure. An `abort` in the program is not a failure: it produces a result with the status
+   * `aborted`.
+   *
+   * `run<number>(…)` types the result's `value` as `number` without checking it. A second type argument, as in
+   * `run<number, string>(…)`, types the `value` of an aborted result.
    */
   run<Returned extends Value = Value, Aborted extends Value = Returned>(
     program: Program,
@@ -152,8 +154,8 @@ export class Database implements AsyncDisposable {
   }
 
   /**
-   * Returns the value of a key, or null if the key does not exist. `get<User>(key)` types the value as `User` without
-   * checking it. With `at`, it returns the value at that revision. Throws `DecreeError`.
+   * Returns the value of a key, or null if the key does not exist. To read a past value, pass a revision as the `at`
+   * option. `get<User>(key)` types the value as `User` without checking it. Throws `DecreeError` on failure.
    */
   get(key: string, options?: ReadOptions): Promise<Value>
   get<T extends Value>(key: string, options?: ReadOptions): Promise<T | null>
@@ -252,8 +254,8 @@ export class Database implements AsyncDisposable {
   }
 
   /**
-   * Returns the current revision. To make several reads see the same state, pass it as their `at` option. To watch for
-   * changes since that state, pass it as the watch's `after` option. Throws `DecreeError`.
+   * Returns the current revision. Pass the revision as the `at` option of several reads to make them all see the same
+   * state, or as the `after` option of a watch to receive all later changes. Throws `DecreeError` on failure.
    */
   async revision(options?: CallOptions): Promise<bigint> {
     validateCallOptions(options, OPTIONS)
@@ -268,14 +270,19 @@ export class Database implements AsyncDisposable {
    * no later change is missed.
    *
    * Each batch contains the changes of one transaction, and batches arrive in revision order. The library reconnects
-   * automatically, and waits while no node responds. After a long interruption, or if the reader is slow, several
+   * automatically, and keeps waiting if no node responds. After a long interruption, or if the reader is slow, several
    * transactions arrive as one batch, which is marked `merged` or `reset`. To resume a watch later, even in another
    * process, pass the `revision` of the last batch as `after`. With `after`, the first batch arrives immediately, even
    * if nothing has changed.
    *
-   * The watch stops when the iteration does. Iterating over the same object again restarts from the same revision. The
-   * iteration throws `DecreeError`: `invalid_argument` for an invalid `prefix` or `after`; `cancelled`; `closed`;
-   * `version_mismatch` if no server supports watches.
+   * The watch stops when the iteration does. Iterating over the same object again restarts the watch from its original
+   * starting revision.
+   *
+   * The iteration throws a `DecreeError` with one of these codes:
+   * - `invalid_argument` if `prefix` or `after` is invalid.
+   * - `cancelled` if `signal` is aborted.
+   * - `closed` if the database is closed.
+   * - `version_mismatch` if no server supports watches.
    */
   watch(prefix: string, options?: WatchOptions): AsyncIterable<WatchBatch>
   watch<T extends Value>(prefix: string, options?: WatchOptions): AsyncIterable<WatchBatch<T>>
@@ -332,15 +339,18 @@ export class Database implements AsyncDisposable {
 
   /**
    * Bulk-loads entries, for example from a file or another database. Takes a list, Map, generator or stream of `[key,
-   * value]`. A null value deletes the key. If a key occurs several times, the last value wins.
+   * value]` pairs. A null value deletes the key. If a key occurs several times, the last value wins.
    *
-   * The entries are written in many transactions, so other callers can see a partial load, and an error can leave one
-   * behind. Entries are read only as fast as they are written. `timeoutMs` is the deadline of each transaction.
+   * The load is not atomic, because it uses many transactions. Other callers can see it in progress, and entries that
+   * were written before an error stay in the store. Entries are read only as fast as they are written. `timeoutMs`
+   * applies to each transaction.
    *
-   * An error from the source or from a callback in the options is rethrown unchanged. Otherwise throws `DecreeError`:
-   * `invalid_key`, `invalid_argument` or `limit_exceeded` for an entry that cannot be stored, unless `onRejected` is
-   * given; `timeout` and other transaction errors. Once a transaction has been sent, the error has `outcome: 'unknown'`
-   * and no `requestId`.
+   * An error from the source or from a callback in the options is rethrown unchanged. Any other failure is a
+   * `DecreeError`:
+   * - `invalid_key`, `invalid_argument` or `limit_exceeded` if an entry cannot be stored and `onRejected` is not set.
+   * - The error of a failed transaction, such as `timeout`.
+   *
+   * If any transaction has already been sent, the `DecreeError` has `outcome: 'unknown'` and no `requestId`.
    */
   load<T>(entries: LoadEntries<Storable<T>>, options?: LoadOptions): Promise<LoadProgress>
   load(entries: LoadEntries, options?: LoadOptions): Promise<LoadProgress>
@@ -360,22 +370,26 @@ export class Database implements AsyncDisposable {
 
   /**
    * Acquires a lock, and renews it automatically until `release` is called. Waiting callers get the lock in order of
-   * arrival. Use `await using` to release it at the end of a block.
+   * arrival. Use `await using` to release the lock at the end of a block.
    *
    * A lock can be lost, for example if the process is paused for longer than `ttlMs`. Stop working when `Lock.signal`
    * fires, and guard your writes with `Lock.place` or `Lock.token`.
    *
-   * Throws `DecreeError`: `invalid_argument`; `timeout` after `timeoutMs` (by default, the call waits indefinitely);
-   * `cancelled`; `closed`; `not_allowed` if the access token does not cover the lock's keys; `version_mismatch` if the
-   * servers do not support locks.
+   * Throws a `DecreeError` with one of these codes:
+   * - `invalid_argument` if an argument is invalid.
+   * - `timeout` if the lock is not acquired within `timeoutMs`. By default, the call waits indefinitely.
+   * - `cancelled` if `options.signal` is aborted.
+   * - `closed` if the database is closed.
+   * - `not_allowed` if the access token does not cover the lock's keys.
+   * - `version_mismatch` if the servers do not support locks.
    */
   lock(name: string, options?: LockOptions): Promise<Lock> {
     return this.#call('lock', () => lock(this.#lockStore, name, options))
   }
 
   /**
-   * Like `lock`, but returns null if another caller holds the lock or is queued for it. Here, `timeoutMs` limits the
-   * wait for the cluster's response, and defaults to 5,000.
+   * Like `lock`, but returns null instead of waiting if another caller holds the lock or is queued for it. `timeoutMs`
+   * therefore limits only the wait for the cluster's response. The default is 5,000 ms.
    */
   tryLock(name: string, options?: LockOptions): Promise<Lock | null> {
     return this.#call('tryLock', () => tryLock(this.#lockStore, name, options))
@@ -405,15 +419,19 @@ export class Database implements AsyncDisposable {
   }
 
   /**
-   * Determines the outcome of a call that failed with `outcome: 'unknown'`. Pass the `requestId` from its error. The
-   * answer is final: if the call has not been executed yet, this method prevents it from being executed later.
+   * Determines the outcome of a call that failed with `outcome: 'unknown'`. Pass the `requestId` from the call's error.
+   * The answer is final: if the call has not been executed yet, this method prevents it from being executed later.
    *
    * This works from any connection, even in another process, as long as the cluster holds the call's result. While the
    * connection that made the call is open, the result is held for up to a minute after the failure. If that connection
-   * has closed, the result is held until its session expires after an hour.
+   * has closed, the result is held until the connection's session has been idle for an hour.
    *
-   * Throws `DecreeError`: `invalid_argument` for an invalid id; `settled` or `session_expired` if the result is no
-   * longer held; `timeout`. Except for `invalid_argument`, these errors have `outcome: 'unknown'`.
+   * Throws a `DecreeError` with one of these codes:
+   * - `invalid_argument` if the id is invalid.
+   * - `settled` or `session_expired` if the result is no longer held.
+   * - `timeout` if the cluster does not respond in time.
+   *
+   * Except for `invalid_argument`, these errors have `outcome: 'unknown'`.
    */
   outcome<Returned extends Value = Value, Aborted extends Value = Returned>(
     requestId: string,
@@ -424,11 +442,11 @@ export class Database implements AsyncDisposable {
   }
 
   /**
-   * Closes the connection. Pending calls and watches fail with `closed`, and the process can exit. May be called
-   * repeatedly.
+   * Closes the connection, so that the process can exit. Pending calls and watches fail with `closed`. Closing more
+   * than once is harmless.
    *
-   * With `timeoutMs`, it first waits up to that many milliseconds for calls in progress, and rejects new calls with
-   * `closed`. Each page of a scan counts as a call.
+   * To close gracefully, pass `timeoutMs`. Calls in progress then have that long to finish, while new calls fail with
+   * `closed`. Each page of a scan counts as a separate call.
    */
   async close(options: { readonly timeoutMs?: number | undefined } = {}): Promise<void> {
     validateCallOptions(options, OPTIONS)
@@ -443,8 +461,8 @@ export class Database implements AsyncDisposable {
   }
 
   /**
-   * Runs a call with tracing, and tracks the call so that `close` can wait for it. `text` is the program's text if the
-   * caller supplied a program.
+   * Runs a call with tracing, and tracks the call so that `close` can wait for it. If the application supplied a
+   * program, pass its source as `text` for use in tracing.
    */
   #call<T>(operation: string, act: () => Promise<T>, text?: string): Promise<T> {
     return this.#inProgress.track(() => traced(this.#session, operation, act, text))

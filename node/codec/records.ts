@@ -20,7 +20,10 @@ import { ProtocolError } from './protocol-error.ts'
 
 /** The header format of ordinary decrees. */
 const DECREE_FORMAT = 1
-/** The format of decrees that change the configuration. Older versions must not mistake them for ordinary decrees. */
+/**
+ * The header format of decrees that change the configuration. A separate format keeps older versions of Decree from
+ * mistaking these decrees for ordinary ones.
+ */
 const CHANGE_FORMAT = 2
 
 // Every decode function throws a ProtocolError with a one-sentence message if a required field is missing or malformed.

@@ -1,6 +1,6 @@
 import { type Config, type Core, type Member, type NodeId, withAddress, withChange } from '../core/index.ts'
 
-/** A membership change requested by an operator or by a node itself. */
+/** A request to change the membership. It comes from an operator or from the affected node. */
 export type MemberRequest =
   /** Adds a member. `replaces` is the address of the member that it replaces, or null if it replaces none. */
   | { readonly type: 'add'; readonly member: Member; readonly replaces: string | null }
@@ -15,7 +15,7 @@ export type MemberAnswer =
    * is already in progress.
    */
   | { readonly type: 'accepted'; readonly config: Config | null }
-  /** If `isTemporary` is set, retrying the same request shortly may succeed. */
+  /** The change was rejected. If `isTemporary` is true, the same request may succeed after a short wait. */
   | { readonly type: 'refused'; readonly why: string; readonly isTemporary: boolean }
 
 /** Accepts or rejects a membership change on the leader. */
@@ -34,8 +34,9 @@ export function decideMemberChange(core: Core, request: MemberRequest, nowMs: nu
 }
 
 /**
- * Returns `config` without its pending member removal if the leader cannot reach a majority of the remaining members.
- * Such a removal might never complete, so it must not block other changes.
+ * Drops a pending member removal from `config` if the removal is unsafe, and returns the result. A removal is unsafe if
+ * the leader cannot reach a majority of the members that would remain. It might then never complete, so it must not
+ * block other changes.
  */
 function withoutUnsafeRemoval(core: Core, config: Config): Config {
   const { change, members } = config

@@ -4,7 +4,7 @@ import type { Addresses } from './addresses.ts'
 import type { EngineOptions } from './host.ts'
 import type { MemberAnswer, MemberRequest } from './members.ts'
 
-/** A member replies to at most this many addresses outside the cluster. */
+/** The maximum number of distinct non-member addresses whose `form` messages get a reply. See `#mayAnswer`. */
 const FOREIGN_MAX = 16
 
 /** What `Newcomers` needs from the engine. */
@@ -16,8 +16,8 @@ interface Cluster {
 }
 
 /**
- * Responds to nodes that are not in the cluster yet, and admits those that want to join. This class also sends the
- * local node's own address changes and repeated join requests to the members.
+ * Responds to nodes that are not in the cluster yet, and admits those that want to join. This class also contacts the
+ * members on behalf of the local node, to announce a new address or to repeat a join request.
  */
 export class Newcomers {
   readonly #options: EngineOptions
@@ -63,7 +63,7 @@ export class Newcomers {
     }
   }
 
-  /** Asks the members to add this node again after its join was cancelled. */
+  /** Sends a new join request to every member. Called when this node's previous attempt to join has been cancelled. */
   requestJoinAgain({ members }: Config): void {
     for (const { address } of members) this.#announceTo(address, null, { joins: true })
   }
@@ -73,7 +73,10 @@ export class Newcomers {
     this.#send(to, { to: id, from, address, addresses, pledge: null, formed: this.#cluster.config, ...more })
   }
 
-  /** If this node leads, admits a node that wants to join. Returns the reason for a rejection, or null. */
+  /**
+   * Handles a join request. Only the leader can admit the sender. Returns the reason if the request is permanently
+   * rejected, and null in all other cases.
+   */
   #admit({ from: id, address, formed }: FormMessage): string | null {
     const { config, core } = this.#cluster
     if (formed !== null && formed.cluster !== config?.cluster) return null
@@ -93,9 +96,9 @@ export class Newcomers {
   }
 
   /**
-   * Whether this node may reply to `address`. Initial members and members added later always get a reply. Other nodes
-   * get one too, since they may have been started with a wrong address list. However, their number is limited, so that
-   * this node cannot be made to contact arbitrarily many addresses.
+   * Whether this node may reply to `address`. Members always get a reply. Non-members need one too, since they may have
+   * been started with a wrong address list. However, only the first `FOREIGN_MAX` non-members get a reply, so that this
+   * node cannot be made to contact arbitrarily many addresses.
    */
   #mayAnswer(address: string): boolean {
     if (this.#options.addresses.includes(address) || this.#addresses.at(address).length > 0) return true

@@ -195,8 +195,8 @@ function read(
 }
 
 /**
- * Returns a read's result with its revision set to `revision`. This keeps a read from reporting the revision of a
- * transaction that is not chosen yet. If that transaction were lost, another transaction could get the same revision.
+ * Replaces the revision in a read's result. A read must not report the revision of a transaction that is not chosen
+ * yet, because that transaction could be lost and its revision reused.
  */
 function asOf(revision: number, result: Result): Result {
   return result.type === 'committed' && result.revision !== revision ? { ...result, revision } : result
@@ -214,11 +214,11 @@ function respondIfRejected(refusal: Failure | null, term: Term, respond: Respond
 /**
  * Rejects a write because storage is full.
  *
- * A client session records the rejection. Otherwise a duplicate of the request could run later, once space is
+ * For a client session, the rejection is recorded. Otherwise a duplicate of the request could run later, once space is
  * available.
  *
- * A single-request session records nothing. Its record would be kept for ten minutes, so a flood of rejected requests
- * would use up the remaining space.
+ * For a single-request session, the rejection is not recorded. Such sessions are kept for ten minutes, so recording a
+ * flood of rejections would use up the remaining space.
  */
 function rejectStorageFull(
   term: Term,
@@ -431,8 +431,8 @@ const SESSION_FULL = failed(
 )
 
 /**
- * When storage is full, transactions that add data are rejected. However, even a delete adds a little data, because its
- * result is recorded. To let deletes through, the check ignores this many bytes of each result.
+ * The number of bytes of each result that `increasesStoredSize` ignores. Even a delete adds a little data, because its
+ * result is recorded. Without this exemption, deletes could be rejected when storage is full.
  */
 const EXEMPT_RESULT_BYTES = 256
 

@@ -58,7 +58,8 @@ test.each(['pretty', 'json'] as const)(
     log.error({ err: new Error('e') }, 'failed')
     log.fatal('f')
     const lines = written.join('').trimEnd().split('\n')
-    // Deduplicate the lines by priority, because in the `pretty` format a stack trace spans several lines.
+    // Keep only one line per priority. In the `pretty` format, a stack trace produces several lines with the same
+    // priority.
     const priorities = new Map(lines.map((each) => [each.slice(0, 3), each]))
     expect([...priorities.keys()]).toEqual(['<7>', '<6>', '<4>', '<3>', '<2>'])
     if (logFormat === 'json')

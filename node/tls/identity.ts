@@ -74,8 +74,8 @@ export class NodeIdentity {
   }
 
   /**
-   * Reloads the files. The previous certificate stays in use if they are invalid or do not match, as happens when the
-   * certificate has been replaced but its key has not.
+   * Reloads the TLS files. If they are unusable, the previous certificate stays in use. This happens, for example, when
+   * the certificate file has been replaced but the key file has not.
    */
   reload(): void {
     this.#warnIfExpiring()

@@ -21,7 +21,7 @@ export interface HistoryReader {
   readonly prefix: string
   readonly wantsPrevious: boolean
   readonly cursor: Cursor
-  /** Whether the client has received some parts of the next transaction. */
+  /** Whether the client has received only part of the transaction at `cursor`. */
   readonly isOpen: boolean
 }
 
@@ -33,9 +33,9 @@ interface OpenBatch extends Batch {
 const ABSENT: PatchEntry = { revision: 0, version: 0, value: null }
 
 /**
- * Reads the transactions after the reader's cursor, and returns one batch for each transaction that changed a key with
- * the prefix. Stops after producing about `bytesMax` bytes or examining `rowsMax` rows, so the last batch may be
- * incomplete. Adds the cost to `work`.
+ * Reads the transactions after the reader's cursor, and returns one batch for each transaction that changed a key under
+ * `prefix`. Stops after producing about `bytesMax` bytes or examining `rowsMax` rows, so the last batch may be
+ * incomplete. Adds the cost of the read, measured in rows, to `work.rows`.
  */
 export function readHistory(
   window: HistoryWindow,

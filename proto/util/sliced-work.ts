@@ -2,13 +2,15 @@ import { TimeBudget, type WorkClock } from './time-budget.ts'
 import { setImmediate } from './timers.ts'
 
 /**
- * A function that performs about `units` of work, but at least one step, and returns the units actually spent. If work
- * remains, the function must be queued again with `SlicedWork.add`. One unit is the cost of reading or writing one byte
- * of a large message.
+ * A function that performs part of a larger task. It receives an approximate budget in work units, and returns the
+ * number of units that it spent. One unit is the cost of reading or writing one byte of a large message.
+ *
+ * The function must make progress, however small the budget. If work remains, the function must be queued again with
+ * `SlicedWork.add`.
  */
 export type Slice = (units: number) => number
 
-/** The limits on work units and time per event loop turn. Work pauses as soon as either limit is reached. */
+/** In each event loop turn, work pauses after this many work units or after `TURN_MS_MAX`, whichever comes first. */
 const UNITS_PER_TURN = 512 * 1024
 const TURN_MS_MAX = 5
 

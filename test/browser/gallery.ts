@@ -9,7 +9,7 @@ const SCHEMES = ['light', 'dark'] as const
 /** How long to run the workload before taking screenshots, in ms. */
 const WORK_MS = 10_000
 
-/** A console page, and text that appears once it has loaded. */
+/** A console page to capture. The page counts as loaded once it contains `text`. */
 type PageSpec = readonly [name: string, url: string, text: string]
 
 const PAGES: readonly PageSpec[] = [
@@ -57,7 +57,9 @@ async function capturePages(stage: ConsoleFixture, folder: string, places: reado
   }
 }
 
-/** Waits until `text` is in the DOM. It may be hidden, because a phone shows only one pane of the Data page. */
+/**
+ * Waits until `text` is in the DOM. The text need not be visible, because a phone shows only one pane of the Data page.
+ */
 async function waitForText(page: Page, text: string): Promise<void> {
   await page.getByText(text).first().waitFor({ state: 'attached' })
 }

@@ -60,7 +60,7 @@ export function runSnippet({ file }: Snippet, page: Page, stage: Stage): Promise
   return runCommand([process.execPath, transpile(file)], { cwd })
 }
 
-/** Writes the JavaScript for a TypeScript file, and returns its path. */
+/** Compiles a TypeScript file, and returns the path of the resulting JavaScript file. */
 function transpile(file: string): string {
   const options = {
     target: ts.ScriptTarget.ES2022,

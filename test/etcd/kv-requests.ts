@@ -110,8 +110,10 @@ export function requestsOf(random: Random, revision: (random: Random) => bigint)
   }
 
   /**
-   * Generates a random transaction. etcd normally rejects a transaction that both puts and deletes a key, but its check
-   * misses some cases. The generator avoids two such cases, in which etcd and Decree cannot be compared:
+   * Generates a random transaction.
+   *
+   * etcd is meant to reject a transaction that both puts and deletes a key, but it lets the following two patterns
+   * through. The generator avoids them, because etcd and Decree handle them differently:
    * - A put followed by a nested or open-ended delete. Decree records only the net change, so creating a key and
    *   deleting it again does not produce a revision.
    * - A delete followed by a put with `ignoreValue` or `ignoreLease`. etcd crashes if a put tries to keep the value of

@@ -23,7 +23,9 @@ import type { Vote } from './histories.ts'
 import { bodyOf, CLUSTER, configOf, IDS, indexOf } from './names.ts'
 import { type AllowedActions, ahead, NOTHING_SPENT } from './spent.ts'
 
-/** These intervals are very long, so that a timer fires only when the explorer deliberately advances the clock. */
+/**
+ * The core's timers use very long intervals, so that they fire only when the explorer deliberately advances the clock.
+ */
 const HEARTBEAT_TICKS = 1_000_000
 const SUSPECT_TICKS = 1_000_000_000
 const LONG_TICKS = 1_000_000_000_000
@@ -75,7 +77,9 @@ export type NodeEvent =
   | { readonly type: 'stand' }
   /** The leader proposes a decree for the next slot. */
   | { readonly type: 'propose' }
-  /** A tick occurs on the leader, which then merges the decrees known to be chosen, or continues catching up. */
+  /**
+   * The leader receives a tick. In response, it merges the decrees that it knows are chosen, or continues catching up.
+   */
   | { readonly type: 'tick' }
   /** A read arrives at a leader. Writes up to slot `answered` have been acknowledged, so the read must see them. */
   | { readonly type: 'read'; readonly answered: number }
@@ -88,12 +92,12 @@ export type NodeEvent =
 export interface Outcome {
   readonly local: NodeModel
   readonly sent: readonly Message[]
-  /** The votes that became durable. They are added to the vote history before the effects below are checked. */
+  /** The votes that became durable. They are added to the vote history before the event's other effects are checked. */
   readonly votes: readonly Vote[]
   /** The node's write batches, each with the resulting store contents. They are checked against the chosen decrees. */
   readonly merges: readonly { readonly view: Disk; readonly writes: readonly Write[] }[]
   readonly wins: readonly Win[]
-  /** The highest slot for which the node may have responded to clients, or 0 if there is none. */
+  /** The highest slot whose results the node may have sent to clients, or 0 if there is none. */
   readonly answered: number
   /** Whether the node was notified that it has been removed from the cluster. */
   readonly isDismissed: boolean
@@ -221,8 +225,8 @@ class EventRunner {
 
   #restart(): void {
     const { disk, seed, firstNonce, ahead: still } = this.#local
-    // The seed determines the nonces of sync requests, which must not repeat after a restart. If the node has sent no
-    // sync request, keep the seed, which reduces the number of distinct states.
+    // Change the seed, so that the restarted node does not reuse the nonces of its earlier sync requests. If there were
+    // no such requests, keep the seed to reduce the number of distinct states.
     const next = this.#state.nonce === firstNonce ? seed : seed + 1
     this.#local = start(indexOf(this.#id), disk, next, still, this.#bounds, this.#rules)
   }
@@ -238,8 +242,8 @@ class EventRunner {
   }
 
   /**
-   * Makes the node a candidate by sending it a handoff message. The message appears to come from the node's known
-   * leader, or from another node that could be the leader.
+   * Makes the node a candidate by delivering a fake handoff message. The message's sender is set to the node's known
+   * leader, or to another node that could be the leader.
    */
   #stand(): void {
     if (this.#state.phase.type !== 'follower') {
@@ -407,9 +411,8 @@ class EventRunner {
 }
 
 /**
- * Clears the heartbeat fields that control tombstone collection, because the explorer does not use them. One of these
- * fields, `complete`, also shows how far a follower has caught up. That field is kept if a membership change depends on
- * it.
+ * Clears the heartbeat fields that control tombstone collection, because the explorer does not use them. The exception
+ * is `complete`, which is kept if a membership change needs to know how far a follower has caught up.
  */
 function withoutCollectionFields(message: Message, bounds: Bounds): Message {
   const { body } = message

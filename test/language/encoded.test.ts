@@ -120,7 +120,7 @@ describe('a program on encoded lists and maps', () => {
   })
 
   test('is subject to the same value size limit', () => {
-    // 100,000 small ints take 0.4 MB encoded, but count as 1.7 MB towards the limit.
+    // A list of 100,000 small ints takes only 0.4 MB when encoded, but counts as 1.7 MB towards `valueBytesMax`.
     const ints = Array.from({ length: limits.elementsMax }, () => 1n)
     expect(runOn(ints, 'put "a" [get "doc"];').outcome).toMatchObject({ status: 'committed' })
     expect(runOn(ints, 'put "a" [get "doc", get "doc"];').outcome).toContain('valueBytesMax')

@@ -4,8 +4,8 @@ import type { Patch } from '../../node/store/index.ts'
 import { Failure } from './failure.ts'
 
 /**
- * When a simulated call to a stored program writes, it uses the key `call/<call id>` and the value `<module version>
- * <token hash>`.
+ * The prefix of the keys that stored programs write in the simulation. Each key is `call/<call id>`, and its value is
+ * `<module version> <token hash>`.
  */
 export const CALL_PREFIX = 'call/'
 

@@ -79,8 +79,8 @@ const COMMANDS: readonly Command[] = [
       }),
   ],
 
-  // Network commands, such as `deliver C->A,B accept 1.C` and `drop first C->A`. Messages on a cut connection are
-  // dropped immediately.
+  // Network commands, such as `deliver C->A,B accept 1.C` and `drop first C->A`. A scenario can also cut a connection,
+  // so that every message sent over it is dropped immediately.
   [
     /^deliver (.+)$/,
     (world, which) => {
