@@ -61,11 +61,11 @@ const OPTIONS_WITHOUT_SERVERS: ReadonlySet<string> = new Set([
 export type ConnectArgument<T extends { readonly servers: unknown }> = T | T['servers'] | Omit<T, 'servers'>
 
 /**
- * Converts the arguments of a connect function to an options object. If `servers` is omitted, the addresses are read
- * from the environment, which then also provides the default certificates and token.
+ * Converts the arguments of a connect function to an options object. If `servers` is omitted, environment variables
+ * supply the addresses, as well as defaults for the certificates and the token.
  *
- * An explicit `undefined` argument does not count as omitted. It is an error, because it may come from an unset
- * variable in the application.
+ * Passing `undefined` is an error rather than an omission, because the application may have passed an unset variable by
+ * mistake.
  */
 export function withServers<T extends AccessOptions & { readonly servers: string | readonly string[] }>(
   args: readonly ConnectArgument<T>[],

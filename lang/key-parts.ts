@@ -13,7 +13,8 @@ export function joinKey(parts: readonly KeyPart[]): string {
 }
 
 /**
- * Validates a key part. Returns undefined if it is valid, or a description of the invalid value for an error message.
+ * Returns undefined if `part` is a valid key part. Otherwise returns a phrase that describes `part` in an error
+ * message, such as `a string with a lone surrogate`.
  */
 export function keyPartProblem(part: unknown): string | undefined {
   if (typeof part === 'string') return isWellFormed(part) ? undefined : 'a string with a lone surrogate'
@@ -38,7 +39,7 @@ export function parseKey(key: string): KeyPart[] {
  * Matches a number in a key. The encoding makes keys sort in numeric order:
  * - The integer part is zero-padded to 20 digits. It always starts with 0, because an int has at most 19 digits.
  * - A negative number n is written as `-` followed by n + 2^63.
- * - An optional fraction follows a `:`. This character sorts after the separator `/`, which ensures that `key(7.5)`
+ * - A colon takes the place of the decimal point. Unlike `.`, a colon sorts after the separator `/`, so `key(7.5)`
  *   comes after `key(7, "x")`.
  */
 const NUMBER = /^(-?)(0\d{19})(?::(\d+))?$/
@@ -50,7 +51,10 @@ function encodePart(part: KeyPart): string {
   return part.replace(NUMBER.test(part) ? /^./ : /[%/\0]/g, escaped)
 }
 
-/** Encodes a non-integer from its shortest decimal form, as JavaScript prints it, to avoid unnecessary digits. */
+/**
+ * Encodes a number that has a fractional part. Takes the digits from `String(value)`, because that is the shortest
+ * decimal form that identifies the number.
+ */
 function encodeFraction(value: number): string {
   const [mantissa = '', exponent = '0'] = String(value).split('e')
   const [whole = '', decimals = ''] = mantissa.split('.')

@@ -9,7 +9,10 @@ import type { System } from './systems.ts'
 /** Whether an increment is a single call, or a read followed by a separate write as in the Perseus benchmark. */
 export type Calls = 'one' | 'two'
 
-/** The call timeout. It must outlast any fault, because outages are measured as the gaps between successful calls. */
+/**
+ * The call timeout. An outage is measured as the gap between two successful calls, so a call must be able to wait out
+ * any fault and then succeed.
+ */
 const CALL_TIMEOUT_MS = 60_000
 /**
  * Calls per second for the control caller, which detects machine stalls by calling an echo server. The rate should be

@@ -66,8 +66,8 @@ const PUTS = 'for key, value in $entries { put key value; }'
 const TIMED_PUTS = 'expired = 0; for key, value in $entries { put key value ttl $ttl; }'
 
 /**
- * Writes entries with individual expiry times. Entries that have already expired are skipped, because writing one could
- * overwrite a stored value that is still needed.
+ * The statements that write a batch in which each entry has its own expiry time. They skip entries that have already
+ * expired, so that an expired entry cannot overwrite a live value in the store.
  */
 const EXPIRING_PUTS = `
 next = 0;

@@ -24,7 +24,10 @@ const RESET = { revision: 2, changes: [], also: [], reset: true, merged: false, 
 
 const until = (condition: () => void) => vi.waitFor(condition, { timeout: 20_000, interval: 5 })
 
-/** Starts an HTTP/2 proxy that behaves like nginx: it answers pings itself, and its size limit applies to a whole stream. */
+/**
+ * Starts an HTTP/2 proxy that behaves like nginx. It answers pings instead of forwarding them. It also treats all of
+ * the client's messages on a stream as one request body, whose size is limited to `bodyBytesMax`.
+ */
 async function proxyTo(node: FakeServer) {
   const upstream = connect(`http://${node.address}`).on('error', () => undefined)
   const streams = new Set<ServerHttp2Stream>()
@@ -44,13 +47,13 @@ async function proxyTo(node: FakeServer) {
     freeze: () => {
       for (const stream of streams) frozen.add(stream)
     },
-    /** Rejects the open streams, whose requests have been forwarded already. */
+    /** Rejects all open streams. This simulates a proxy error after the requests have been forwarded to the node. */
     rejectOpen: (httpStatus: number) => {
       for (const stream of streams) reject(stream, httpStatus)
     },
     /**
-     * Pings the client and the node in turn for two rounds. This gives a pending request and its response time to pass
-     * through the proxy.
+     * Waits long enough for a pending request to reach the node, and for the response to reach the client. Does so by
+     * pinging the client and the node alternately.
      */
     ping: async () => {
       for (const session of [downstream, upstream, downstream, upstream, downstream]) {

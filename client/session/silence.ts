@@ -17,7 +17,10 @@ export class Silence {
     return this.#ms
   }
 
-  /** Records an interval in which this stream was silent while the rest of the connection received `otherBytes`. */
+  /**
+   * Records an interval in which this stream received nothing. `otherBytes` is the amount of other data that arrived on
+   * the same connection during the interval.
+   */
   add(intervalMs: number, otherBytes: number): void {
     const bytes = Math.min(Math.max(0, otherBytes), this.#excusableBytes)
     this.#excusableBytes -= bytes

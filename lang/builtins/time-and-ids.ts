@@ -3,13 +3,17 @@ import { define } from './call.ts'
 import { weights } from './weights.ts'
 
 /**
- * Returns the leader's clock time at the start of the execution, so all calls in one execution return the same value.
+ * Returns the time at which the program started running, according to the leader's clock. Repeated `now()` calls in one
+ * run therefore return the same value.
  */
 const now = define('now()', 'milliseconds since 1970, the same throughout a transaction', (_, { context }) =>
   BigInt(Math.trunc(context.nowMs)),
 )
 
-/** Omits fractional seconds, so that all results have the same length and sort chronologically. */
+/**
+ * Formats a time as in `2026-12-31T23:59:59Z`. Fractional seconds are omitted. All results have the same length, so
+ * they sort chronologically.
+ */
 const date = define('date(ms)', 'the UTC date and time of a time in milliseconds', ([given = null], call) => {
   const ms = call.int(given, 'ms')
   call.weigh(weights.date)

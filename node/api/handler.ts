@@ -27,8 +27,8 @@ export interface ApiHandler {
   /**
    * Submits a request for execution. Calls `respond` exactly once, possibly before `submit` returns.
    *
-   * If the request is still queued at its deadline, it is answered shortly afterwards. Once the request has been
-   * executed, the deadline no longer applies. The response then waits until the outcome is decided or this node loses
+   * If the request is still queued at its deadline, it fails with `timeout` shortly afterwards. Once the request has
+   * been executed, the deadline no longer applies: the node responds when the outcome is decided or when it loses
    * leadership.
    */
   submit(request: Request, respond: Respond): void

@@ -9,7 +9,7 @@ import type { WatchOptions } from '../watch/index.ts'
 import type { Log } from './event-log.ts'
 import type { RetentionOptions } from './retention.ts'
 
-/** A peer's request for a snapshot chunk, whose rows must be read from the store. */
+/** A peer's request for a snapshot chunk. The host must read the chunk's rows from the store. */
 export type ChunkRequestNotice = Extract<Notice, { type: 'serve' }>
 
 /** What an engine needs from its environment. */
@@ -21,20 +21,21 @@ export interface EngineHost {
   write(writes: readonly (Write | IdentityWrite)[], durable: () => void): void
   /** Whether this process is certain that it still has exclusive access to its storage. See `OpenStorage.isHeld`. */
   holdsStorage(): boolean
-  /** Whether writes are so slow that reads should not wait for them. See `OpenStorage.isSlow`. */
+  /** Whether storage is so slow that reads should not wait for pending writes. See `OpenStorage.isSlow`. */
   isStorageSlow(): boolean
   /** Sends a message, which may be lost. */
   send(address: string, message: PeerMessage): void
   /**
-   * Reads a chunk of a snapshot that includes every write so far, and passes it to `done` asynchronously. `isUrgent`
-   * means that a new leader needs the chunk while clients are waiting. Otherwise the host may throttle the work so that
-   * it does not affect clients.
+   * Reads a snapshot chunk and passes it to `done` asynchronously. The snapshot includes every write so far.
+   *
+   * `isUrgent` means that a new leader needs the chunk while clients are waiting. The host may throttle reads that are
+   * not urgent, to avoid slowing down clients.
    */
   serve(request: ChunkRequestNotice, isUrgent: boolean, done: (piece: ChunkRead) => void): void
   /**
-   * Reads a chunk of an on-disk snapshot (see `Store.snapshot`) and passes it to `done` asynchronously. The snapshot
-   * includes all slots up to `upTo`. If a row is unreadable, the host calls `Comparison.onDamagedChunk` and never calls
-   * `done`.
+   * Reads a chunk of an on-disk snapshot (see `Store.snapshot`) and passes it to `done` asynchronously. The chunk's
+   * `upTo` field is the slot up to which the snapshot is complete. If a row is unreadable, the host calls
+   * `Comparison.onDamagedChunk` instead of `done`.
    */
   storedChunk(
     request: { readonly cursor: string; readonly slotMin: number },
@@ -51,8 +52,8 @@ export interface EngineHost {
   later(ms: number, run: () => void): void
   /**
    * Tells the host to deliver any ticks that it skipped while the node was idle, and to deliver the next tick on time.
-   * The engine calls this before it handles any call except `receive`. Only hosts that defer ticks need this method
-   * (see `Engine.restTicks`).
+   * Engine methods such as `submit` call `wake` first, but `Engine.receive` does not. Only hosts that defer ticks need
+   * to implement `wake` (see `Engine.restTicks`).
    */
   wake?(): void
   /** Monotonic time in ms. Request deadlines use this clock. */
@@ -61,7 +62,7 @@ export interface EngineHost {
   readonly workClock?: WorkClock
   /** Wall-clock time, ms since 1970. */
   wallClockMs(): number
-  /** A new, globally unique UUID for each call. */
+  /** Returns a new UUID, which must be globally unique. */
   uuid(): string
   /**
    * Parses a large program shape (its text without literal values) without blocking the event loop. Calls `done`
@@ -112,9 +113,12 @@ export interface EngineOptions {
   readonly retention?: Partial<RetentionOptions> | undefined
   /** Limits on the history of recent changes. If omitted, the node keeps no history. */
   readonly history?: Partial<HistoryBounds> | undefined
-  /** Ticks between chunks when comparing data with another member. Default 100. */
+  /**
+   * The node compares its data with another member's data one chunk at a time. This is the interval between chunks, in
+   * ticks. Default 100.
+   */
   readonly comparisonTicks?: number | undefined
-  /** Whether to move the leadership to the member with the lowest mean latency for the callers. Default false. */
+  /** Whether to move leadership to the member that would give clients the lowest mean latency. Default false. */
   readonly isPlacing?: boolean | undefined
   /** The program compiler. Defaults to a new `ProgramCache`. */
   readonly programs?: Programs | undefined

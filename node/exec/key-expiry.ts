@@ -7,8 +7,8 @@ import { markedForDeletion } from './owner-deletion.ts'
 import { entryBytes } from './size.ts'
 
 /**
- * A key counts as about to expire if it expires within this many ms. The value is longer than the interval between
- * `findExpired` calls on an idle leader.
+ * A key counts as about to expire if it expires within this many ms. This must exceed the interval between
+ * `findExpired` calls on an idle leader, so that the leader notices the key before it expires.
  */
 const SOON_MS = 200
 
@@ -20,8 +20,8 @@ export class KeyExpiry {
   /** The next decree deletes the keys that have expired by this time. Null if no key has expired. */
   #dueMs: number | null = null
   /**
-   * The view's revision at the last `findExpired` call, if that call found nothing about to expire. Null if a key may
-   * expire soon.
+   * The revision at which the last `findExpired` call found that no key was about to expire. `isQuiet` reuses that
+   * finding until the revision changes. Null if a key may expire soon.
    */
   #quietRevision: number | null = null
 
@@ -31,8 +31,8 @@ export class KeyExpiry {
   }
 
   /**
-   * Checks for expired keys. The leader calls this about every 10 ms. `timeMs` is the current decree time, or null
-   * while expiry is suspended.
+   * Checks whether any key has expired as of `timeMs`, and updates `isDue`. The leader calls this about every 10 ms.
+   * `timeMs` uses the same clock as decree timestamps, and is null while expiry is suspended.
    */
   findExpired(view: ReadView, timeMs: number | null): void {
     this.#dueMs = null
@@ -43,8 +43,8 @@ export class KeyExpiry {
   }
 
   /**
-   * Whether we know that no key will expire soon. Uses the result of the last `findExpired` call, unless the view has
-   * changed since then.
+   * Whether it is certain that no key will expire soon. Returns true if the view has no expiring keys, or if the last
+   * `findExpired` call found no key about to expire and the view has not changed since.
    */
   isQuiet(view: ReadView): boolean {
     return !view.expires || view.revision === this.#quietRevision
@@ -52,14 +52,15 @@ export class KeyExpiry {
 
   /**
    * Deletes expired keys and the keys that they own. The deletions form the last transaction of the current batch.
-   * Stops when `budget` is spent, and leaves the remaining keys for the next `findExpired` call.
+   * Stops when `budget` is spent; the next `findExpired` call detects any keys that remain.
    *
-   * Deleting an owner key can take several transactions (see `owner-deletion.ts`). Returns true if this call completed
-   * such a deletion.
+   * Deleting an owner key can take several transactions (see `owner-deletion.ts`). Returns true if this call finished
+   * deleting an owner that an earlier transaction had started to delete.
    */
   delete(layers: Layers, options: ExecutorOptions, budget: TimeBudget): boolean {
     const dueMs = this.#dueMs
-    // Wait until the store has finished merging. Reading the expiry index now would force it to finish synchronously.
+    // If the store is still merging, leave the deletions to a later call. Reading the expiry index now would force the
+    // merge to finish synchronously.
     if (dueMs === null || layers.view.mergePending?.(budget.renew()) === false) return false
     this.#dueMs = null
     const { building, markedOwners } = layers
@@ -115,8 +116,8 @@ function deleteExpired(
 }
 
 /**
- * Marks an owner key as being deleted. If the deletion may span several decrees, the owner must be marked before any of
- * its keys are deleted. Returns false if the write does not fit into the batch.
+ * Marks an owner key as being deleted. If the deletion may span several decrees, call this before deleting any of the
+ * owned keys. Returns false if the batch has no room for the marked entry.
  */
 function markOwner(owner: string, layers: Layers, revision: number, batchBytesMax: number): boolean {
   const { building } = layers

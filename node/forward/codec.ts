@@ -31,8 +31,8 @@ import { decodeResultKind } from '../exec/results.ts'
 export const FORWARD_PROTOCOL_VERSION = 1
 
 /**
- * Encodes a `ForwardFrame` with one request. The deadline is sent as a timeout relative to `nowMs`, so both times must
- * come from the same clock. `backing` is the ballot that this node has promised (see `Engine.backing`).
+ * Encodes a `ForwardFrame` with one request. `nowMs` must come from the same clock as `request.deadlineMs`, because
+ * their difference is sent as the timeout. `backing` is the ballot that this node has promised (see `Engine.backing`).
  */
 export function encodeForwarded(id: number, request: Request, nowMs: number, backing: Backing | null): Uint8Array {
   const { acked, number, deadlineMs, kind } = request
@@ -54,10 +54,7 @@ export function encodeForwarded(id: number, request: Request, nowMs: number, bac
   })
 }
 
-/**
- * Decodes a forwarded request. Throws a ProtocolError if the request violates the protocol. The error message is a
- * single sentence.
- */
+/** Decodes a forwarded request. If the request is invalid, throws a ProtocolError with a one-sentence explanation. */
 export function decodeForwarded(
   { session, lane, acked, request, token, node, promised, fromEtcd }: ForwardedRequest,
   nowMs: number,

@@ -51,7 +51,7 @@ export function parseSettings(args: readonly string[], environment: Environment 
     ...place,
     /** Maximum size of the data in bytes. Infinity means the capacity of the disk, minus a reserve. */
     maxBytes: given['max-bytes'].value,
-    /** Undefined if the node keeps no history. */
+    /** Limits on the history of recent changes; undefined if the node keeps no history. */
     history: historyOf(given),
     core: {
       heartbeatTicks: Math.max(1, Math.round(heartbeat.value / TICK_MS)),
@@ -69,11 +69,11 @@ export function parseSettings(args: readonly string[], environment: Environment 
     tls: tlsOf(given),
     /** `host:port` for metrics and health checks, or null if disabled. */
     metrics: given.metrics.value ?? null,
-    /** Where the HTTP API and the web console are served, and the allowed origins. Null if disabled. */
+    /** The address and allowed origins for the HTTP API and the web console. Null if HTTP is disabled. */
     http: httpOf(given),
     /** `host:port` for etcd clients, or null if disabled. */
     etcd: given.etcd.value ?? null,
-    /** Whether the server stops when standard input ends, so that it stops with its parent process. */
+    /** Whether the server exits when standard input ends. This keeps it from outliving its parent process. */
     exitsWithStdin: given['exit-with-stdin'].value,
     /** Warnings to log about environment variables that have no effect. */
     warnings,
@@ -125,7 +125,7 @@ function tlsOf(given: SourcedSettings): TlsSettings | null {
   )
 }
 
-/** Rejects a service that has the same address as the node or another service. */
+/** Throws a `UsageError` unless the node and its metrics, HTTP and etcd listeners all have different addresses. */
 function checkDistinctAddresses(listen: string, services: readonly SourcedSettings['http'][]): void {
   const users = new Map([[listen, 'the node itself listens on']])
   for (const { from, value } of services) {

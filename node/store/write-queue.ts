@@ -12,13 +12,13 @@ export interface WriteLimits {
   readonly waitingBytesMax: number
   readonly recordsMax: number
   /**
-   * Maximum number of obsolete log records that one write deletes. It exceeds `recordsMax`, so that old records can be
-   * deleted faster than new ones are appended.
+   * Maximum number of obsolete log records that one write deletes. Set this higher than `recordsMax`, so that old
+   * records can be deleted faster than new ones are appended.
    */
   readonly dropsMax: number
   /**
-   * The queue stops adding table commits to a batch once they total this many bytes. Otherwise a large backlog of rows
-   * would delay the log records.
+   * The queue stops adding row changes to a batch once they total this many bytes. Without this limit, a large backlog
+   * of row changes would delay the log records in the same batch.
    */
   readonly commitBytes: number
 }
@@ -73,7 +73,7 @@ export function writeQueue(
   }
 
   const work = async (): Promise<void> => {
-    // Wait for a microtask, so that everything queued in this turn goes into one write.
+    // Let the caller's synchronous code finish first, so that everything it queues can share one write.
     await null
     while (!isOver && (isDue || records.length + commits.length > 0)) {
       isDue = false
@@ -126,7 +126,7 @@ export function writeQueue(
     drop: (first: number): void => {
       kept = Math.max(kept, first)
     },
-    /** Calls `write` even if nothing is queued. */
+    /** Schedules a call to `write`, even if nothing is queued. */
     touch: (): void => {
       isDue = true
       run()

@@ -1,6 +1,6 @@
 import { type Database, program } from '../../client/index.ts'
 
-/** Simulates an online shop, which provides the data and traffic for console screenshots. */
+/** Simulates an online shop to provide data and traffic for screenshots of the web console. */
 
 const PEOPLE = ['Ada Lovelace', 'Alan Turing', 'Barbara Liskov', 'Grace Hopper', 'Leslie Lamport', 'Radia Perlman']
 const REGIONS = ['ap', 'eu', 'us']

@@ -21,7 +21,7 @@ export function parseLessons(text: string, file: string): readonly Lesson[] {
   })
 }
 
-/** Returns a copy of `text` in which the recorded output of each attempt is replaced with the result of `tell`. */
+/** Returns a copy of `text` with each attempt's recorded output updated. `tell` produces an attempt's new output. */
 export function recordLessons(text: string, tell: (attempt: string, learned: Case) => string): string {
   const told = parseLessons(text, '').flatMap(({ attempts, learned }) => attempts.map((each) => tell(each, learned)))
   return text.replace(ATTEMPT, (_, program: string) => {

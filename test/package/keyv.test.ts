@@ -9,8 +9,8 @@ const directory = mkdtempSync(join(tmpdir(), 'decree-keyv-'))
 afterAll(() => rmSync(directory, { recursive: true, force: true }))
 
 /**
- * A script that exercises the adapter with Keyv 6. Keyv 6 requires a newer Node.js than Decree does, so it cannot be a
- * dependency. The test installs it separately.
+ * A script that exercises the adapter with Keyv 6. The test installs Keyv 6 separately. Decree cannot list it as a
+ * dependency, because Decree supports older Node.js versions than Keyv 6 does.
  */
 const SCRIPT = `
 import { Keyv } from 'keyv'

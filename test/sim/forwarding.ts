@@ -21,9 +21,11 @@ export function isForwardable(
 }
 
 /**
- * Forwards a request to the node at `leader`, like a server started with `--forward`. The client receives the leader's
- * response, unless the forwarding node learns the outcome first and responds itself. Messages may be lost, so there may
- * be no response. `act` runs a function in the server process if that process is still alive.
+ * Forwards a request to the node at `leader`, as a server started with `--forward` does. The client normally receives
+ * the leader's response. If the forwarding node learns the outcome first, it responds without waiting for the leader.
+ * Messages may be lost, so there may be no response at all.
+ *
+ * `act` runs a function in the forwarding node's process, unless that process has died.
  */
 export function forwardRequest(
   world: World,

@@ -17,12 +17,12 @@ const PREPARED = new Map<string, Program | ParseJob>()
 const OUTCOMES = new Map<string, ParseOutcome>()
 const FINISHED = new Map<string, Program>()
 
-/** Large enough for one program. */
+/** The capacity of the temporary `ProgramCache` that compiles each program. It needs to hold only that program. */
 const CACHE_BYTES = 64 * 1024 * 1024
 
 /**
- * The capacity of a node's cache, in program shapes (texts without their literals). It is kept small so that some
- * shapes are evicted and parsed again.
+ * How many program shapes a node's cache holds. A shape is a program's text without its literal values. The limit is
+ * low so that some shapes are evicted and parsed again.
  */
 const CACHED_SHAPES_MAX = 3
 

@@ -6,9 +6,9 @@ import { read, TIMEOUT_MS } from '../api/read.ts'
 /** A key with its value and metadata. */
 export interface WholeEntry {
   readonly key: string
-  /** The value as JSON text, with exact numbers. */
+  /** The value as JSON text. Numbers keep their full precision. */
   readonly json: string
-  /** The number of writes since the key was created. */
+  /** The key's version. It is 0 when the key is created, and each later write adds 1. */
   readonly version: string
   /** The revision of the key's last write. Used to detect changes. */
   readonly revision: string
@@ -25,9 +25,9 @@ export interface WholeEntry {
 type Lifetime = Pick<WholeEntry, 'expiresMs' | 'owner'>
 
 /**
- * The program that reads an entry. It returns only the metadata, as a map. Putting the value inside that map could
- * exceed the nesting limit, so the program just calls `get`, which makes the value appear in the response's `reads`
- * field.
+ * The program that reads an entry. The metadata comes back in the returned map. The value comes back separately: `get
+ * $key` adds it to the response's `reads` field. The value is kept out of the map because one more level of nesting
+ * could exceed the depth limit.
  */
 const READ = `
 if !exists $key { return null; }
@@ -75,8 +75,9 @@ async function readWithProgram(program: string, key: string, signal?: AbortSigna
 export type Outcome = { readonly revision: string } | { readonly theirs: WholeEntry | null }
 
 /**
- * Writes a value, given as JSON text, only if the key is still at `revision`. A null revision requires that the key
- * does not exist. `current` is the entry at that revision.
+ * Writes a value, given as JSON text, if the key is still at `revision`. If `revision` is null, the key must not exist.
+ * `current` holds the key's existing expiry time and owner, so that this function can tell whether only the value is
+ * changing.
  */
 export async function writeEntry(
   key: string,
@@ -85,9 +86,9 @@ export async function writeEntry(
   { expiresMs, owner }: Lifetime = { expiresMs: null, owner: null },
   current: Lifetime | null = null,
 ): Promise<Outcome> {
-  // If only the value changes, write it with a program that preserves the key's owner (`ttl keep`). A PUT would have to
-  // name the owner, which may be hidden from this access token. A PUT without the owner would detach the key and make
-  // it permanent.
+  // If only the value changes, use a program that preserves the key's owner (`ttl keep`). A PUT cannot always do that:
+  // it must name the owner, which may be hidden from this access token. If the PUT omitted the owner, the key would
+  // lose its owner and become permanent.
   if (revision !== null && expiresMs === null && current?.expiresMs === null && current.owner === owner) {
     const answer = await run(REPLACE, key, revision, json)
     if (answer?.get('value') === 'true') return { revision: answer.get('revision') ?? '' }
@@ -155,8 +156,8 @@ export interface OwnedKeys {
 }
 
 /**
- * Deletes the key if it is still at `revision`, and returns true if the key no longer exists. If the key owns other
- * keys, deletes nothing and returns a summary of the owned keys.
+ * Deletes the key if it is still at `revision`. Returns true if the key is gone, or false if it exists at another
+ * revision. If the key owns other keys, deletes nothing and returns a summary of the owned keys.
  */
 export async function deleteEntry(key: string, revision: string): Promise<boolean | OwnedKeys> {
   try {
@@ -169,8 +170,8 @@ export async function deleteEntry(key: string, revision: string): Promise<boolea
 }
 
 /**
- * Deletes the key and all keys that it owns, provided that it is still at `revision`. Returns true if the key no longer
- * exists.
+ * If `key` is still at `revision`, deletes it together with the keys that it owns. Returns true if `key` is gone, or
+ * false if it exists at another revision.
  */
 export async function deleteWithOwnedKeys(key: string, revision: string): Promise<boolean> {
   try {

@@ -48,8 +48,9 @@ function returnsEntries({ operation }: Step): boolean {
 }
 
 /**
- * Reads the ranges that specify a revision, before the transaction's program runs. This is safe because old revisions
- * are immutable, and it lets a failed read abort the transaction before anything is written.
+ * Performs the range operations that ask for a specific revision. They run before the transaction's program, so that a
+ * failed read can abort the transaction before anything is written. Reading early is safe because past revisions never
+ * change.
  */
 async function prefetchHistoricalReads({ steps }: Plan, readAtRevision: ReadAtRevision): Promise<PrefetchedReads> {
   const earlier = new Map<Step, Found | EtcdError>()
@@ -72,9 +73,9 @@ const ABORT_ERRORS = new Map<string, () => EtcdError>([
 ])
 
 /**
- * Runs the transaction as a Decree program. `returned` selects which entries the program returns, and `isDeep` selects
- * the program variant for deeply nested values. If the program exceeds a limit, nothing is written and the result is
- * undefined.
+ * Runs the transaction as a Decree program. The `returned` argument controls which entries the program returns. If
+ * `isDeep` is true, uses a variant of the program that can handle deeply nested values. If the program exceeds a limit,
+ * it writes nothing and this function returns `undefined`.
  */
 async function execute(
   call: EtcdCall,

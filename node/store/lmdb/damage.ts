@@ -40,11 +40,12 @@ export function wasSetAside(directory: string): boolean {
 const FREE_BYTES_MIN = 512 * 2 ** 20
 
 /**
- * Moves the damaged files of a data directory into a subdirectory, so that a new store can be opened. Deletes them
- * instead if there would not be enough space for the new data. Files set aside by an earlier call are deleted.
+ * Clears the damaged files out of a data directory, so that a new store can be opened. The files are moved into a
+ * subdirectory, where they replace any files from an earlier call. If keeping the files would leave too little space
+ * for the new store, they are deleted instead.
  *
- * Returns the path of the subdirectory, or null if the files were deleted. Rejects with a StoreError `locked` if the
- * directory is in use.
+ * Returns the path of the subdirectory, or null if the files were not kept. Rejects with a StoreError `locked` if the
+ * data directory is in use.
  */
 export async function setAside(directory: string): Promise<string | null> {
   const place = resolve(directory)

@@ -98,7 +98,8 @@ describe('callers', () => {
 
   test.each<Workload>(['rmw', 'put', 'literal', 'append-hot'])('detect a lost write in %s', async (workload) => {
     const loses = new MemoryDriver((memory, operation) => {
-      // Lose every write from the 400th call on. A single lost write could be overwritten before any read noticed it.
+      // Lose every write from the 400th call on. Losing just one would not be enough, because a later write to the same
+      // key could hide the loss.
       if (memory.calls >= 400 && 'key' in operation) memory.values.set(operation.key, KEYS.value(0))
     })
     await expect(run(loses, { workload })).rejects.toThrow(/held value 0/)
@@ -159,7 +160,7 @@ describe('callers', () => {
     const startedMs = performance.now()
     load.start({ workload: 'put', callers: 4, rate: 200 })
     while (memory.calls < 40) await new Promise(setImmediate)
-    // The first call is not delayed, so 40 calls take fewer than 40 intervals.
+    // There are 39 intervals between 40 calls. Allow a margin of one interval.
     expect(performance.now() - startedMs).toBeGreaterThan((38 * 1_000) / 200)
     await load.stop()
   })
