@@ -43,8 +43,8 @@ export class KeyExpiry {
   }
 
   /**
-   * Whether it is certain that no key will expire soon. Returns true if the view has no expiring keys, or if the last
-   * `findExpired` call found no key about to expire and the view has not changed since.
+   * Whether it is certain that no key will expire soon. The answer normally comes from the last `findExpired` call. If
+   * the view has changed since that call, the answer is false, unless the store has never used expiry times or owners.
    */
   isQuiet(view: ReadView): boolean {
     return !view.expires || view.revision === this.#quietRevision
