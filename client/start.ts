@@ -31,8 +31,8 @@ const HTTP_PORTS_TRIED = 20
 const HTTP_POLL_MS = 50
 
 /**
- * The entry point of `npm start` and `decree-start`, which run three nodes and a prompt. Exits with 0 on success, 1 on
- * failure and 2 on a usage error.
+ * The entry point of `npm start` and `decree-start`. Starts three nodes and opens the interactive client. Exits with 0
+ * on success, 1 on failure and 2 on a usage error.
  */
 async function main(): Promise<void> {
   const command = new Command(START_COMMAND)
@@ -156,8 +156,8 @@ async function chooseAddresses(
 }
 
 /**
- * Returns the first node's HTTP address, or null if it has none. Throws `UsageError` if the requested port cannot be
- * used.
+ * Chooses the first node's HTTP address. `wanted` is the value of `--http`. Returns null if HTTP is turned off or none
+ * of the default ports is free. Throws `UsageError` if `wanted` names a port that cannot be used.
  */
 async function httpAddress(wanted: string | undefined, nodes: readonly LocalServer[]): Promise<string | null> {
   const [first] = nodes

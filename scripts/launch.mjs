@@ -1,7 +1,8 @@
 // Usage: node scripts/launch.mjs NAME [ARGUMENT...]
 //
-// Brings the build up to date, then runs dist/NAME.js in this process, so that it receives signals and standard input.
-// The build runs in a child process, so that a server does not keep the build tools in memory.
+// Brings the build up to date, then runs the script dist/NAME.js. The script runs in this process in order to receive
+// signals and standard input directly. The build runs in a child process, so that a server does not keep the build
+// tools in memory.
 import { spawnSync } from 'node:child_process'
 import { resolve } from 'node:path'
 import { fileURLToPath, pathToFileURL } from 'node:url'

@@ -3,9 +3,9 @@ import { setExecutableNames } from '../admin/command-lines.ts'
 
 /** How the current process was invoked, for use in suggested commands. */
 export interface Invocation {
-  /** The script, as in `process.argv[1]`. */
+  /** The path of the running script, from `process.argv[1]`. */
   readonly script: string
-  /** The variables that npm sets. */
+  /** The environment variables. They reveal whether npm or npx started the process. */
   readonly env: Readonly<Record<string, string | undefined>>
   readonly directory: string
 }

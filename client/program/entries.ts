@@ -75,7 +75,10 @@ export class Entries {
     }
   }
 
-  /** Sets the key's TTL without changing its value. Returns whether the key exists. */
+  /**
+   * Sets a key's TTL and leaves the stored value unchanged. If `ttlMs` is null, the key never expires. Returns whether
+   * the key exists.
+   */
   async touch(key: string, ttlMs: number | null, options?: CallOptions): Promise<boolean> {
     if (ttlMs !== null) checkTtl(ttlMs)
     return isTrue(await requireTtlSupport(this.#run(TOUCH, { key, ttl: ttlMs }, options)))

@@ -71,8 +71,8 @@ export class Liveness {
     this.#arrivedBytes += otherBytes
     if (!isSilent) this.#silence = new Silence()
     else if (this.#silence.ms < LIMITS.proxyProbeMs) {
-      // The probe has not been sent yet, so count the whole interval as silence, even if other streams were busy. Busy
-      // streams can delay a response, but the branch below allows for that by giving the probe more time.
+      // Until the probe is sent, ignore traffic on other streams and count the whole interval as silence. That traffic
+      // can delay responses, so it is taken into account later, while we wait for the probe's response.
       this.#silence.add(CHECK_MS, 0)
       if (this.#silence.ms >= LIMITS.proxyProbeMs) this.#probe()
     } else {

@@ -7,9 +7,7 @@ import { Database } from '../database.ts'
 import { closeAll, join, serve } from '../testing/connections.ts'
 import { defaultBehaviour } from '../testing/fake-server.ts'
 
-/**
- * The time limit for a client to find a server, measured from when the server is listening and its host name resolves.
- */
+/** Once a server is listening and its host name resolves, a client must find it within this time. */
 const FOUND_MS_MAX = 5_000
 
 let names: FakeDns

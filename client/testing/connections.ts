@@ -22,7 +22,7 @@ export async function join(...servers: (FakeServer | string)[]): Promise<Databas
   return db
 }
 
-/** Returns the error that the promise rejects with, which must be a DecreeError. */
+/** Expects the promise to reject with a DecreeError, and returns that error. */
 export async function failure(promise: Promise<unknown>): Promise<DecreeError> {
   const error = await promise.then(
     () => {

@@ -21,7 +21,7 @@ import { NULL_VALUE } from '../wire/parts.ts'
 export interface ReceivedRequest {
   readonly request: Request
   readonly frame: ClientFrame
-  /** Sends the response, now or later. */
+  /** Sends the response. A handler may keep this function and call it later. */
   readonly reply: (kind: NonNullable<Response['kind']>) => void
   /** Ends the request's stream. */
   readonly hangUp: () => void
@@ -48,7 +48,7 @@ export class FakeServer {
   behaveWatched: WatchBehaviour | undefined
   /** Whether the server announces that it forwards requests. */
   passesOn = false
-  /** Whether the server announces that it can forward requests on demand. */
+  /** Whether the server announces that clients may ask it to forward their requests. */
   canPassOn = false
   /** The member addresses that the server announces, if any. */
   members: readonly string[] = []
@@ -96,7 +96,7 @@ export class FakeServer {
     return this.#requests.filter((request) => request.kind?.$case === 'program' && !isGreeting(request))
   }
 
-  /** The number of open-session requests received. */
+  /** How many times clients have asked to open a session. */
   get opened(): number {
     return this.#requests.filter(({ kind }) => kind?.$case === 'open').length
   }

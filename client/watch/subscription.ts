@@ -24,24 +24,24 @@ export interface Interest {
 }
 
 /**
- * The number of bytes received between checks of the backlog sizes. Checks are spaced out because each one visits every
- * subscriber.
+ * The backlog sizes are checked each time this many bytes have arrived. Checking after every batch would be expensive,
+ * because a check visits every subscriber.
  */
 const CHECK_BYTES = LIMITS.watchBytesMax / 64
 
 /**
- * The server can address one batch to several subscriptions. This map records which of them received the batch first,
- * so that other subscriptions to the same prefix can be merged into that one.
+ * The first subscription to receive each shared batch. The server can address one batch to several subscriptions. A
+ * later recipient merges into the first one if both watch the same prefix.
  */
 const FIRST_RECEIVERS = new WeakMap<WatchBatch, Subscription>()
 
 /**
- * One server-side watch and the application-level watches that read its batches. Each application-level watch starts
- * with a separate subscription. Subscriptions to the same prefix are merged when the server sends them the same batch,
- * because they need the same changes from then on.
+ * One server-side watch and its subscribers, the application-level watches that read its batches. Each subscriber
+ * starts with its own subscription. Subscriptions to the same prefix are merged when the server sends them the same
+ * batch, because they need the same changes from then on.
  *
- * A subscription pauses while every reader's backlog is full. The server-side watch is cancelled, and restarted once a
- * reader has drained its backlog.
+ * When every subscriber's backlog is full, the subscription pauses by cancelling the server-side watch. It restarts
+ * that watch once a subscriber has drained its backlog.
  */
 export class Subscription implements FeedConsumer {
   readonly prefix: string
@@ -56,12 +56,15 @@ export class Subscription implements FeedConsumer {
   readonly #parts = new BatchAssembler()
   /** Whether to deliver the first batch even if it is empty. Undefined after the first batch. */
   #deliversEmptyFirstBatch: boolean | undefined
-  /** The id assigned by the feed while the watch is being served. */
+  /** This subscription's id in the feed. Valid only in the `served` state. */
   #id = 0
   #state: 'starting' | 'served' | 'paused' = 'starting'
   /** Whether a subscriber has asked for a batch that has not arrived yet. */
   #isAwaited = false
-  /** The total bytes received as of the last backlog check, including any partial batch. */
+  /**
+   * The number of bytes that had arrived when the backlogs were last checked. Includes the parts of an incomplete
+   * batch.
+   */
   #checkedBytes = 0
 
   constructor(feed: Feed, pacer: Pacer, { prefix, previous }: Interest, showsFirst: boolean | undefined) {
@@ -78,7 +81,10 @@ export class Subscription implements FeedConsumer {
     this.#serve()
   }
 
-  /** Called when a subscriber has drained its backlog and must be woken by the next batch. */
+  /**
+   * Asks to be woken by the next batch, and resumes the subscription if it is paused. A subscriber calls this after
+   * draining its backlog.
+   */
   request(): void {
     this.#isAwaited = true
     if (this.#state === 'paused') this.#serve()
@@ -155,8 +161,8 @@ export class Subscription implements FeedConsumer {
   }
 
   /**
-   * Moves a slow subscriber to its own paused subscription. Called when it has fallen far behind the fastest
-   * subscriber.
+   * Gives a subscriber its own paused subscription. Use this for a subscriber that has fallen far behind the fastest
+   * one.
    */
   #detach(subscriber: Subscriber): void {
     const own = new Subscription(this.#feed, this.#pacer, this, undefined)

@@ -3,9 +3,10 @@ import type { Value } from '../value.ts'
 import { duplicateKey, type Facts, type MapKey } from './check.ts'
 
 /**
- * Validates the literals used as store keys, as scan prefixes or as map keys. Throws a TokenError if one is invalid.
- * Only checks that depend on literal values belong here, because this function runs for every new program text, even if
- * the compiled code is cached.
+ * Validates the literals used as store keys, scan prefixes or map keys. Throws a TokenError if a literal is invalid.
+ *
+ * This function runs for every new program text, even if the compiled code is cached. To keep it fast, add a check here
+ * only if the check depends on the values of literals.
  */
 export function bind({ keyLiterals, prefixLiterals, mapKeys }: Facts, literals: readonly Value[]): void {
   for (const { slot, at } of keyLiterals) checkedKey(literals[slot] ?? null, keyProblem, 'a key', at)

@@ -95,7 +95,7 @@ export function compileBool(expression: Expression, scope: Scope, role: string):
   }
 }
 
-/** Returns advice for a non-bool condition, which was probably meant to test whether a value exists. */
+/** Suggests a fix for a condition that is not a bool. The author probably wanted to test whether a value exists. */
 function adviceOnBool(value: Value, role: string): string {
   if (role.endsWith('||')) {
     const other = typeof value === 'string' ? '+ to join strings' : 'compare it, as in x != null'
@@ -142,7 +142,8 @@ function localSlot(at: number, { variables, locals }: Scope): number {
 function compileComparison(comparison: Comparison, scope: Scope): Evaluate {
   const { left, right } = comparison
   // Outside modules, `null == ""` is true. This is a trap: `get "code" == $code` passes if the key is missing and the
-  // caller sends an empty string. We therefore warn at run time when such a match may involve a parameter.
+  // caller sends an empty string. If an operand may come from a parameter, we therefore warn at run time when null
+  // matches an empty string.
   //
   // Comparing a stored value with a literal `null` or `""` is the usual test for a missing key, and needs no warning.
   const isComputed = ({ type }: Expression) => type !== 'literal' && type !== 'constant'

@@ -45,8 +45,8 @@ export class TreeBuilder {
 }
 
 /**
- * The tokens for the current `build` call. This variable is global because Ohm passes only nodes to its semantic
- * actions.
+ * The tokens for the current `build` call. This variable is global because Ohm calls the semantic actions with parse
+ * tree nodes as their only arguments.
  */
 let currentTokens: Tokens | null = null
 

@@ -7,7 +7,7 @@ import { typeName } from '../values.ts'
 /**
  * How long a written key lives:
  * - A number is a duration in ms.
- * - `{ owner, at }` means until the key `owner` is deleted. `at` is the source position of the owner expression.
+ * - `{ owner, at }` means until the key `owner` is deleted. `at` is the token index to use in error messages.
  * - `'keep'` leaves the current lifetime unchanged.
  * - Null means forever.
  */
@@ -21,7 +21,10 @@ export function isKeep(ttl: Expression): boolean {
   return ttl.type === 'variable' && ttl.name === 'keep'
 }
 
-/** Interprets the operand of `ttl`: a duration in ms or an owner key. Throws a TokenError if it is invalid. */
+/**
+ * Converts the operand of `ttl` to a lifetime. Throws a TokenError unless the operand is a valid duration in ms, a
+ * valid owner key, or null.
+ */
 export function ttlOf(value: Value, at: number): Exclude<Lifetime, 'keep'> {
   if (value === null) return null
   if (typeof value === 'string') return { owner: checkedKey(value, keyProblem, 'the key after ttl', at), at }

@@ -13,7 +13,9 @@ export interface NetworkSubject extends Subject {
 
 const ADDRESSES = ['node-1:50051', 'node-2:50051', 'node-3:50051'] as const
 const MIB = 2 ** 20
-/** Just below the maximum message size, to allow for gRPC's overhead. */
+/**
+ * The size of a large test message. It is slightly below the maximum message size, to leave room for gRPC's overhead.
+ */
 const LARGE_BYTES = 6 * MIB - 1_024
 
 /**
@@ -176,8 +178,8 @@ const PROBES: Readonly<Record<Traffic, number>> = { liveness: 0xffffffff, bulk: 
 class Endpoint {
   readonly messages: Uint8Array[] = []
   /**
-   * The number at the start of each received message. It is recorded on arrival, so that a test can detect whether the
-   * message's buffer is modified later.
+   * The number that each message started with when it arrived. By comparing these numbers with `messages`, a test can
+   * detect that the network modified a buffer after delivering it.
    */
   readonly numbers: number[] = []
   readonly unreachable: string[] = []

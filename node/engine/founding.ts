@@ -6,12 +6,12 @@ import type { EngineOptions } from './host.ts'
 /** The node operations that `Founding` uses to form a cluster. */
 export interface FoundingHost {
   send(address: string, message: PeerMessage): void
-  /** Persists `write`, then invokes the `durable` callback. The callback is always asynchronous. */
+  /** Persists `write`, then calls `durable`. The callback never runs before this method has returned. */
   write(write: IdentityWrite | Extract<Write, { type: 'formed' }>, durable: () => void): void
   formed(config: Config): void
   /**
-   * Called when this node learns that a cluster already exists without it. `member` is the node that reported the
-   * cluster.
+   * Reports that this node has discovered a cluster that it does not belong to. `member` is the node that sent
+   * `config`.
    */
   outside(config: Config, member: Member): void
 }
@@ -44,7 +44,10 @@ export class Founding {
   #isWriting = false
   /** The cluster that this node has discovered but is not a member of. */
   #outside: Config | null = null
-  /** The number of announcements sent. The count restarts when this node first discovers an existing cluster. */
+  /**
+   * Counts announcements, to decide when to warn about a long wait. The count restarts when this node first discovers
+   * an existing cluster, because the wait to be admitted begins then.
+   */
   #announcements = 0
 
   constructor(founder: FoundingOptions, host: FoundingHost) {

@@ -13,22 +13,22 @@ export interface Request {
    *
    * - `s<revision>` for a client session.
    * - `l<id>` or `x<id>` for a one-request session.
-   * - `r<lane>` for a request without a session, which may only read. The lane number identifies the client's stream,
-   *   and each stream is scheduled like a session.
+   * - `r<lane>` for a read-only request that has no session. The lane number identifies the client's stream, and each
+   *   stream is scheduled like a session.
    * - An empty string for a request that opens a session.
    */
   readonly session: string
   /** The request's sequence number within its session. A retry reuses the same number. */
   readonly number: number
-  /** The client has acknowledged all of this session's requests with sequence numbers below this value. */
+  /** The client no longer needs the result of any request in this session whose sequence number is below `acked`. */
   readonly acked: number
   /** The deadline, in ms on the node's monotonic clock. The request is not executed after this time. */
   readonly deadlineMs: number
   /** The sender of the request. Undefined for in-process requests, which are unrestricted. */
   readonly caller?: Caller | undefined
   /**
-   * The ballot that the forwarding node had promised, if this request was forwarded. From this ballot, the leader can
-   * tell whether that node still recognized it as the leader. See `Backing`.
+   * Set only on forwarded requests: the ballot that the forwarding node had promised. The leader uses it to check that
+   * the forwarding node had not moved on to another leader. See `Backing`.
    */
   readonly backing?: Backing | undefined
   readonly kind: ProgramCall | { readonly type: 'open' } | { readonly type: 'outcome'; readonly number: number }
@@ -41,8 +41,8 @@ export interface ProgramCall {
   /** If true, the result omits the values that the program read. Default: false. */
   readonly omitsReads?: boolean
   /**
-   * Whether the program manages etcd leases. If so, it runs under a guard that also allows access to lease keys
-   * (`TokenGuard.forLeases`). Default: false.
+   * Whether the program manages etcd leases, and may therefore also access lease keys. See `TokenGuard.forLeases`.
+   * Default: false.
    */
   readonly managesLeases?: boolean
   /**
@@ -66,7 +66,8 @@ export type Response =
   | Result
   | { readonly type: 'opened'; readonly session: number }
   /**
-   * This node is not the leader. `proposed` means that the request was in a proposed decree and may have been executed.
+   * Tells the client that this node is not the leader. If `proposed` is true, the request was already included in a
+   * Paxos proposal, so it may have taken effect.
    */
   | {
       readonly type: 'redirect'
@@ -80,7 +81,7 @@ export type Response =
  */
 export const RETRY_RESPONSE: Response = { type: 'redirect', leader: null, proposed: true }
 
-/** Receives the response to a request. `encoded` is the output of `encodeResult`, if it is already available. */
+/** Receives the response to a request. A caller that has already run `encodeResult` passes the output as `encoded`. */
 export type Respond = (response: Response, encoded?: Uint8Array) => void
 
 /** An operation on access tokens. */

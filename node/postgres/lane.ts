@@ -30,7 +30,7 @@ export interface LaneHost extends Pick<BatchOptions, 'stored' | 'logRedacted'> {
   readonly room: WaitingRoom
   answer(answer: HeldResponse): void
   committed(done: BatchResult): void
-  /** Receives read-only requests that turned out to need a write. */
+  /** Takes over a batch that a read-only lane could not finish because a write turned out to be necessary. */
   onNeedsWrite(works: readonly Work[]): void
   /** Reports an internal error or a non-retryable database error. */
   onError(error: unknown): void
@@ -40,8 +40,8 @@ interface Attempt {
   readonly works: readonly Work[]
   readonly tasks: readonly Task[]
   /**
-   * Whether an earlier attempt may have committed. Retrying is still safe: a commit records each result in the client's
-   * session, where the next attempt finds it.
+   * Whether an earlier attempt may have committed. Retrying is still safe, because a commit also stores each request's
+   * result in the client's session. The retry returns the stored result instead of running the request again.
    */
   readonly mayBeCommitted: boolean
 }
@@ -49,7 +49,7 @@ interface Attempt {
 /** The maximum retry delays. Conflicts and lost connections have separate limits. */
 const CONFLICT_BACKOFF_MS_MAX = 64
 const RECONNECT_BACKOFF_MS_MAX = 500
-/** Time allowed for a response to reach the caller. */
+/** During retries, a request expires this long before its deadline, so that the error reaches the caller in time. */
 const RESPONSE_MARGIN_MS = 50
 
 /**
@@ -169,11 +169,11 @@ export function openLane(
   }
 
   /**
-   * Answers the requests whose deadlines have passed, and returns the remaining ones. `isRetry` is true if an earlier
-   * attempt has failed.
+   * Fails the requests whose deadlines have passed, and returns the others. `isRetry` is true on every attempt but the
+   * first.
    */
   const unexpired = ({ works, tasks, mayBeCommitted }: Attempt, isRetry: boolean): Attempt => {
-    // After a failed attempt, expire requests slightly early, so that callers receive the reason before their own
+    // During retries, expire requests slightly early. Callers then learn why the last attempt failed before their own
     // timeouts fire.
     const nowMs = performance.now() + (isRetry ? RESPONSE_MARGIN_MS : 0)
     const isLate = ({ deadlineMs }: { readonly deadlineMs: number }) => deadlineMs < nowMs || (isRetry && isClosed)
@@ -191,8 +191,8 @@ export function openLane(
   const timeout = (): Response => failed('timeout', `the deadline passed before the request was executed: ${reason}`)
 
   /**
-   * Waits for a database operation. If it fails, drops the connection, which also ends any open transaction, and
-   * returns false.
+   * Waits for a database operation and returns whether it succeeded. On failure, the connection is dropped, so no
+   * transaction stays open.
    */
   const succeeds = async (act: Promise<unknown>): Promise<boolean> => {
     try {
@@ -215,7 +215,10 @@ export function openLane(
       waiting.push(task)
       work()
     },
-    /** Answers the waiting requests whose deadlines have passed, and keeps the connection alive. Call it often. */
+    /**
+     * Keeps the connection alive, and sends a timeout error for each queued request whose deadline has passed. Call
+     * this frequently.
+     */
     tick: (): void => {
       lazy.keepAlive()
       for (const { respond } of queue.takeExpired(performance.now())) host.answer({ respond, response: timeout() })

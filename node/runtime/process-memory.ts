@@ -7,7 +7,7 @@ import { getHeapStatistics } from 'node:v8'
 export interface Memory {
   /** All resident memory. */
   readonly residentBytes: number
-  /** Resident memory without mapped file pages, which the operating system can reclaim. */
+  /** Resident memory minus the pages of memory-mapped files. The operating system can reclaim those pages. */
   readonly ownBytes: number
 }
 
@@ -33,8 +33,10 @@ export function ownMemoryBytes(): number {
 }
 
 /**
- * Memory that this process can still allocate, in bytes, including memory that the operating system uses as a cache.
- * Respects any limit on the process, as in a container, and the JavaScript heap limit set by `--max-old-space-size`.
+ * Returns how many more bytes this process can allocate. This is the smallest of:
+ * - The machine's free memory. The operating system's caches count as free.
+ * - The room left under the process's memory limit, such as a container's limit.
+ * - The room left under the JavaScript heap limit (`--max-old-space-size`).
  */
 export function freeMemoryBytes(): number {
   // `constrainedMemory` returns 0 if there is no limit or the limit is unknown.

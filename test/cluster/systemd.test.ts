@@ -7,7 +7,10 @@ import { ProcessCluster } from '../support/cluster.ts'
 import { killAndWait, runCommand, SERVER } from '../support/commands.ts'
 import { waitFor } from '../support/wait.ts'
 
-/** A Perl script that prints the messages sent to a Unix datagram socket. Node.js does not support such sockets. */
+/**
+ * A script that prints the messages sent to a Unix datagram socket. It is written in Perl because Node.js does not
+ * support these sockets.
+ */
 const RECEIVE = `
 use Socket;
 $| = 1;
@@ -17,7 +20,10 @@ print "bound\n";
 while (defined recv($socket, my $message, 4096, 0)) { print "$message\n" }
 `
 
-/** A shell snippet that runs its arguments as a command, making stdout appear to be the systemd journal. */
+/**
+ * A shell wrapper that runs a command with `JOURNAL_STREAM` set, so that the command treats stdout as the systemd
+ * journal.
+ */
 const IN_JOURNAL = 'JOURNAL_STREAM=$(stat -Lc %d:%i /proc/$$/fd/1) exec "$@"'
 
 it('a node notifies systemd once it can serve, and prefixes each log line with its priority', async () => {

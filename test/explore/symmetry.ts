@@ -3,12 +3,12 @@ import { IDS, RENAMINGS, type Renaming } from './names.ts'
 import type { Spent } from './spent.ts'
 
 /**
- * Finds the ways to permute the node names without changing how a state behaves. Such a permutation is called a
- * renaming. If two states differ only by a valid renaming, only one of them needs to be explored.
+ * Finds the ways to permute the node ids without changing how a state behaves. Such a permutation is called a renaming.
+ * If two states differ only by a valid renaming, only one of them needs to be explored.
  *
- * A node's id matters only because it breaks ties between ballots with the same counter. A renaming must therefore
- * preserve the order of all past and possible future candidates. Other nodes can be renamed freely. Once the search has
- * reached its limit on elections, only the past candidates matter.
+ * Ids matter only because they break ties between ballots with the same counter. If candidate A has a lower id than
+ * candidate B, it must therefore still have the lower id after the renaming. A candidate is any node that has stood for
+ * election or may still do so within the search bounds. Other nodes can be renamed freely.
  *
  * Real nodes also use ids to choose which peer to sync from next, but the explorer does not model that (see `main.ts`).
  */
@@ -16,7 +16,8 @@ export class Symmetry {
   readonly #bounds: Bounds
   readonly #duringElections: readonly number[]
   /**
-   * The renamings that are valid once the bounds allow no more elections, indexed by the bit set of former candidates.
+   * The renamings that are valid once the bounds allow no more elections. The array index is a bit set of the nodes
+   * that have stood for election.
    */
   readonly #afterElections: readonly (readonly number[])[]
 

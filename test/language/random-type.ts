@@ -25,7 +25,7 @@ export function randomFields(choices: Choices, names: readonly string[], depth: 
   return used.map((name) => ({ name, type: randomType(choices, depth), at: 0 }))
 }
 
-/** The kind of the type's values, where `null` stands for any kind. */
+/** Returns the kind of value that `type` describes. For the type `any`, returns `'null'` as a placeholder. */
 export function kindOfType(type: Type): Kind {
   if (type.kind === 'optional') return kindOfType(type.of)
   if (type.kind === 'record') return 'map'

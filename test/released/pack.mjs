@@ -3,8 +3,8 @@
 //
 // Usage: node test/released/pack.mjs CHECKOUT START
 //
-// CHECKOUT is a built checkout of the release. START is the source of a module, resolved relative to CHECKOUT, that
-// starts the server:
+// CHECKOUT is a built checkout of the release. START is JavaScript code that starts the server. Its import paths are
+// relative to CHECKOUT. The code depends on the release:
 // - 0.1.0: import { serve } from './dist/node/server.js'; await serve()
 // - 0.2.0-dev: import { serve } from './dist/node/server.js'; import { StopSignals } from
 //   './dist/node/stop-signals.js'; await serve(new StopSignals())

@@ -2,13 +2,13 @@ import { nextTick } from '../../proto/util/timers.ts'
 import { Failure } from './failure.ts'
 
 /**
- * The maximum number of events per run. It stops runs that would generate events forever. Normal runs never reach it.
+ * A simulation fails after this many events, so that it cannot run forever. Normal simulations stay below the limit.
  */
 const EVENTS_MAX = 5_000_000
 
 /** A queue of events ordered by time. Simultaneous events run in the order in which they were scheduled. */
 export class Schedule {
-  /** Simulated milliseconds since the beginning. */
+  /** The simulated time, in ms since the simulation started. */
   now = 0
   /** Number of events that have happened. */
   count = 0
@@ -16,7 +16,7 @@ export class Schedule {
   /** A binary heap. */
   readonly #heap: ScheduledEvent[] = []
 
-  /** Schedules `run` for `delayMs` from now. */
+  /** Calls `run` after `delayMs` of simulated time. */
   after(delayMs: number, run: () => void): void {
     const planned = { at: this.now + Math.max(0, delayMs), sequence: this.#sequence++, run }
     const heap = this.#heap
@@ -43,8 +43,8 @@ export class Schedule {
   }
 
   /**
-   * Processes all events up to `untilMs`, or until `isDone` returns true. Pending promise callbacks run before each
-   * event, so awaiting a promise takes no simulated time and the order is deterministic.
+   * Processes events until the simulated time reaches `untilMs`. Stops early if `isDone` returns true. Pending promise
+   * callbacks run before each event, so awaiting a promise takes no simulated time and the order is deterministic.
    */
   async run(untilMs: number, isDone: () => boolean = () => false): Promise<void> {
     await drainMicrotasks()

@@ -58,8 +58,8 @@ export async function watchChanges(
 }
 
 /**
- * Yields one line per change. A heading with the count comes first if the batch lists all entries (`reset`) or combines
- * several revisions (`merged`).
+ * Yields one line per change. If the batch lists all entries (`reset`) or combines several revisions (`merged`), first
+ * yields a heading that says how many lines follow.
  */
 function* batchText({ revision, changes, merged, reset }: WholeBatch): Generator<string> {
   if (reset) yield `all entries at revision ${revision}: ${changes.length}\n`
@@ -81,9 +81,11 @@ function changeText({ key, value, revision }: KeyChange): string {
 const OUTAGE_REPORT_DELAY_MS = 1_000
 
 /**
- * Reports watch outages. An outage is any period in which no node is sending changes, including the initial wait for a
- * node to respond. One message explains the cause, and another announces the recovery. `examine` returns the cluster's
- * health.
+ * Tells the user about watch outages. An outage is any period in which no node is serving the watch, including the
+ * initial wait for a node to respond.
+ *
+ * The reporter calls `examine` to find the cause, and prints it with `say`. It prints a second message when the outage
+ * ends.
  */
 export function createOutageReporter(examine: () => Promise<Health>, say: (sentence: string) => void) {
   let timer: NodeJS.Timeout | undefined

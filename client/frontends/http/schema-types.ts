@@ -51,7 +51,7 @@ type Members<Properties, Schema> = {
   >
 }
 
-/** The members that are always present, because they are required or have a default. */
+/** The names of the properties that are always present, because they are required or have a default. */
 type RequiredNames<Properties, Schema> =
   | (Schema extends { readonly required: readonly (infer Name)[] } ? Name : never)
   | {
@@ -64,5 +64,5 @@ export interface HttpContext {
   readonly log: ServingLog
 }
 
-/** Adds routes to the API. They call the cluster through `sessions`. */
+/** Adds routes to the API. The route handlers use `sessions` to call the cluster. */
 export type AddRoutes = (app: Api, sessions: SessionPool, context: HttpContext) => void

@@ -49,7 +49,10 @@ export class TestNode {
     this.watches.tick(null)
   }
 
-  /** Encodes the decree of the next slot. */
+  /**
+   * Encodes the transactions as the decree for the next slot. If `isWhole` is false, the decree keeps only the last
+   * write to each key.
+   */
   decree(transactions: readonly Writes[], isWhole = true): { readonly slot: number; readonly body: Uint8Array } {
     const entries = new Map<string, PatchEntry>()
     const replaced: [string, PatchEntry][] = []
@@ -68,8 +71,8 @@ export class TestNode {
   }
 
   /**
-   * Merges the decrees and marks all slots up to `complete` as merged. `isSnapshot` hides the decrees from the watches,
-   * as if their changes had arrived in a snapshot.
+   * Merges the decrees into the store, and sets the `complete` mark. If `isSnapshot` is true, the watches do not see
+   * the decrees, as if the changes had arrived in a snapshot.
    */
   merge(
     decrees: readonly { readonly slot: number; readonly body: Uint8Array }[],

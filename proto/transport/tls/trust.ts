@@ -10,7 +10,7 @@ export interface Trust {
   readonly authority: string
 }
 
-/** Explains why the peer is not authenticated, as a sentence fragment. */
+/** Returns a phrase that explains why the peer failed authentication, such as "it has no certificate". */
 export function describeAuthFailure(socket: TLSSocket): string {
   if (socket.getPeerCertificate().raw === undefined) return 'it has no certificate'
   const error = String(socket.authorizationError)

@@ -97,7 +97,7 @@ export class Keys {
 }
 
 export interface KeyOptions {
-  /** The number of ordinary keys, which most workloads pick from. Excludes the hot key and the accounts. */
+  /** The number of keys, not counting the hot key and the accounts. */
   readonly keys: number
   readonly valueBytes: number
   /** If set, values are documents with this many rows, and `valueBytes` is ignored. */
