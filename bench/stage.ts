@@ -52,8 +52,8 @@ export interface Contestant<S extends System = System> {
   /** Runs and measures one task. Throws an Error if responses are inconsistent. */
   run(task: MeasuredTask, times: Times): Promise<Run>
   /**
-   * Starts a process that runs watchers against the servers at `addresses`. `connections` applies only to Decree. The
-   * calling code is responsible for stopping the process.
+   * Starts a process that runs watchers against the servers at `addresses`. `connections` is the number of connections
+   * to open, and is ignored by systems other than Decree. The calling code must stop the process.
    */
   startWatchers(addresses: readonly string[], connections: number): Promise<Callers>
 }
@@ -270,8 +270,8 @@ export class Stage {
     const remarks = [
       `${name}: accessed through Decree's public client library; callers use the gateways in turn, on the same keys.`,
     ]
-    // With two servers, run only the basic workloads. The checks for `append-hot` rely on responses arriving in
-    // transaction order, which is not guaranteed when the callers are split between servers.
+    // With more than one server, run only the basic workloads. The checks for `append-hot` need responses to arrive in
+    // transaction order. That order is not guaranteed when the callers are split between servers.
     const workloads = count === 1 ? ALL_WORKLOADS : BASIC_WORKLOADS
     const connections = addresses.map((address) => [address])
     return [await this.#startContestant({ name, system, driver: 'decree', connections, workloads, remarks })]

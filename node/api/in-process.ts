@@ -61,7 +61,7 @@ class InProcessStream<Sent, Received> extends PausableCall implements StreamCall
 
   // --- Methods called by tests and by the code that hosts the node ---
 
-  /** Aborts the call like a network failure or crash: frames in flight are lost in both directions. */
+  /** Aborts the call to simulate a network failure or crash. Frames in flight are lost in both directions. */
   break(why: string): void {
     if (!this.#end()) return
     this.emit('cancelled')

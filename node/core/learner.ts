@@ -4,15 +4,17 @@ import type { Step } from './step.ts'
 import type { NodeId } from './types.ts'
 
 /**
- * Counts votes on a node that is not the leader (rule D). A decree is chosen once a majority has accepted it in one
- * ballot, regardless of which node counts the votes. Votes usually go only to the leader, which notifies the other
- * members. If the members are far apart, the leader asks them to broadcast their votes (`votesToAll`).
+ * Lets a follower learn that a decree was chosen by counting the votes itself (rule D). This is safe because a decree
+ * is chosen once a majority has accepted it in one ballot, regardless of which node counts the votes.
+ *
+ * Votes usually go only to the leader, which then notifies the other members. If the members are far apart, the leader
+ * avoids that extra hop by asking them to broadcast their votes (`votesToAll`).
  */
 export function onVoteObserved(step: Step, from: NodeId, vote: Body<'voted'>): void {
   const { state, rules } = step
   const { accepted, votesHeard } = state
-  // Count only votes for the decree that this node has accepted. The node needs the decree's configuration to determine
-  // a quorum, and the decree's patch to merge the slot.
+  // Count only votes for the decree that this node has accepted. For any other decree, the node lacks both the
+  // configuration that defines the quorum and the patch that it would have to merge.
   if (accepted === null || votesHeard === null || !rules.isVoteFor(accepted, vote.ballot, vote.slot)) return
   if (rules.isMerged(state.marks, accepted.slot)) return
   votesHeard.add(from)

@@ -5,13 +5,13 @@ import { TICK_MS } from '../shared/tick.ts'
 const LATE_TICKS = 2
 
 /**
- * Resends a leader's latest heartbeats when the next ones are overdue, so that followers do not suspect a leader that
- * is merely busy. Heartbeats can be late because the core schedules them by counting ticks. A busy node gets at most
- * two ticks per turn of the event loop, and none while a program runs.
+ * Resends a leader's latest heartbeats when the next ones are overdue, so that followers do not mistake a busy leader
+ * for a failed one. The core schedules heartbeats by counting ticks, and a busy node falls behind in that count: it
+ * gets at most two ticks per turn of the event loop, and none while a program runs.
  *
  * Resending is safe, because the network may duplicate any message anyway. A resent heartbeat confirms no reads,
- * because it carries an old round number. A leader that is frozen, or stuck outside of a program, sends nothing and is
- * replaced as usual.
+ * because it carries an old round number. Resending does not hide real failures either: a leader that is frozen, or
+ * stuck outside of a program, sends nothing and is replaced as usual.
  */
 export class KeepAlive {
   readonly #overdueMs: number
@@ -37,7 +37,10 @@ export class KeepAlive {
     this.#sentAtMs = this.#nowMs()
   }
 
-  /** Repeats the heartbeats if they are overdue. It does not call the core, so it is safe in the middle of a step. */
+  /**
+   * Resends the latest heartbeats if new ones are overdue. This method does not use the core, so it is safe to call
+   * while the core is handling an event.
+   */
   check(): void {
     if (this.#heartbeats.size === 0 || this.#nowMs() - this.#sentAtMs < this.#overdueMs) return
     this.#sentAtMs = this.#nowMs()

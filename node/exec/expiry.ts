@@ -17,8 +17,8 @@ const EXAMINED_MAX = 500
  */
 const EXAMINED_PER_OPENED = 2
 /**
- * Maximum number of extra sessions that one `findIdle` call examines to keep up with newly opened sessions (about 3 ms
- * of work). Any excess carries over to later calls.
+ * To keep up with newly opened sessions, a `findIdle` call examines up to this many extra sessions, which takes about 3
+ * ms. If more are due, later calls examine the rest.
  */
 const EXAMINED_FOR_OPENED_MAX = 5_000
 /** A full scan of the sessions is spread over this many `findIdle` calls, or more if there are very many sessions. */
@@ -73,8 +73,8 @@ export class SessionExpiry {
   }
 
   /**
-   * Removes some idle sessions as part of the batch being built. A session is kept if a pending batch has changed it,
-   * since it is no longer idle. The session that tracks an unfinished restore is kept too.
+   * Removes some idle sessions as part of the batch being built. Skips sessions that have become active again in a
+   * pending batch. Also skips the session that tracks an unfinished restore.
    */
   drop(layers: Layers, options: ExecutorOptions, restore: Restore | null): void {
     this.isDue = false

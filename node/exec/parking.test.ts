@@ -43,7 +43,7 @@ test('shapes are parsed one at a time in arrival order, skipping any that are no
 test('sessions share the parser round-robin, so one with many shapes cannot starve the others', () => {
   const cluster = new LoneCluster().lead()
   for (const name of ['one', 'two', 'three', 'four']) cluster.run('s1', 1, `apart ${name}; put a A`)
-  // Requests without a session are scheduled round-robin, as if each stream were a session.
+  // `r1` and `r2` are client streams that have no session. Each gets its own turn, just as a session does.
   for (const name of ['five', 'three', 'six']) cluster.run('r2', 1, `apart ${name}; get a`)
   cluster.run('r1', 1, 'apart eight; get a')
   const expired = cluster.run('s3', 1, 'apart two; put a A', { deadlineMs: cluster.nowMs + 10 })

@@ -58,13 +58,16 @@ export function trafficOf(message: PeerMessage): Traffic {
 }
 
 /**
- * Encodes a frame with one message. Frames can be concatenated. Throws an Error if the frame exceeds the peer message
- * size limit. That should never happen, because the core and the store enforce their own size limits.
+ * Encodes a frame with one message. Concatenating several encoded frames produces a valid frame that holds all their
+ * messages.
+ *
+ * Throws an Error if the frame exceeds `LIMITS.peerMessageBytesMax`. That should never happen, because the core and the
+ * store enforce their own size limits.
  */
 export function encodeFrame(message: PeerMessage, hello?: PeerHello): Uint8Array {
   const messages = [encodePeerMessage(message)]
-  // Most frames are slices of a shared buffer, but a frame that contains a hello needs its own. It may be passed to an
-  // application's custom network, which is free to modify or transfer the buffer.
+  // Most frames are slices of a shared buffer. A frame with a hello gets a separate buffer, because such a frame may be
+  // passed to an application's custom network, which is free to modify or transfer the buffer.
   const encode = hello === undefined ? encodeToSharedBuffer : encodedBy
   const frame = encode((writer) => PeerFrame.encode({ hello, messages }, writer))
   if (frame.length > LIMITS.peerMessageBytesMax) {

@@ -7,7 +7,7 @@ import { proxyTo } from './proxy.ts'
 
 let node: HttpNode
 let browser: Chromium
-/** The node's direct URL. */
+/** The URL that reaches the node without going through the proxy. */
 let url: string
 
 beforeAll(async () => {

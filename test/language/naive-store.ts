@@ -6,7 +6,7 @@ import { compareStrings, mapOf } from './naive-values.ts'
 /** The store state that a program runs against: the revision, and an entry for every key that was ever written. */
 export interface State {
   readonly revision: number
-  /** A null value is a tombstone. */
+  /** The entries by key. A deleted key has an entry whose value is null (a tombstone). */
   readonly entries: ReadonlyMap<string, ViewEntry>
 }
 
@@ -16,7 +16,10 @@ export function viewOf({ revision, entries }: State): ProgramView {
   return { revision, get: (key) => entries.get(key), scan: (...range) => naiveScan(entries, ...range), owned }
 }
 
-/** An entry's expiry time or owner. With neither, the entry never expires. */
+/**
+ * The fields that determine when an entry is deleted automatically. An entry with no expiry time and no owner is
+ * permanent.
+ */
 export type Lifetime = Pick<ViewEntry, 'expiresMs' | 'owner'>
 
 /** The store as a running program sees it. It copies the initial state, and applies writes to the copy. */
@@ -93,7 +96,10 @@ export class NaiveStore {
   }
 }
 
-/** Returns the revision at which the entry was created, or undefined if unknown. Older releases did not record it. */
+/**
+ * Returns the revision at which the entry was created. The result may be undefined, because older releases did not
+ * record creation revisions.
+ */
 function createdOf({ created, version, revision }: ViewEntry): number | undefined {
   return created ?? (version === 0 ? revision : undefined)
 }

@@ -72,8 +72,8 @@ class Server {
   }
 
   /**
-   * Picks a random watch. If that watch is behind, sends part of a batch to it, and possibly to other watches in the
-   * same state. May also send a progress report for the remaining watches.
+   * Picks a random watch, and sends it part of a batch if it is behind. Watches with an identical `WatchState` may
+   * share that message. The server may also send a progress report to the watches that are up to date.
    */
   send(): void {
     const [watch, sent] = this.#random.pick([...this.#sent]) ?? []
@@ -130,7 +130,7 @@ function latest(changes: readonly Change[]): Map<string, Change> {
   return new Map(changes.map((change) => [change.key, change]))
 }
 
-/** Reads a watch step by step, and records the revision of each key. */
+/** Reads a watch one batch at a time, and records the latest revision of each key. */
 class Reader {
   readonly prefix: string
   readonly #steps: AsyncIterator<WatchBatch>

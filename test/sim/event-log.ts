@@ -1,6 +1,6 @@
 /**
- * Computes a running hash of a run's events, and optionally traces them. Two runs with the same seed must produce the
- * same hash.
+ * Hashes the events of a simulation run, to check that two runs with the same seed behave identically. Can also output
+ * each event as a line of text.
  */
 export class EventLog {
   readonly #trace: ((line: string) => void) | null

@@ -20,7 +20,10 @@ export class World {
   readonly machines: Machine[]
   /** The addresses of the initial machines. */
   readonly addresses: readonly string[]
-  /** The access token that all non-tenant clients use. Undefined if this run does not require tokens. */
+  /**
+   * The access token that clients use, or undefined if this run does not require tokens. The clients in `tenants.ts`
+   * use their own tokens instead.
+   */
   caller: Caller | undefined = undefined
   /** Whether the workloads have written their initial data. */
   isSetUp = false
@@ -102,7 +105,7 @@ export class World {
 
   /**
    * Samples the machines' clock skews, and updates the upper bound on decree timestamps. The bound uses the largest
-   * skew that a majority of the clocks have reached.
+   * amount by which a majority of the clocks are ahead. For example, with skews of 0, 2 and 5 s, it uses 2 s.
    */
   sampleClocks(): void {
     const ahead = this.machines.map(({ clock }) => clock.recentSkewMsMax).sort((a, b) => b - a)
@@ -123,7 +126,10 @@ export class World {
     return found
   }
 
-  /** Breaks the connections to a dead process. The other machines usually notice soon. */
+  /**
+   * Simulates the broken connections that a process leaves when it exits. Each other machine has a 70% chance of being
+   * sent a notification.
+   */
   onProcessExit(machine: Machine): void {
     for (const other of this.machines) {
       if (other === machine || this.#random.chance(0.3)) continue

@@ -10,7 +10,10 @@ export function modulesOf(access: ClusterAccess): AdminModules {
   return administerModules((request, { timeoutMs }) => sendToLeader(access, request, timeoutMs))
 }
 
-/** Sends a request to the leader over gRPC, and retries after temporary failures. Throws a `DecreeError`. */
+/**
+ * Sends a request to the leader over gRPC, and retries after temporary failures. Throws a `DecreeError` if the request
+ * ultimately fails.
+ */
 export function sendToLeader(
   access: ClusterAccess,
   request: ModuleRequest,
@@ -37,8 +40,8 @@ export function modulesInProcess(
   return administerModules((request, options) =>
     cancellable(options, (signal) => {
       const { timeoutMs = ADMIN_RETRY_MS_MAX } = options
-      // After a temporary failure, the outcome of a deployment or removal is unknown. The leader may already have
-      // proposed the change, and cannot know whether it will still be committed.
+      // After a temporary failure, the outcome of a deployment or removal is unknown, because the leader may already
+      // have proposed the change. A proposed change can be committed later.
       const outcome = request.type === 'deploy' || request.type === 'remove' ? 'unknown' : 'none'
       return retryTemporaryFailures(
         timeoutMs,

@@ -14,8 +14,8 @@ export interface EntryWithOwner extends FoundEntry {
 }
 
 /**
- * Whether the servers support key ownership, which includes the built-in functions `owned` and `entry`. Servers without
- * these functions store no owned keys.
+ * Whether the servers support key ownership. If they do, programs can call the built-in functions `owned` and `entry`.
+ * If they do not, no stored key has an owner.
  */
 export async function supportsOwners(request: Request): Promise<boolean> {
   try {

@@ -3,7 +3,8 @@ import { invalid } from '../../arguments.ts'
 import type { LocalData } from '../../local-data.ts'
 
 /**
- * Opens a data directory created by `openLocal`, calls `use`, and closes the directory. Throws if it contains no data.
+ * Opens a data directory that `openLocal` created, and keeps it open while `use` runs. Throws if the directory contains
+ * no data.
  */
 export async function withStoredData<T>(directory: string, use: (data: LocalData) => Promise<T>): Promise<T> {
   if (filesOf(directory).length === 0) throw invalid(`${directory} contains no data; specify another directory`)

@@ -28,7 +28,7 @@ export interface ExportCommandOptions extends SharedOptions {
   readonly columns?: readonly string[]
   /**
    * Disables formula quoting. By default, the export quotes any text that a spreadsheet would evaluate as a formula.
-   * Other applications do not expect those quotes.
+   * Set this option if the file is not meant for a spreadsheet, because other software does not expect those quotes.
    */
   readonly plain?: boolean
 }

@@ -25,7 +25,10 @@ interface ReachedNode extends Pick<NodeStatus, 'address' | 'reached' | 'role' | 
   readonly clients: number | null
 }
 
-/** Describes the outage and its remedy if too few nodes are up to run programs. */
+/**
+ * Returns a description of the current outage and how to end it. Returns null unless the cluster is known to lack a
+ * majority.
+ */
 export function outageIn({ up, members, nodes }: Pick<Top, 'up' | 'members' | 'nodes'>) {
   if (members === 0 || 2 * up > members) return null
   const down = members - up

@@ -49,11 +49,11 @@ export interface WaitOptions {
 const CLAIM = 'for key in [] { delete key; } return $request;'
 
 /**
- * Executes a program under the caller's `Idempotency-Key`. A retry with the same program, token and key within ten
- * minutes returns the original result, on any node.
+ * Executes a program under the caller's `Idempotency-Key`. For ten minutes, any node answers a retry with the original
+ * result, provided that the program, token and key are the same.
  *
- * Throws an `HttpError` if a different request has used the key, so that the caller cannot mistake that request's
- * result for its own. Requests are compared by `name` and by the program's parameters.
+ * Throws an `HttpError` if a different request has already used the key. Otherwise the caller would receive the wrong
+ * request's result. Two requests count as the same if they have the same `name` and the same program parameters.
  */
 export async function executeOnce(
   pooled: PooledSession,
@@ -64,7 +64,8 @@ export async function executeOnce(
   checkStart(programBytes(program), waiting.signal)
   const request = digestOf(name, program)
   const execute = retryingExecutor(pooled, waiting)
-  // Callers with different tokens never share a result, even if they use the same key.
+  // Include the access token in the id, so that callers with different tokens never share a result, even if they use
+  // the same idempotency key.
   const id = digest(JSON.stringify([pooled.token, key]))
   const claim = await execute(programOf(CLAIM, { request: encodeValue(request, 'request') }), id)
   const owner = asString(claim.value.value)
@@ -89,8 +90,8 @@ function digest(data: string | Uint8Array): string {
 }
 
 /**
- * Returns a function that executes a program under a request id. The function retries with the same id, on any node,
- * until it gets a result or the deadline passes. It throws a `DecreeError`.
+ * Returns a function that executes a program under a request id. The function retries with the same id, switching nodes
+ * as needed. It throws a `DecreeError` if the failure is permanent or the deadline passes.
  */
 export function retryingExecutor({ session, credentials }: PooledSession, { timeoutMs, signal }: WaitOptions) {
   const untilMs = performance.now() + timeoutMs

@@ -19,7 +19,7 @@ interface NodeAccess {
   readonly token: string
   /** Whether the calls come from the etcd port, which has higher program limits. See `ThreadCall`. */
   readonly isEtcd?: boolean
-  /** The credentials for calls that still go over the network. */
+  /** The credentials for the network connections that the channel opens to measure and report latency. */
   readonly credentials: ChannelCredentials
 }
 

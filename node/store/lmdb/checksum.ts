@@ -46,7 +46,7 @@ function checksumOf(table: Table, key: Uint8Array, value: Uint8Array): number {
   return value.length === 0 ? sum : crc32(value, sum)
 }
 
-/** Reads 32 bits without allocating, because this runs for every row read. */
+/** Reads a little-endian 32-bit checksum. Avoids allocating memory, because it is called every time a row is read. */
 function readChecksum(bytes: Uint8Array, at: number): number {
   const byte = (index: number): number => bytes[at + index] ?? 0
   return (byte(0) | (byte(1) << 8) | (byte(2) << 16) | (byte(3) << 24)) >>> 0

@@ -9,7 +9,10 @@ export type Resource = (typeof RESOURCES)[number]
 
 const PAYLOAD = 'x'.repeat(1_000)
 
-/** The objects of one resource in one namespace. Each has 1 KB of data, and a label that counts its updates. */
+/**
+ * The Kubernetes objects of one resource type in one namespace. Each object has 1 KB of data, and a label that counts
+ * the object's updates.
+ */
 export class Collection {
   readonly resource: Resource
   readonly path: string
