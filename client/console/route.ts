@@ -28,7 +28,7 @@ export function navigate(url: string, isStep = true): void {
   }
 }
 
-/** Returns the link target for a page: the URL that the user last visited there. */
+/** Returns a page's most recent URL, so that a link to the page takes users back to where they left off. */
 export function lastUrlOf(page: string): string {
   return lastUrls.get(page) ?? urlOf(page)
 }

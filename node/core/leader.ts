@@ -65,8 +65,8 @@ function newestAccepted(promises: Iterable<{ readonly accepted: Accepted | null 
 }
 
 /**
- * Fetches the slots that a new leader is missing. Once all earlier slots are merged, re-proposes the newest accepted
- * decree. A leader must not execute programs on incomplete data.
+ * Brings a new leader up to date, because it must not execute programs on incomplete data. First fetches any missing
+ * slots that precede the newest accepted decree, and then re-proposes that decree.
  */
 function catchUpBeforeLeading(step: Step, phase: Leading): void {
   const { state, rules } = step
@@ -87,8 +87,8 @@ function catchUpBeforeLeading(step: Step, phase: Leading): void {
   if (phase.union === null && best !== undefined && best[1].complete >= last) {
     return startSync(step, best[0])
   }
-  // None of the nodes that elected this leader has every slot up to `last`, so sync from each of them in turn. This
-  // fills all gaps, because each slot has been merged by at least one of them.
+  // No single node that elected this leader has every slot up to `last`. Together, however, those nodes have merged all
+  // the slots, so sync from each node in turn.
   phase.union ??= [...phase.promises.keys()].filter((id) => id !== state.id)
   const source = phase.union[0]
   if (source !== undefined) return startSync(step, source, true)
@@ -118,7 +118,8 @@ function establish(step: Step, phase: Leading): void {
 
 /**
  * Records a request to start or cancel a membership change, or to update an address. The leader includes the requested
- * configuration in its next decree. Members are actually added or removed by later decrees.
+ * configuration in its next decree. For a new membership change, that configuration only announces the change; later
+ * decrees add or remove the members.
  */
 export function onReconfigure(step: Step, config: Config): void {
   const { phase } = step.state
@@ -217,10 +218,10 @@ export function onMissing(step: Step, from: NodeId, message: Body<'missing'>): v
 /**
  * Handles a refusal. The leader abandons its ballot if the sender has promised a higher one (rule C).
  *
- * A node may also refuse just because it has accepted a higher slot. The leader ignores such a refusal, because it does
- * not need that node's vote. It started from the highest slot in its promises, so the majority that elected it can
- * still vote. A new election could livelock: if the same majority always responds first, every new leader would get the
- * same refusal.
+ * A node may also refuse just because it has accepted a higher slot. The leader ignores that kind of refusal. It
+ * started from the highest slot reported by the majority that elected it, so that majority can still supply enough
+ * votes. Holding a new election instead could cause a livelock: if the same majority always responded first, every new
+ * leader would get the same refusal.
  */
 export function onRefused(step: Step, message: Body<'refused'>): void {
   const { state, options } = step

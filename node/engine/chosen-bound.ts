@@ -8,11 +8,11 @@ interface Accepted {
 }
 
 /**
- * Finds an upper bound on the slots that had been chosen at a given moment. After that moment, it collects the last
- * accepted slot from a majority of the members and takes the maximum.
+ * Finds an upper bound on the slots that were chosen before `begin` was called. After that call, a majority of the
+ * members must report their last accepted slot. The highest reported slot is the bound.
  *
- * Every chosen decree was accepted by a majority, so at least one of the responding members has accepted it. A member's
- * accepted slot never decreases, so that member reports the decree's slot or a later one.
+ * This works because every chosen decree was accepted by a majority, which includes at least one reporting member. A
+ * member's accepted slot never decreases, so that member reports the decree's slot or a later one.
  */
 export class ChosenBound {
   /** Only responses to pings sent after this time count. */
@@ -38,8 +38,8 @@ export class ChosenBound {
    * the latest slot that this node has accepted.
    */
   read(config: Config, id: NodeId, slot: number, nowMs: number): number | null {
-    // Start over if the configuration has changed. Majorities of two configurations are guaranteed to intersect only if
-    // the configurations are consecutive.
+    // Start over if the configuration has changed. The bound relies on any two majorities sharing a member, which is
+    // guaranteed only within one configuration or between consecutive ones.
     if (config.version !== this.#version) this.begin(config, nowMs)
     const reports = config.members.flatMap((member) => this.#reports.get(member.id) ?? [])
     const isOutdated = reports.some(({ version }) => version > config.version)

@@ -11,7 +11,10 @@ export const SAMPLE_MS = 250
 const SAMPLES_MIN = 4
 /** A member counts as unreachable after this long without a response. Members are pinged twice a second. */
 const SILENT_MS_MAX = 1_000
-/** A node counts as lagging once it is this many slots behind. Under load, every node is a few slots behind. */
+/**
+ * A node counts as lagging once it is this many slots behind. The threshold is high because even healthy nodes fall a
+ * few slots behind under load.
+ */
 const LAG_SLOTS_MIN = 100
 
 type Problem = Pick<ClusterEvent, 'type' | 'address'>

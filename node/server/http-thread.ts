@@ -14,7 +14,7 @@ import type { ClientServer } from './client-server.ts'
 import type { ServerLog } from './log.ts'
 import { isExposed } from './protect.ts'
 
-/** Delay before a dead thread is restarted, in ms. It doubles each time the new thread fails to listen. */
+/** The initial delay in ms before a dead thread is restarted. The delay doubles after each failed restart. */
 const RESTART_MS = 1_000
 const RESTART_MS_MAX = 30_000
 /**
@@ -25,7 +25,10 @@ const CLOSE_MS_MAX = 3_000
 /** The thread's heap limit, in MiB. A thread that exceeds it is terminated, so it cannot exhaust the node's memory. */
 const HEAP_MIB_MAX = 512
 
-/** The frontends that a thread can run, keyed by setting, each with its log name and script. */
+/**
+ * The frontends that a thread can run. Each key is the setting that enables the frontend, and `name` identifies the
+ * frontend in log messages.
+ */
 export const FRONTENDS = {
   http: { name: 'HTTP', script: new URL('../../client/frontends/http/thread.js', import.meta.url) },
   etcd: { name: "etcd's clients", script: new URL('../../client/frontends/etcd/thread.js', import.meta.url) },
@@ -33,10 +36,10 @@ export const FRONTENDS = {
 
 type Frontend = (typeof FRONTENDS)['http']
 
-/** Maximum number of connections per frontend thread. A single browser opens six connections. */
+/** Maximum number of connections per frontend thread. For scale, one browser opens up to six. */
 const CONNECTIONS_MAX = 1_000
 
-/** How often the node updates the etcd frontend on whether a leader is known, in ms. */
+/** The interval in ms at which the node tells the etcd frontend whether a leader is known. */
 const LEADER_REPORT_MS = 100
 
 /**
@@ -65,10 +68,13 @@ export class HttpThread {
     this.#log = log
   }
 
-  /** Resolves when the thread is listening. On failure, throws an Error whose message is a sentence fragment. */
+  /**
+   * Starts the thread and resolves once it is listening. On failure, rejects with an Error whose message can be
+   * embedded in a longer sentence.
+   */
   async open(): Promise<void> {
-    // Test the address here to fail fast. The thread would have to load all its code before discovering that it cannot
-    // listen.
+    // Fail fast if the address cannot be bound. Without this check, the error would surface only after the thread had
+    // loaded all its code.
     await tryListening(this.#options.address)
     return new Promise((resolve, reject) => {
       // During shutdown, do not start the thread. The promise can stay pending, because nothing is waiting for it.
@@ -183,7 +189,7 @@ export function startFrontends(
     connectionsMax: threads.length * connectionsMax,
     /** Resolves when all frontends are serving. Never resolves if one of them has failed. */
     ready: Promise.all(opened).then(() => undefined),
-    /** Call when the node starts serving clients. */
+    /** Connects the frontends to the node. Call this once the node is ready to serve clients. */
     begin: (node: ClientServer): void => {
       server = node
       for (const thread of threads) thread.serve = (call) => node.accept(call)
@@ -195,7 +201,10 @@ export function startFrontends(
   }
 }
 
-/** Checks that `address` (`host:port`) can be bound. If not, throws an Error whose message is a sentence fragment. */
+/**
+ * Checks that `address` (`host:port`) can be bound. If not, rejects with an Error whose message can be embedded in a
+ * longer sentence.
+ */
 async function tryListening(address: string): Promise<void> {
   const server = createServer().listen(portOf(address), hostOf(address))
   try {

@@ -89,7 +89,8 @@ export class FrameQueue {
     }
     const parts = this.#parts.splice(0, count)
     const [first] = parts
-    // Skip the copy if the frame is a single part that fills its own buffer, as large messages do.
+    // Avoid copying if the frame has only one part and that part spans its entire `ArrayBuffer`. This is typical of
+    // large messages.
     const isWhole = first?.length === bytes && first.buffer.byteLength === bytes
     return isWhole ? Buffer.from(first.buffer) : Buffer.concat(parts, bytes)
   }

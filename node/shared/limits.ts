@@ -15,8 +15,8 @@ export const LIMITS = {
    */
   messageBytesMax: MESSAGE_BYTES_MAX,
   /**
-   * Maximum size of a decree, which caps each batch of transactions. Large decrees add latency, because followers vote
-   * only after they have received and written the whole decree.
+   * Maximum size of a decree, and therefore of a batch of transactions. Larger decrees would add latency, because a
+   * follower votes only after it has received and written the whole decree.
    */
   decreeBytesMax: 4 * MiB,
   /**
@@ -56,11 +56,11 @@ export const LIMITS = {
    */
   peerBufferBytesMax: 16 * MiB,
   /**
-   * The number of extra revisions to skip when a restore begins: about a day's worth for a very busy cluster.
+   * The number of extra revisions to skip when a restore begins. A very busy cluster uses about this many in a day.
    *
-   * A restored cluster must not reuse any revision of the original cluster. It estimates the original's latest revision
-   * from the age of the backup. That estimate can be too low if the original's clocks ran ahead, so this gap adds a
-   * safety margin. The jump in revisions also lets watches detect the restore.
+   * A restored cluster must not reuse any revision of the original cluster. The restore therefore estimates the
+   * original's latest revision from the age of the backup. That estimate can be too low if the original's clocks ran
+   * ahead, so the extra revisions provide a safety margin. The jump also lets watches detect the restore.
    */
   restoreRevisions: 86_400_000_000,
   /** Maximum size of a stored row key. This is lmdb's limit with 4 KiB pages. */
@@ -82,7 +82,7 @@ export const LIMITS = {
   clientAtOnceBytesMax: 64 * KiB,
   /**
    * How many bytes of queued client requests are decoded in one turn of the event loop. At least one request is always
-   * decoded. Decoding takes a few nanoseconds per byte, and up to 40 ns if there are many small values.
+   * decoded. Each byte takes a few nanoseconds to decode, or up to 40 ns in a request with many small values.
    */
   clientTurnBytesMax: 512 * KiB,
   /**
@@ -91,8 +91,8 @@ export const LIMITS = {
    */
   clientFrameBytesMax: 48 * KiB,
   /**
-   * When a client's unread responses exceed this size, the node stops reading that client's requests. Further requests
-   * would only increase the backlog.
+   * When a client's unread responses exceed this size, the node stops reading that client's requests, because more
+   * requests would only increase the backlog.
    */
   clientBufferBytesMax: 4 * MiB,
   /**
@@ -116,7 +116,7 @@ export const LIMITS = {
   forwardedBytesMax: 64 * MiB,
   /** Maximum length of the request id that a caller of `Execute` may choose. */
   requestIdBytesMax: 256,
-  /** Used if the caller sets no timeout. */
+  /** The default request timeout. */
   requestTimeoutMs: 5_000,
   /** Upper bound of any request's timeout. It also keeps timers below their limit of 2^31 ms. */
   requestTimeoutMsMax: 600_000,
@@ -133,9 +133,9 @@ export const SERVER_OPTIONS = {
   'grpc.max_receive_message_length': LIMITS.messageBytesMax,
   // Pings idle clients to detect dead ones.
   'grpc.keepalive_time_ms': 20_000,
-  // Long enough that gRPC never closes a connection because of a late ping response. `node/connections` judges liveness
-  // from all incoming data instead.
+  // This timeout is very long, so that gRPC does not close a connection just because a ping response is late.
+  // `node/connections` detects dead connections instead, and counts any incoming data as a sign of life.
   'grpc.keepalive_timeout_ms': 600_000,
-  // Use DNS only to resolve the host name, and disable gRPC's service config lookup.
+  // Stop gRPC from looking up a service config in DNS. Host names are still resolved.
   'grpc.service_config_disable_resolution': 1,
 } as const

@@ -1,10 +1,11 @@
 import { reasonOf } from '../shared/reason.ts'
 
 /**
- * - `locked`: another process, or another part of this one, uses the data directory.
- * - `newer_format`: a later release wrote the records.
+ * Why a store cannot be opened or read:
+ * - `locked`: the data directory is already in use, either by this process or by another.
+ * - `newer_format`: a later release of Decree wrote the records.
  * - `corrupt`: a record cannot be read, or contradicts another.
- * - `unusable`: the path is not a directory, not writable, full, or contains other files.
+ * - `unusable`: the path is not a writable directory, the directory contains unrelated files, or the disk is full.
  */
 export type StoreErrorCode = 'locked' | 'newer_format' | 'corrupt' | 'unusable'
 

@@ -44,14 +44,15 @@ export interface Checkpoint extends FrozenRows {
 }
 
 /**
- * A node's state, as an in-memory layer over its tables. It applies the core's writes, encodes them as log records, and
- * prepares rows for checkpoints. It is synchronous and never writes to disk: its owner writes the log and the tables.
+ * Holds a node's state as an in-memory layer on top of the stored tables. The ledger applies the core's writes, encodes
+ * them as log records, and prepares rows for checkpoints. The ledger is synchronous and never writes to disk; the
+ * caller must write the log and the tables.
  */
 export class Ledger {
   readonly restored: Restored
   readonly view: ReadView
   readonly merged: MergedRows
-  /** Null if there is no log yet. */
+  /** The write-ahead log's id and replay position; null if the store has no log yet. */
   readonly log: StoreLog | null
   /** The store's name in error messages. */
   readonly place: string
@@ -196,9 +197,9 @@ export class Ledger {
   }
 
   /**
-   * Merges pending patches until the optional `budget` is spent, and returns whether all were merged. To reduce
-   * latency, the node normally defers merging until it has sent its responses. Multi-row reads need the merged state,
-   * so they call this method first.
+   * Merges pending patches, stopping early if `budget` runs out. Returns true if no patches remain. To reduce latency,
+   * the node normally defers merging until it has sent its responses. Operations that read several rows need the merged
+   * state, so they call this method first.
    *
    * Throws a StoreError `corrupt` if a row on disk is unreadable. That error is fatal for the store.
    */
@@ -221,8 +222,8 @@ export class Ledger {
   }
 
   /**
-   * An extra row count that is added to `changes` when deciding whether a checkpoint is due. It triggers checkpoints
-   * sooner when deleted rows or tombstones are waiting to be removed from disk.
+   * Makes checkpoints happen sooner while deleted rows or tombstones are waiting to be removed from disk. The store
+   * adds this number to `changes` when it decides whether a checkpoint is due.
    */
   get urgency(): number {
     return this.#entries.urgency + this.#sessions.urgency
@@ -402,8 +403,8 @@ function prepare(write: Write | IdentityWrite): PreparedWrite {
 }
 
 /**
- * Calls `decode` and wraps any failure in a WriteError. The error message suggests that a peer is running a newer
- * version, because data from the same version is always readable.
+ * Calls `decode` and wraps any failure in a WriteError. A node can always decode data written by its own Decree
+ * version, so the error message names a newer peer as the likely cause.
  */
 function decodeOrThrow<T>(what: string, decode: () => T): T {
   try {

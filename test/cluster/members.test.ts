@@ -12,7 +12,7 @@ import { Load } from '../support/load.ts'
 import { leaderOf, statusOf } from '../support/status.ts'
 import { waitFor } from '../support/wait.ts'
 
-/** The timeout for tests with many steps. Most steps start a process, which takes seconds on a busy machine. */
+/** The timeout for tests that start many processes. On a busy machine, each process takes seconds to start. */
 const SLOW_MS = 240_000
 
 /** Runs `client member …` against the cluster's founding members. Runs in-process, which is faster than spawning. */

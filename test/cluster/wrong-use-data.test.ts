@@ -50,7 +50,8 @@ describe('a data directory', () => {
     'restore a backup, or if there are other members, list them in --node-ips and start the node with --join'
 
   /**
-   * Makes the node appear to have been killed, by removing the data file digest that a clean shutdown leaves behind.
+   * Makes the node appear to have been killed. A clean shutdown saves a digest of the data file, so this function
+   * deletes that digest.
    */
   const simulateCrash = () => rmSync(join(data, 'compacted.tmp'), { recursive: true })
 

@@ -97,7 +97,8 @@ describe('the reference', () => {
     const shown = rows.map(([name, bound]) => `${name} ${bound}`)
     const known = limits.map((limit) => limit.join(' '))
     expect(shown.filter((limit) => !known.includes(limit))).toEqual([])
-    // Program limits affect every user, so all must be listed. Other tables list only the limits that users can hit.
+    // The page must list every limit on programs, because those limits affect all users. The other tables may omit
+    // limits that users cannot hit.
     if (heading === 'Programs and values') expect(shown).toEqual(known)
     for (const [, , why] of rows) expect(why).not.toBe('')
   })

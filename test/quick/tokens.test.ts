@@ -28,7 +28,8 @@ it("calls, locks and watches continue while the connection's token is rotated re
   const load = new Load(db)
   for (let n = 1; n <= rounds(10, 4); n += 1) {
     secret = (await admin.tokens.add({ name: `app-${n}`, ...rights })).secret
-    // Trigger a rejection, so that the client refreshes its token now instead of in a few seconds.
+    // The client refreshes its token every few seconds, or when a call is denied. Force a refresh now by reading a
+    // forbidden key.
     await expect(db.get('secret/key')).rejects.toMatchObject({ code: 'not_allowed' })
     await admin.tokens.revoke(`app-${n - 1}`)
     // A new watch must work, even though the shared watch stream was opened with the token that is now revoked.

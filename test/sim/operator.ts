@@ -13,8 +13,8 @@ export const ADMIN = callerWith('the secret of the operator')
 const TIMEOUT_MS = 400
 
 /**
- * A simulated operator who changes tokens and modules. Each method retries its request until it succeeds, and then
- * calls the `done` callback.
+ * A simulated operator who changes tokens and modules. Each method retries until its request succeeds, and then calls
+ * `done`.
  */
 export class Operator {
   readonly #world: World

@@ -17,7 +17,7 @@ export interface ScanOptions extends SharedOptions, Bounds {
   readonly keysOnly?: true
 }
 
-/** Prints a scan page by page, no faster than the reader consumes it. */
+/** Scans a prefix and prints the entries page by page. Pauses whenever the output buffer is full. */
 export async function printScan(
   request: Request,
   prefix: string,

@@ -9,7 +9,7 @@ import { conversionsOf, convertValue, type EditorValue, guessFormat, toJson, val
 
 interface NewKeyFields extends EditorValue {
   readonly key: string
-  /** Whether the user has chosen the format. Until then, it is guessed from the text. */
+  /** Whether the user has chosen the value's format. If not, the dialog guesses the format from the text. */
   readonly isChosen: boolean
 }
 

@@ -119,7 +119,10 @@ export class GrpcCall {
     return this.#closing.signal
   }
 
-  /** Resolves with the next request, or with null after the last one. Rejects with an `EtcdError`. */
+  /**
+   * Resolves with the next request, or with null if there are no more. Rejects with an `EtcdError` if the call has
+   * failed or been cancelled, or if a size limit is exceeded.
+   */
   async receive(): Promise<Buffer | null> {
     this.#release()
     if (this.#request === null && this.#endReason === null) {
@@ -196,8 +199,8 @@ export class GrpcCall {
   }
 
   /**
-   * Corks the socket until the next tick, so that the pending headers, messages and trailers of all calls are written
-   * with one system call.
+   * Briefly corks the socket, so that one system call writes the pending headers, messages and trailers of all gRPC
+   * calls on the connection.
    */
   #batchWrites(): void {
     const { socket } = this.#shared

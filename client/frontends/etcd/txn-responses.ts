@@ -24,7 +24,7 @@ export interface Outcome {
   readonly revision: number
   /** Whether each branch of the plan was taken. */
   readonly taken: readonly boolean[]
-  /** Maps each step that ran to the entries it found, in execution order. */
+  /** Maps each executed step to the entries that it found. The steps are in execution order. */
   readonly found: ReadonlyMap<Step, Found>
 }
 
@@ -45,7 +45,7 @@ export function innerHeader(revision: number): ResponseHeader {
 
 export function responseTo(request: TxnRequest, plan: Plan, outcome: Outcome): TxnResponse {
   const responses: ResponseOp[] = []
-  // Operations before the first write report the previous revision.
+  // Until the first write, each operation reports the revision that the store had before the transaction.
   let revision = revisionBefore(outcome)
   for (const [step, found] of outcome.found) {
     if (hasWritten(step, found)) revision = outcome.revision

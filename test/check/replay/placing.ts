@@ -7,9 +7,7 @@ import { type Mismatch, Sequence } from './sequence.ts'
 import { toJson } from './values.ts'
 
 export type Outcome =
-  /**
-   * The replay reproduces all reported results when the unknown-outcome programs run at their positions in `sequence`.
-   */
+  /** The replay reproduced all reported results. `sequence` shows where the unknown-outcome programs were inserted. */
   | { readonly type: 'agrees'; readonly sequence: Sequence }
   /**
    * No placement of the unknown-outcome programs reproduces the results. `mismatch` is the furthest point that the
@@ -22,8 +20,10 @@ export type Outcome =
 /**
  * Replays the committed programs. If a result differs from the reported one, tries to explain the mismatch by inserting
  * unknown-outcome programs at unused revisions. The search inserts as few programs as possible, and tries only those
- * that could affect the mismatch. If all positions fail, it backtracks to the last decision related to the failure.
- * `runsMax` limits how many extra program runs the search may use, not counting one full replay.
+ * that could affect the mismatch. If no insertion helps, the search backtracks to the most recent insertion that may
+ * have caused the mismatch.
+ *
+ * `runsMax` limits the number of program runs beyond those needed for one full replay.
  */
 export function place(groups: readonly Group[], unknown: readonly Entry[], runsMax: number): Outcome {
   return new PlacementSearch(groups, unknown, runsMax).search()
@@ -66,8 +66,8 @@ class PlacementSearch {
   }
 
   /**
-   * Runs the replay, inserting unknown-outcome programs as needed. Returns undefined if it reproduces all reported
-   * results.
+   * Runs the replay, inserting unknown-outcome programs as needed. Returns undefined if all reported results are
+   * reproduced. Otherwise returns the previously inserted programs that may have caused the failure.
    */
   #solve(): Conflict | undefined {
     const mismatch = this.#sequence.run()

@@ -100,7 +100,7 @@ export class Callers {
     })
   }
 
-  /** Starts `count` watches in the first process. */
+  /** Starts `count` watches, all in the first child process. */
   async watch(count: number): Promise<void> {
     await this.#workers[0]?.call('watch', count)
   }

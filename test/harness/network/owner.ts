@@ -17,7 +17,10 @@ const READS_MAX = 20
 export class ConnectionOwners {
   readonly #names = new Map<number, string>()
   readonly #readTable: () => string
-  /** The cached contents of `/proc/net/tcp`, including connections that had not been accepted yet. */
+  /**
+   * The cached contents of `/proc/net/tcp`. The file also lists connections that are waiting to be accepted, so one
+   * read can serve later lookups too.
+   */
   #table = ''
 
   constructor(readTable = () => readFileSync('/proc/net/tcp', 'latin1')) {

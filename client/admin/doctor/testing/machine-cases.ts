@@ -184,7 +184,8 @@ export const MACHINE_CASES = {
     {
       servers: healthy({
         [A]: { process: { settings: settings([A, D]) } },
-        // The `--node-ips` of B and C are outdated too, but are not reported, because each still lists another member.
+        // B and C also have outdated `--node-ips` lists. The doctor does not report them, because a node can still
+        // restart as long as its list names at least one other member.
         [B]: { process: { settings: settings([A, B]) } },
         [C]: { process: { settings: settings([A, B, C, D]) } },
       }),
