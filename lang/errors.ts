@@ -31,8 +31,8 @@ export interface LimitDetails {
 /**
  * An error in a program, its parameters or its execution. The failed program has written nothing to the store.
  *
- * The first line of `message` is one sentence, which ends with the position if there is one. For compile errors, an
- * excerpt of the program and a line with a caret follow.
+ * The first line of `message` is a sentence that describes the error and ends with its source position, if known. For a
+ * compile error, further lines show an excerpt of the program and mark the position with a caret.
  */
 export class LanguageError extends Error {
   override readonly name = 'LanguageError'
@@ -106,9 +106,12 @@ export class SourceTextError extends TokenError {
 }
 
 /**
- * Builds the error for an exceeded limit. `what` describes the amount, such as `a value of 2000000 bytes`, and `asked`
- * is the amount in the limit's unit. `bound` overrides the default value of the limit, and `advice` is appended to the
- * message.
+ * Builds the error for an exceeded limit.
+ *
+ * - `what` describes what was too large, such as `a value of 2000000 bytes`.
+ * - `asked` is that size as a number, in the limit's unit.
+ * - `bound` overrides the default value of the limit.
+ * - `advice` is appended to the message.
  */
 export function exceeded(
   name: Limit,

@@ -87,7 +87,7 @@ export function describeDataLocation({ dataDirectory, store, storage }: DataLoca
 }
 
 /**
- * Whether the node may bootstrap a new cluster. This is forbidden once its damaged data has been replaced, because the
+ * Whether the node may bootstrap a new cluster. A node that has discarded damaged data must not do so, because the
  * other members may still hold the original cluster's data.
  */
 export async function mayBootstrapCluster({ dataDirectory, store }: DataLocation): Promise<boolean> {

@@ -5,8 +5,8 @@ import { dialGrpc } from '../session/grpc.ts'
 import { clusterOf, type SharedOptions, type Streams, timeoutOf } from './shared-options.ts'
 
 /**
- * How long to wait after the first connection failure before notifying the user, since another server may still
- * respond.
+ * How long to wait after the first connection failure before notifying the user. The delay gives the other servers a
+ * chance to respond.
  */
 const FAILURE_NOTICE_DELAY_MS = 100
 /** How long to wait for any response before notifying the user. */
@@ -19,8 +19,8 @@ const NO_RESPONSE_NOTICE_DELAY_MS = 1_000
 export type Connect = (willWrite: boolean) => Promise<ClusterConnection>
 
 /**
- * Returns a function that connects according to the options. If connecting is slow, it reports the reason on standard
- * error. Throws `UsageError` for an invalid option.
+ * Returns a function that connects to the cluster, and that explains any long delay on standard error. Throws
+ * `UsageError` if an option in `given` is invalid.
  */
 export function createConnector(given: SharedOptions, { stderr }: Streams): Connect {
   const say = (what: string) => void stderr.write(`${what}\n`)

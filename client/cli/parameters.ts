@@ -7,7 +7,10 @@ import type { SharedOptions } from './shared-options.ts'
 import { checkArgument, readText } from './text-input.ts'
 import { UsageError } from './usage.ts'
 
-/** Parses the parameters that are given as `name=value`. Throws `UsageError`. */
+/**
+ * Parses the `name=value` arguments of `--param` and `--text`. Throws `UsageError` if an argument is invalid or a name
+ * is repeated.
+ */
 export function parseParameters({
   param = [],
   text = [],
@@ -37,8 +40,8 @@ interface ValueSource {
 }
 
 /**
- * Parses the value of a parameter: JSON if it is valid JSON, otherwise a string. `@FILE` stands for the contents of a
- * file. Throws `UsageError`.
+ * Parses a parameter's value as JSON. Text that is not valid JSON is treated as a string. `@FILE` stands for the
+ * contents of a file. Throws `UsageError` if the value cannot be used.
  */
 export function readValue(name: string, written: string, { from, asString, encoding }: ValueSource): Input {
   const file = /^@(.+)$/s.exec(written)?.[1]
@@ -51,7 +54,8 @@ export function readValue(name: string, written: string, { from, asString, encod
     if (error instanceof DecreeError)
       throw new UsageError(`${from} ${abbreviate(name)}: ${error.message}; ${asString}.`)
     if (!(error instanceof SyntaxError)) throw error
-    // Report syntax errors in a `.json` file. Otherwise its contents would silently be stored as a string.
+    // A `.json` file is meant to contain JSON, so report the syntax error instead of silently treating the contents as
+    // a string.
     if (file?.endsWith('.json')) {
       throw new UsageError(
         `${from} ${abbreviate(name)}: ${file} is not valid JSON: ${error.message.replace(/\s+/g, ' ')}.`,
@@ -61,7 +65,7 @@ export function readValue(name: string, written: string, { from, asString, encod
   }
 }
 
-/** Splits `name=value`. Throws a `UsageError` that names `option`. */
+/** Splits `name=value`. If the text has a different form, throws a `UsageError` that mentions `option`. */
 export function splitAssignment(text: string, option: string): [name: string, value: string] {
   const match = /^\$?([A-Za-z_][A-Za-z0-9_]*)=(.*)$/s.exec(text)
   if (match?.[1] === undefined)

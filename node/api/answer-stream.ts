@@ -46,8 +46,8 @@ export interface AnswerStreamOwner {
 }
 
 /**
- * The sending half of a stream of requests and responses. Responses are sent as they arrive; those from the same tick
- * share a frame.
+ * The half of a client stream that sends responses. Responses are sent in the order in which they become ready.
+ * Responses that become ready together share a frame.
  */
 export class AnswerStream {
   readonly #call: StreamCall
@@ -113,7 +113,7 @@ export class AnswerStream {
     // twice, because the retry returns the result that is recorded in the session.
     this.#queue.add(hasRoom ? part : this.#owner.encode(number, RETRY_RESPONSE))
     if (this.#isFlushScheduled) return
-    // Delay the flush until the end of this tick, so that all responses from the tick are sent in one frame.
+    // Defer the flush with `nextTick`, so that any other responses produced before then can share the frame.
     this.#isFlushScheduled = true
     nextTick(() => {
       this.#isFlushScheduled = false

@@ -11,8 +11,8 @@ const IDLE_TICKS = 100
 
 /**
  * Computes the slot up to which tombstones may be dropped (`State.collectable`). The leader sends this slot to its
- * followers. Safety does not depend on it, because a node can always catch up from a whole snapshot. Tombstones are
- * kept only so that slightly lagging nodes can avoid that expensive transfer.
+ * followers. Any value would be safe, because a node can always catch up from a whole snapshot. Tombstones are kept
+ * only so that slightly lagging nodes can avoid that expensive transfer.
  */
 export function updateCollectable(step: Step, phase: Leading): number {
   const { state, options } = step

@@ -3,9 +3,9 @@ export interface CoreOptions {
   /** The leader's heartbeat interval. Default 5 (50 ms). */
   readonly heartbeatTicks: number
   /**
-   * The suspicion timeout: how long the leader may be silent before a node suspects it has failed. The timeout is
-   * random, and lies within these bounds unless elections keep failing. Defaults 15 and 30 (150 and 300 ms). The
-   * minimum should be at least twice `heartbeatTicks`.
+   * The bounds of the suspicion timeout. A node suspects that the leader has failed if it hears nothing from the leader
+   * for this long. The timeout is chosen at random within the bounds, but may exceed them if elections keep failing.
+   * The defaults are 15 and 30 (150 and 300 ms). The minimum should be at least twice `heartbeatTicks`.
    */
   readonly suspectTicksMin: number
   readonly suspectTicksMax: number

@@ -1,7 +1,10 @@
 import type { Config, NodeId } from '../core/index.ts'
 import type { PingMessage } from '../peer/index.ts'
 
-/** Number of recent samples kept per peer. The minimum is used, because longer samples include unrelated delays. */
+/**
+ * The number of recent round-trip samples kept per peer. The shortest sample serves as the estimate, because the longer
+ * ones include unrelated delays.
+ */
 const SAMPLES_PER_PEER = 8
 /** Round-trip samples longer than this many ms are discarded. */
 const ROUND_TRIP_MS_MAX = 60_000
@@ -39,8 +42,8 @@ export function createRoundTrips(id: NodeId, send: (ping: PingMessage) => void, 
       }
     },
     /**
-     * Handles an incoming ping message. If it is a request, sends a response. If it is a response, returns the
-     * round-trip time in ms, or null if that cannot be determined.
+     * Replies to a ping request, or records a ping response. Returns the round-trip time in ms for a valid response,
+     * and null for any other message.
      */
     hear: (ping: PingMessage, { cluster, members }: Config, nowMs: number): number | null => {
       const { from, to, sentAtUs, answer } = ping

@@ -95,16 +95,20 @@ const PAGE_ROWS = 64
 const PAGE_GROWTH = 4
 /** How long one batch may spend executing programs. Any remaining requests are deferred to the next batch. */
 const RUN_MS_MAX = 30
-/** Disables the executor's per-turn read limit, which is unnecessary because the rows are already in memory. */
+/**
+ * The executor normally limits how many bytes its metadata lookups may read per event loop turn. A batch needs no such
+ * limit, because its rows are already in memory.
+ */
 const EXECUTOR_OPTIONS = { ...DEFAULT_EXECUTOR_OPTIONS, headsBytesMax: Number.POSITIVE_INFINITY }
 
 /**
- * Runs requests as one database transaction. The programs run in memory, on the data fetched so far. If a program needs
- * more data, it is aborted without effect and retried once that data has been fetched.
+ * Runs requests as one database transaction. The programs run in memory, on the data fetched so far. A program that
+ * needs more data is interrupted without effect, and runs again once that data has been fetched.
  *
  * The first round trip fetches the keys that can be predicted from the programs' texts and parameters. Most batches
- * therefore need only two round trips, and most read-only batches need one. If a statement fails, the error propagates
- * and the transaction stays open.
+ * therefore need only two round trips, and most read-only batches need one.
+ *
+ * If an SQL statement fails, this function rethrows the error and leaves the database transaction open.
  */
 export async function transact(
   connection: Connection,
@@ -123,8 +127,9 @@ export async function transact(
 }
 
 /**
- * Thrown when a read-only batch needs more data but has already committed its transaction. To save a round trip, such a
- * batch sends COMMIT together with its first fetch. `transact` then reruns it without this optimization.
+ * Thrown when a read-only batch has committed too early. To save a round trip, a read-only batch sends COMMIT together
+ * with its first fetch, so it cannot fetch more data later. `transact` catches this error and reruns the batch without
+ * the early commit.
  */
 class NeedsMoreData extends Error {
   readonly wanted: FetchSet
@@ -430,8 +435,8 @@ const PREDICTED_KEYS_MAX = 4_000
 function predictReads(works: readonly Work[], tasks: readonly Task[], stored: StoredPrograms): FetchSet {
   const wanted = new FetchSet()
   wanted.keys.add(ACCESS_KEY)
-  // Limit the time spent analyzing stored programs. If a key is not predicted, the only cost is an extra round trip to
-  // fetch it.
+  // Limit the time spent predicting which keys stored programs will read. Stopping early is safe, because a missed key
+  // only costs an extra round trip.
   const untilMs = performance.now() + PREDICTION_MS_MAX
   for (const { keys } of tasks) for (const key of keys) wanted.keys.add(key)
   for (const work of works) {

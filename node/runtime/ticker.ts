@@ -20,11 +20,11 @@ const TIMER_TOLERANCE_MS = 1
  * time-critical are deferred. They are delivered in a batch, either before the next event or with the next
  * time-critical tick.
  *
- * In a busy process, the timer always fires slightly late. An extra tick compensates for this drift, so that load does
- * not slow down the detection of a failed leader.
+ * In a busy process, the timer always fires slightly late. Whenever the delays add up to a whole tick, the ticker
+ * delivers an extra tick, so that load does not slow down the detection of a failed leader.
  *
- * After a long event loop stall, the missed ticks are dropped. Otherwise, the node would suspect the leader before
- * reading the messages that arrived during the stall.
+ * After a long event loop stall, the missed ticks are dropped. Delivering them would make the node suspect the leader
+ * before it had read the messages that arrived during the stall.
  */
 export class Ticker {
   readonly #target: TickTarget
@@ -53,7 +53,10 @@ export class Ticker {
     this.#restFor(1)
   }
 
-  /** Like `wake`, but avoids setting the timer. The caller must call `rest` after the event. */
+  /**
+   * Delivers any deferred ticks before an event is handled. Unlike `wake`, this does not set the timer, so the caller
+   * must call `rest` after handling the event.
+   */
   catchUp(): void {
     if (this.#restTicks > 1 && !this.#isTicking) this.#tick(this.#dueTicks())
   }
@@ -98,8 +101,8 @@ export class Ticker {
   }
 
   /**
-   * Schedules the alarm for `ticks` intervals after the latest tick. An earlier alarm is left unchanged, because the
-   * process would wake up then anyway.
+   * Sets the alarm to fire `ticks * TICK_MS` ms after the latest tick. If the alarm is already set to fire sooner, it
+   * is left unchanged, because the process would wake up at that time anyway.
    */
   #restFor(ticks: number): void {
     this.#restTicks = ticks

@@ -1,8 +1,8 @@
 import { isNativeError } from 'node:util/types'
 
 /**
- * The message of a thrown value. `isNativeError` covers errors from other realms: under Jest, Node's own errors are not
- * instances of the `Error` that tests see.
+ * Returns the message of a thrown value. `instanceof Error` alone would miss errors from another JavaScript realm, such
+ * as Node's own errors under Jest, so `isNativeError` is checked too.
  */
 export function reasonOf(thrown: unknown): string {
   return thrown instanceof Error || isNativeError(thrown) ? thrown.message : String(thrown)

@@ -19,8 +19,8 @@ import {
 import { parseCases } from './parse-cases.ts'
 
 /**
- * Runs a case through a client session and checks its expectations. The store must be empty and have no other writers,
- * and is left empty. Writes are expected to get consecutive revisions, unless `hasGaps` is set.
+ * Runs a test case through a client session, checks the results, and then empties the store again. The store must start
+ * out empty and have no other writers. Set `hasGaps` if the store does not assign consecutive revisions to writes.
  */
 export async function checkOnSession(session: Session, one: Case, { hasGaps = false } = {}): Promise<void> {
   const pageSize = isLarge(one) ? 1 : 1_000

@@ -5,7 +5,7 @@ import { runCommand } from '../support/commands.ts'
 
 export const ROOT = fileURLToPath(new URL('../../', import.meta.url))
 
-/** Paths that are absent from a fresh clone, because they are created by an install, the build or users. */
+/** Paths that are absent from a fresh clone, because they are created by installing, building or running Decree. */
 const GENERATED_PATHS = new Set(['dist', 'dist.next', 'data', join('proto', 'gen')])
 
 /** Environment variables that npm sets for scripts. A nested npm would interpret them as options. */

@@ -71,8 +71,8 @@ export class RestingTicks {
 
   #tick(engine: Engine): void {
     const { now } = this.#world.schedule
-    // Two ticks at the same instant normally mean that the node deferred the first one. Ticks also pile up while the
-    // process is paused, which is not the node's fault. We recognize that case by the overdue timer, and ignore it.
+    // Two ticks at the same instant normally mean that the node deferred the first one. Skip the check if the timer is
+    // overdue, because the ticks then piled up while the process was paused, through no fault of the node.
     if (now === this.#tickedAt && now <= this.#timerDueAt) {
       this.#world.witness.saw('tick postponed')
       if (this.#urgent !== null) this.#fail(`deferred the tick for its ${this.#urgent}`)

@@ -19,15 +19,16 @@ export interface Step {
 }
 
 /**
- * A transaction whose nested transactions have been flattened, because Decree programs cannot recurse.
+ * An etcd transaction, flattened into lists of conditions and steps. Flattening is needed because etcd transactions can
+ * nest, but Decree programs cannot recurse.
  *
  * Branches are numbered. Branch 0 is the top level and is always taken. Condition `i` leads to branch `2i+1` on success
  * and to branch `2i+2` on failure.
  */
 export interface Plan {
   /**
-   * The comparisons of the transaction and of each nested transaction, encoded as the programs' `$conditions`
-   * parameter.
+   * The comparisons of the transaction and of each nested transaction. The programs in txn-programs.ts receive this
+   * list as `$conditions`.
    */
   readonly conditions: readonly Input[]
   /** The operations of all branches, in the order of the request. */
@@ -99,7 +100,7 @@ export function encodeStep({ operation, keys, branch }: Step, returned: ReturnMo
     }
     case 'requestDeleteRange': {
       const { prevKv } = operation.value
-      // Even in `none` mode, the program must scan the range to count the deleted keys.
+      // A delete must scan the range to count the deleted keys, even in `none` mode, which returns no entries.
       const bound = prevKv && returned === 'few' ? scanMax : null
       return { ...common, does: 'delete', limit: wanted(prevKv ? Infinity : 0), scanMax: bound }
     }

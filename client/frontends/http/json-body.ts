@@ -17,7 +17,7 @@ declare module 'fastify' {
 /** A strict UTF-8 decoder. It preserves a leading byte order mark, which is part of the client's text. */
 const UTF8 = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true })
 
-/** The media type of a request's body; empty if it has none. */
+/** Returns the media type of a request's body, or an empty string if there is no `Content-Type` header. */
 export function bodyType({ headers }: { readonly headers: IncomingHttpHeaders }): string {
   return (headers['content-type'] ?? '').replace(/;.*/s, '').trim().toLowerCase()
 }
@@ -31,9 +31,11 @@ export function mayBeJson(type: string): boolean {
 }
 
 /**
- * Parses a request body, or returns undefined if it is empty. Unlike `JSON.parse`, it preserves large ints. Invalid
- * UTF-8 is rejected, because replacement characters would silently alter the text. `advice` is appended to the error
- * for invalid JSON. `valueDepth` is the depth at which the body contains values for the store; see `parseEncoding`.
+ * Parses a request body as JSON, without rounding large ints as `JSON.parse` would. Returns undefined for an empty
+ * body. Rejects invalid UTF-8, because replacement characters would silently alter the text.
+ *
+ * `valueDepth` is the nesting level at which the body contains Decree values (see `parseEncoding`). If the JSON is
+ * invalid, `advice` is appended to the error message.
  */
 export function parseBody(body: Uint8Array, valueDepth = Number.POSITIVE_INFINITY, advice = ''): Parsed | undefined {
   if (body.length === 0) return undefined
@@ -73,8 +75,8 @@ const COLON = 0x3a
  * Checks whether a JSON text has too many elements or is nested too deeply. Returns the problem as a sentence fragment,
  * or undefined if there is none. The text need not be valid JSON.
  *
- * Even a body well below the size limit can contain millions of numbers or lists, and parsing them would block all
- * other requests.
+ * Limiting the body's size is not enough, because a body well below that limit can still contain millions of numbers or
+ * lists. Parsing them would block all other requests.
  */
 export function shapeProblem(text: Uint8Array): string | undefined {
   let depth = 0

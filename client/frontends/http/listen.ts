@@ -13,9 +13,9 @@ const UNAVAILABLE_ADDRESS_CODES: ReadonlySet<unknown> = new Set(['EADDRNOTAVAIL'
 /**
  * Listens on `address` (`host:port`).
  *
- * `localhost` often resolves to both an IPv4 and an IPv6 address, and browsers may use either, so we listen on both.
- * Fastify could do this itself, but it would create a second server that lacks our certificate checks and most of our
- * limits.
+ * `localhost` often resolves to both an IPv4 and an IPv6 address. Browsers may use either, so this function listens on
+ * both. Fastify's built-in support for this is unsuitable, because it creates a second server without the main server's
+ * certificate checks and without most of its limits.
  */
 export async function listen(app: FastifyInstance, address: string, log: ServingLog): Promise<void> {
   const host = hostOf(address)

@@ -37,8 +37,8 @@ export class EtcdClient {
   #token = ''
 
   /**
-   * `patienceMs` is how long to keep retrying a failed request. If etcd has never responded, the client gives up
-   * sooner, after trying each member once.
+   * `patienceMs` is how long to keep retrying a failed request. However, if no etcd member has responded yet, the
+   * client tries each member only once.
    */
   constructor(url: EtcdUrl, patienceMs: number) {
     this.#url = url
