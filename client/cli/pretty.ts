@@ -56,8 +56,8 @@ export function prettyJson(value: WireValue | undefined, { columns, hasColours }
 }
 
 /**
- * Whether the program contains `return` with a value. The source must be checked because the response looks the same
- * whether a program returns null or returns nothing.
+ * Whether the program contains `return` with a value. Only the source can tell us, because `return null;` and `return;`
+ * produce the same response.
  */
 function returnsValue(text: string): boolean {
   const spans = highlight(text).filter(({ look }) => look !== 'comment')
@@ -70,8 +70,8 @@ function returnsValue(text: string): boolean {
 const INDENT = '  '
 
 /**
- * Formats a value, with one line per element if a list or map is too wide. `used` is the number of columns already
- * occupied on the first line.
+ * Formats a value. A list or map that does not fit in `columns` is split, with each element on a new line. `used` is
+ * the number of columns already occupied on the first line.
  */
 function formatIndented(value: WireValue | undefined, columns: number, used: number): string {
   const flat = formatValue(value, 'spaced')
@@ -80,8 +80,8 @@ function formatIndented(value: WireValue | undefined, columns: number, used: num
     label + formatIndented(item, columns - INDENT.length, label.length + 1)
   const items = asList(value)?.map((item) => element(item))
   if (items !== undefined) return group('[]', items)
-  // Print a map with one field per line. Keep all other values on one line, including byte strings (`{"$bytes": "…"}`).
-  // A map whose first key is `$bytes` also stays on one line.
+  // Apart from lists, only maps are split across lines. A byte string is printed as `{"$bytes": "…"}` but stays on one
+  // line, and so does a map whose first key is `$bytes`.
   const pairs = asPairs(value)
   if (pairs === undefined || pairs[0]?.key === '$bytes') return flat
   const fields = pairs.map((pair) => element(pair.value, `${quoted(pair.key)}: `))

@@ -24,7 +24,7 @@ interface NamedProgram extends DecodedText {
 
 type FormatResult = (NamedProgram & { readonly formatted: string }) | (NamedProgram & { readonly error: DecreeError })
 
-/** Prints an explanation of the program. Returns the exit status: 1 if it does not compile. */
+/** Prints an explanation of the program. Returns exit status 0 if the program compiles, and 1 otherwise. */
 export async function explainCommand(text: string, json: boolean, output: Output): Promise<0 | 1> {
   try {
     const explanation = await explain(text)
@@ -40,7 +40,7 @@ export async function explainCommand(text: string, json: boolean, output: Output
 /**
  * Formats programs and prints the result. `--write` updates the files in place instead, and `--check` only lists the
  * unformatted files. Returns exit status 1 if a program is invalid or if `--check` finds an unformatted file. Throws
- * `UsageError`.
+ * `UsageError` if the arguments conflict, or if a file cannot be read or written.
  */
 export async function formatCommand(
   files: readonly string[],

@@ -32,14 +32,17 @@ export async function readEntryAt(
   return entries[0]
 }
 
-/** Reads the first page of a scan at a revision. Large values can make the page shorter than `limit`. */
+/**
+ * Reads one page of entries as they were at revision `options.at` (by default, the current revision). If the values are
+ * large, the page may hold fewer than `limit` entries even though more follow.
+ */
 export function readPageAt(session: Executor, prefix: string, options: ScanOptions | KeysOptions): Promise<RowsPage> {
   const { limit = LIMITS.pageEntriesMax, reverse = false, keysOnly = false } = options
   const ranges = [rangeOf(prefix, options)]
   return readAt(session, { ranges, limit: Math.min(limit, LIMITS.pageEntriesMax), reverse, keysOnly }, options)
 }
 
-/** Scans a prefix page by page. All pages show the same state as the first one. */
+/** Scans a prefix page by page. All pages are read at the same revision, so they form a consistent snapshot. */
 export async function* scanAt(
   readPage: (options: ScanOptions | KeysOptions) => Promise<RowsPage>,
   options: ScanOptions | KeysOptions,
@@ -94,8 +97,8 @@ async function readAt(
 }
 
 /**
- * Converts a scan's prefix-relative bounds to an absolute key range. To exclude `after`, the range starts at that key
- * followed by U+0000, which is the next possible string.
+ * Converts a scan's prefix-relative bounds to an absolute key range. A range includes its start, but the scan must skip
+ * `after`. A forward scan therefore starts at `after + "\0"`, which is the next possible string.
  */
 function rangeOf(prefix: string, { from = '', to, after = '', reverse = false }: Bounds): KeyRange {
   for (const [name, text] of Object.entries({ 'the prefix': prefix, from, to: to ?? '', after })) {

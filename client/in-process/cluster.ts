@@ -10,17 +10,22 @@ export interface ClusterNode {
   readonly isRunning: boolean
   /** Whether `isolate` has cut the node off from the others. */
   readonly isIsolated: boolean
-  /** The node's status, or null if the node is not running. `hash: true` adds a hash of its whole state. */
+  /**
+   * Resolves with the node's status, or with null if the node is not running. With `hash: true`, the status includes a
+   * hash of the node's entire state.
+   */
   status(options?: { readonly hash?: boolean }): Promise<NodeStatus | null>
   /**
-   * Stops the node cleanly: it hands off leadership if it is the leader, and responds to pending requests where it can.
-   * Does nothing if the node is not running.
+   * Stops the node cleanly. A leader first hands off leadership, and pending requests are answered where possible. Does
+   * nothing if the node is not running.
    */
   stop(): Promise<void>
   /**
-   * Simulates a crash: the node's connections break immediately. In-memory data is truncated to what was synced. A
-   * directory or custom storage keeps every completed write, because the operating system keeps running. Does nothing
-   * if the node is not running. Resolves when the node's timers have finished, within about a second.
+   * Simulates a crash: the node's connections break immediately. Does nothing if the node is not running. Resolves when
+   * the node's timers have finished, within about a second.
+   *
+   * In-memory storage behaves like a disk in a power failure, and loses the writes that were not synced. A directory or
+   * custom storage keeps every completed write, because the operating system keeps running.
    */
   kill(): Promise<void>
   /**
@@ -44,7 +49,7 @@ export const ClusterNode: abstract new (...args: never) => ClusterNode = LocalNo
 export interface Cluster extends AsyncDisposable {
   /** All nodes that have not been removed, whether running or stopped. */
   readonly nodes: readonly ClusterNode[]
-  /** Deploys, lists and removes stored modules, as in `decree/admin`. */
+  /** Deploys, lists and removes stored modules. The methods are the same as those in `decree/admin`. */
   readonly modules: AdminModules
   /**
    * Connects to the cluster. Retries, redirects and exactly-once execution work as with `connect` over the network.
@@ -63,24 +68,34 @@ export interface Cluster extends AsyncDisposable {
    * Advances the cluster's clock, so that a test need not wait for keys to expire. Resolves when the expired keys have
    * been deleted. Call timeouts, elections and the process's clock are unaffected.
    *
-   * Throws `DecreeError`: `invalid_argument`; `timeout` if no node can delete keys within ten seconds; `closed`.
+   * Throws `DecreeError`:
+   *
+   * - `invalid_argument` if `ms` is negative, is not an integer, or exceeds ten years.
+   * - `timeout` if the expired keys are not deleted within ten seconds.
+   * - `closed` if the cluster is closed.
    */
   advance(ms: number): Promise<void>
   /**
    * Starts a new node and makes it a member. Resolves when the change is complete. Membership changes run one at a
    * time.
    *
-   * Throws `DecreeError`: `invalid_argument` if the cluster already has 9 nodes or no majority is running; `timeout` if
-   * the change is not complete after `timeoutMs` (default 10,000), in which case the new node is stopped; `closed`.
+   * Throws `DecreeError`:
+   *
+   * - `invalid_argument` if the cluster already has 9 nodes, or if no majority is running.
+   * - `timeout` if the change is not complete after `timeoutMs` (default 10,000). The new node is then stopped.
+   * - `closed` if the cluster is closed.
    */
   add(options?: { readonly timeoutMs?: number }): Promise<ClusterNode>
   /**
-   * Removes a member, running or not, and stops it. Resolves when the change is complete. The node cannot be restarted.
-   * Its directory, if any, is kept but no longer used.
+   * Removes a member, and stops it if it is running. Resolves when the change is complete. The node cannot be
+   * restarted. Its directory, if any, is kept but no longer used.
    *
-   * Throws `DecreeError`: `invalid_argument` for the last node, for a node that is not in this cluster, or if no
-   * majority of the remaining nodes is running; `timeout` if the change is not complete after `timeoutMs` (default
-   * 10,000); `closed`.
+   * Throws `DecreeError`:
+   *
+   * - `invalid_argument` if `node` is the only member or is not in this cluster, or if no majority of the remaining
+   *   nodes is running.
+   * - `timeout` if the change is not complete after `timeoutMs` (default 10,000).
+   * - `closed` if the cluster is closed.
    */
   remove(node: ClusterNode, options?: { readonly timeoutMs?: number }): Promise<void>
   /**

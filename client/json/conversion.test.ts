@@ -29,8 +29,9 @@ function outcomeOf(parse: () => unknown): string {
 }
 
 /**
- * Asserts that `parseEncoding` produces the same bytes or error as `parseValue` followed by `encodeValue`. Also asserts
- * that `parseEncoding` uses its fast path for every storable list or object.
+ * Asserts that `parseEncoding` produces the same bytes or error as `parseValue` followed by `encodeValue`. If `text` is
+ * an array or object that encodes without error, `parseEncoding` must also take its fast path, which returns an
+ * `EncodedValue`.
  */
 function expectSameOutcome(text: string): void {
   const expected = outcomeOf(() => parseValue(text))

@@ -35,7 +35,10 @@ export interface Bounds {
   readonly from?: string | undefined
   /** Exclusive upper bound on the part of the key after the prefix. */
   readonly to?: string | undefined
-  /** Start after this key (before it, with `reverse`). The key need not exist. Default: start at the first key. */
+  /**
+   * Return only the keys that follow this key in scan order: greater keys, or smaller keys if `reverse` is set. This is
+   * a full key, including the prefix, and it need not exist.
+   */
   readonly after?: string | undefined
   /** Scan in descending key order. */
   readonly reverse?: boolean | undefined
@@ -75,8 +78,8 @@ export interface FoundEntry {
 }
 
 /**
- * One page of a scan: the consecutive entries that follow the key `after`, all read from the same snapshot. Only the
- * last page can contain fewer than `asked` entries.
+ * One page of a scan: consecutive entries, all read from the same snapshot. The page starts just past the key `after`,
+ * or at the start of the range if `after` is null. Only the last page can contain fewer than `asked` entries.
  */
 export interface Page extends State {
   readonly after: string | null
@@ -91,8 +94,8 @@ function isBounded({ from, to, reverse }: Bounds): boolean {
 }
 
 /**
- * Builds the program that fetches one page. With `keysOnly`, the program returns null for every value. With `includeExpiry`,
- * it also returns expiry times.
+ * Builds the program that fetches one page. With `keysOnly`, the program replaces each entry's value with null. With
+ * `includeExpiry`, the program also returns the entries' expiry times.
  */
 export function pageText(range: ScanRange | KeysRange, includeExpiry = false): string {
   const scan = isBounded(range)
@@ -151,9 +154,11 @@ export function checkRange(prefix: unknown, { from, to, after, reverse, limit }:
 }
 
 /**
- * Scans a prefix page by page. The page size shrinks if a page exceeds a program limit or the entries are large. `text`
- * is the program that fetches one page, and must return the entries, their revisions and, optionally, their expiry
- * times.
+ * Scans a prefix page by page. Requests fewer entries per page if the entries are large, or if a request fails with
+ * `limit_exceeded`.
+ *
+ * `text` is the program that fetches one page. It must return the entries and their revisions, and may also return
+ * their expiry times.
  */
 export async function* scanPages(
   request: Request,
@@ -182,8 +187,8 @@ export async function* scanPages(
         if (fallback === undefined) throw error
         ;[program, fallback] = [fallback, undefined]
       }
-      // Retry with a smaller page. The page size limit (`sizeMax`) doubles after each successful page, because later
-      // entries may be smaller.
+      // Retry with a smaller page. Later entries may be smaller, so the reduction is temporary: each successful page
+      // doubles `sizeMax`.
       sizeMax = Math.max(1, Math.floor(asked / 4))
       size = sizeMax
       continue

@@ -22,10 +22,7 @@ export class JsonPieces {
   /** The nesting depth at which the input is split: 0 for a sequence of values, or 1 for an array or object. */
   readonly #level: 0 | 1
   #text = ''
-  /**
-   * `#start` is the offset at which the current piece begins, and `#line` is its line number. `#at` is the scan
-   * position.
-   */
+  /** The current piece begins at this offset in `#text`, on line `#line`. It has been scanned up to offset `#at`. */
   #start = 0
   #at = 0
   #line = 1

@@ -21,9 +21,9 @@ export function compareValues(left: Value, right: Value, at: number, spend: Spen
 }
 
 /**
- * Compares two strings by code point, and reports the cost in bytes to `weigh`. Strings that differ near the start are
- * cheap to compare. If the strings share a long prefix, the cost of a full comparison is reported before that
- * comparison runs.
+ * Compares two strings by code point, and reports the cost in bytes to `weigh`. Strings that differ near the start cost
+ * little. Strings with a long common prefix are charged for a full comparison in advance, so that `weigh` can throw
+ * before the work is done.
  */
 export function compareStrings(left: string, right: string, weigh: (weight: number) => void): number {
   const shorter = Math.min(left.length, right.length)

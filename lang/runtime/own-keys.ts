@@ -1,6 +1,6 @@
 import { compareKeys } from '../values.ts'
 
-/** A sorted list of keys. New keys are merged in on the next read. */
+/** A set of keys that can be listed in order. Newly added keys are not sorted until `sorted` is called. */
 export class OwnKeys {
   #sorted: string[]
   #added: string[] = []
@@ -14,7 +14,7 @@ export class OwnKeys {
     this.#added.push(key)
   }
 
-  /** All keys, sorted and without duplicates. The array is valid until the next call. */
+  /** Returns all keys, sorted and without duplicates. The next call to `sorted` may modify the returned array. */
   sorted(): readonly string[] {
     if (this.#added.length > INSERTED_MAX) {
       const all = this.#sorted.concat(this.#added.sort(compareKeys)).sort(compareKeys)

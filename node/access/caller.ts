@@ -14,7 +14,7 @@ export interface Caller {
 /** The caller for network requests that carry no access token. */
 export const ANONYMOUS: Caller = { secret: '', hash: '' }
 
-/** The maximum number of cached callers. This is enough for all clients of one node. */
+/** The maximum number of cached callers. A node is not expected to see this many different tokens. */
 const CACHED_CALLERS_MAX = 1_000
 
 /** Callers cached by secret, to avoid hashing the token on every request. */
@@ -54,7 +54,7 @@ export interface Holder {
   /** The name of the token; empty if the cluster has no tokens. */
   readonly name: string
   readonly isAdmin: boolean
-  /** Restricts access to data; undefined if access is unrestricted. */
+  /** Checks which data the caller may access. Undefined if the caller may access everything. */
   readonly guard: TokenGuard | undefined
 }
 

@@ -20,5 +20,5 @@ export function requestUnits(bytes: number): number {
 /** The fixed cost of reading, executing and answering a request. */
 const REQUEST_UNITS = 64
 
-/** The additional cost of rejecting a request. */
+/** The cost of rejecting a request. It is charged on top of the request's `requestUnits`. */
 export const REFUSAL_UNITS = 1_000

@@ -5,9 +5,9 @@ import { type ApiHandler, submitTo } from './handler.ts'
 import { STOPPING, timeoutMs } from './requests.ts'
 
 /**
- * Submits a unary call's request in a separate session, and calls `answer` once with the response. If the deadline
- * passes first, the response is a `timeout` error with the outcome `unknown`. If the client disconnects first, `answer`
- * is not called. `allowedMs` is the client's timeout, or 0 if none was set.
+ * Submits a unary call's request as the only request of `session`, and calls `answer` once with the response. If the
+ * deadline passes first, the response is a `timeout` error with the outcome `unknown`. If the client disconnects first,
+ * `answer` is not called. `allowedMs` is the client's timeout, or 0 if none was set.
  */
 export function submitOnce(
   call: ServerUnaryCall<Buffer, unknown>,

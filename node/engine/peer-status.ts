@@ -16,9 +16,12 @@ interface Sources {
   readonly watching: Watching
 }
 
-/** Upper limit on the cluster uptime (time since the last outage) that a node reports to its peers, in ms. */
+/**
+ * A node tells its peers how long the cluster has been available without an outage. Longer times are capped at this
+ * value.
+ */
 const REPORTED_UPTIME_MS_MAX = 3_600_000
-/** A live member is expected to respond to a ping within this many ms. */
+/** How long after startup this node waits for a member's first ping response before it considers the member offline. */
 const PING_TIMEOUT_MS = 2_000
 
 /** The status that members exchange in their ping responses. */
@@ -41,8 +44,8 @@ export class PeerStatusExchange {
   }
 
   /**
-   * Returns the status that this node adds to its ping responses. `state` is null if the consensus state is
-   * unavailable.
+   * Returns the status that this node adds to its ping responses. Pass null for `state` if the node has no consensus
+   * state, or if the state may be stale.
    */
   localStatus(state: Core['state'] | null): PeerReport {
     const { capacity, time, watching } = this.#sources
@@ -57,7 +60,7 @@ export class PeerStatusExchange {
     }
   }
 
-  /** Handles a peer's ping response. A missing field means that the peer's version does not support it. */
+  /** Handles a peer's ping response. A peer that runs an older version omits the fields that were added later. */
   onPong(response: PingMessage): void {
     const { from, shortage = '', level = 0, localAdmin = '', watched, servedMs = 0, sentAtUs } = response
     const { access, capacity, comparison, time, watching } = this.#sources
@@ -73,8 +76,8 @@ export class PeerStatusExchange {
    * Returns a member whose feature level is below `level` or is not known yet, or null if all members support `level`.
    * The check is needed because a member stops when it encounters an unsupported feature.
    *
-   * If a member has not responded since startup, it is eventually reported with `isAway` set. Clients may then use the
-   * feature anyway, so that a single offline member cannot block it indefinitely.
+   * One offline member must not block a feature indefinitely. If a member's level is still unknown `PING_TIMEOUT_MS`
+   * after this node started, the result has `isAway` set, and clients may use the feature anyway.
    */
   findMemberBelow(level: number, config: Config, nowMs: number): LaggingMember | null {
     const members = membersAndLearner(config)

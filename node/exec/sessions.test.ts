@@ -196,7 +196,8 @@ test('an idle leader drops client sessions after an hour, and one-request sessio
   const expired = cluster.run(session, 1, 'put b B')
   cluster.confirm()
   expect(expired.responses).toMatchObject([{ code: 'session_expired' }])
-  // An expired one-request session is implicitly reopened, so this very late duplicate is executed again.
+  // `l1` is a one-request session, which its request opens implicitly. Now that the session has been dropped, a
+  // duplicate looks like a new request and is executed again.
   const late = cluster.run('l1', 1, 'append a x')
   cluster.decree()
   expect(late.responses).toMatchObject([{ type: 'committed' }])

@@ -17,7 +17,7 @@ const HIDDEN_FIELDS = new Set(['level', 'time', 'pid', 'hostname', 'node', 'msg'
 const LEVEL = /^\{"level":(\d+)/
 
 /**
- * Opens the log of a server, which goes to standard output, one line per event.
+ * Creates a server's logger. The logger writes one line per event to standard output.
  *
  * In the `json` format, each line is an object with `level` (pino's numbers: 30 info, 40 warn, 50 error, 60 fatal),
  * `time` (ms since 1970), `node` (the node's address), `msg` and the event's fields. In the `pretty` format, each line
@@ -25,8 +25,8 @@ const LEVEL = /^\{"level":(\d+)/
  *
  * With `prioritized`, each line begins with its priority, for systemd's journal.
  *
- * Writing is synchronous, so that the last lines before a crash are not lost. Lines that cannot be written are dropped,
- * and their number is logged when writing works again.
+ * Writing is synchronous, so that the last lines before a crash are not lost. Lines that cannot be written are dropped.
+ * When writing works again, the logger reports how many lines it dropped.
  */
 export async function openLog(
   { address, logLevel, logFormat }: Pick<Settings, 'address' | 'logLevel' | 'logFormat'>,
@@ -68,7 +68,8 @@ export function formatLogLine({ err, ...line }: Record<string, unknown>): string
 }
 
 /**
- * Formats a log field's value, quoting it only if it would otherwise be ambiguous. Hashes are shortened to 12 digits.
+ * Formats a log field's value. The value is quoted if it is empty or contains white space, `"` or `=`. Hashes are
+ * shortened to their first 12 hex digits.
  */
 function formatValue(value: unknown): string {
   if (Array.isArray(value)) return value.map(formatValue).join(',')

@@ -2,8 +2,9 @@ import { createServer, request, type Server } from 'node:http'
 import { posix } from 'node:path'
 
 /**
- * Serves `target` under `/decree/`, like nginx with `location /decree/ { proxy_pass http://node/; }`: decodes the path,
- * removes `..` and double slashes, and re-encodes it. `keepsHost` emulates `proxy_set_header Host $http_host`.
+ * Creates a proxy that serves `target` under `/decree/`. It emulates nginx with `location /decree/ { proxy_pass
+ * http://node/; }`. Like nginx, the proxy decodes the path, removes `..` and double slashes, and encodes the path
+ * again. `keepsHost` emulates `proxy_set_header Host $http_host`.
  */
 export function proxyTo(target: string, { keepsHost = true } = {}): Server {
   return createServer((incoming, outgoing) => {

@@ -9,7 +9,9 @@ import { ProcessCluster } from '../support/cluster.ts'
 import { stopOnError } from '../support/commands.ts'
 import { type Page, ROOT } from './blocks.ts'
 
-/** The third-party packages that examples import. `@types` is included because some of them ship without types. */
+/**
+ * The third-party packages that examples import, plus `@types` for the packages that ship without type declarations.
+ */
 const PACKAGES = ['@types', 'express', 'express-session', 'keyv', 'rate-limiter-flexible', 'unstorage', 'zod']
 
 /**
@@ -23,7 +25,10 @@ export function withAddresses(text: string, addresses: readonly string[]): strin
   return text.replace(EXAMPLE_ADDRESS, (shown, n: string) => addresses[Number(n) - 1] ?? shown)
 }
 
-/** The environment for running examples: a cluster, and a folder per page in which `decree` can be imported. */
+/**
+ * The environment for running the manual's examples. It provides a cluster, and a folder for each page of the manual.
+ * Scripts in these folders can import `decree`.
+ */
 export class Stage {
   readonly cluster: ProcessCluster
   /** The client session that the test uses to run example programs and to clear the store. */
@@ -60,7 +65,7 @@ export class Stage {
     return wasRun
   }
 
-  /** Substitutes the cluster's addresses into the text. */
+  /** Replaces the manual's example addresses in `text` with the addresses of the test cluster. */
   localize(text: string): string {
     return withAddresses(text, this.cluster.addresses)
   }

@@ -52,8 +52,8 @@ export function parseDirectory(path: string): string {
 }
 
 /**
- * Parses an output path, and checks its directory before the benchmark starts. Strips the extension, because each
- * result format adds its own.
+ * Parses an output path. Throws if the directory is not writable, so that the user finds out before the benchmark runs.
+ * Returns the path without its extension, because the results are written to `.md`, `.svg` and `.json` files.
  */
 export function parseOutput(path: string): string {
   parseDirectory(dirname(path))

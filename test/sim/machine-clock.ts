@@ -8,8 +8,8 @@ const READING_LIFETIME_MS = 6_000
 export class MachineClock {
   readonly #nowMs: () => number
   /**
-   * Called just before the skew changes, so that the timestamp checker can record the old skew. The old skew still
-   * matters, because a node may already have read the clock.
+   * Called just before the skew changes. A node may already have taken a timestamp with the old skew, so the simulator
+   * must allow for that skew when it checks decree timestamps.
    */
   readonly #beforeChange: () => void
   #aheadMs = 0
@@ -31,7 +31,10 @@ export class MachineClock {
     this.#aheadMs = ms
   }
 
-  /** The largest recent skew. Other members may still be using a clock reading taken with that skew. */
+  /**
+   * The largest skew during the last `READING_LIFETIME_MS`. Past skews matter because other members may still be using
+   * an earlier reading of this clock.
+   */
   get recentSkewMsMax(): number {
     const sinceMs = this.#nowMs() - READING_LIFETIME_MS
     const remembered = this.#pastSkews.filter(({ untilMs }) => untilMs >= sinceMs)

@@ -25,8 +25,8 @@ const SKIP_FINAL_HASH_CHECK: Edit = {
 }
 
 /**
- * Deliberate bugs that can lose, duplicate or reorder data. The simulator must detect every one. Each is applied to a
- * temporary copy of the build, so Decree itself never contains them.
+ * Deliberate bugs that can lose, duplicate or reorder data. The simulator must detect every one. Each bug is applied
+ * only to a temporary copy of the build.
  */
 export const MUTANTS: readonly Mutant[] = [
   mutant('A1 without the slot', 'node/core/rules.ts', ' || (accepted !== null && accepted.slot > slot)', ''),
@@ -182,7 +182,8 @@ export const MUTANTS: readonly Mutant[] = [
     'Math.floor(config.members.length / 2)',
   ),
   {
-    // This bug needs two nodes that lack the same chosen decree, which is impossible in a three-node cluster.
+    // This bug shows up only if two nodes lack the same chosen decree. A chosen decree is on a majority of the nodes,
+    // so three nodes are not enough.
     nodes: 5,
     ...mutant(
       'sync ends at applied',

@@ -13,9 +13,9 @@ export type ReplInput =
   | { readonly command: ReplCommand }
 
 export interface Reader {
-  /** Prompts for the next input. Returns undefined at the end of input. */
+  /** Prompts for the next program, expression or command. Resolves with undefined at the end of the input. */
   next(): Promise<ReplInput | undefined>
-  /** Signals end of input, including to a pending `next` call. */
+  /** Ends the input. If a `next` call is waiting for input, it stops waiting. */
   end(): void
   close(): void
 }
@@ -26,7 +26,7 @@ export interface Reader {
  * expressions are recognized only on a terminal. In piped input, `get "a"` is treated as a program.
  */
 export async function completedInput(text: string, isTerminal: boolean): Promise<ReplInput | undefined> {
-  // The parser is loaded on first use, because other commands start faster without it.
+  // Import the parser only when it is needed, because a static import would slow down the startup of every CLI command.
   if (isTerminal && (await import('./expression.ts')).isExpression(text)) return { expression: text }
   const [program, line] = splitLastLine(text)
   return line.trim() === '' && findUnclosedConstruct(program) === undefined ? { program } : undefined

@@ -25,7 +25,7 @@ export function clockText(timeMs: number): string {
   return new Date(timeMs).toLocaleTimeString('en-GB')
 }
 
-/** Formats a date and time in the browser's time zone, such as `2027-06-30 14:05:09`. */
+/** Formats a date and time, such as `2027-06-30 14:05:09`. Uses the browser's time zone. */
 export function timeText(timeMs: number): string {
   // The Swedish locale formats dates as ISO 8601.
   return `${new Date(timeMs).toLocaleDateString('sv-SE')} ${clockText(timeMs)}`

@@ -47,7 +47,8 @@ export function buildRangeResponse(
   const more = limit > 0n && (hasFilters(request) ? BigInt(kvs.length) : count) > limit
   const direction = sortOrder === SortOrder.DESCEND ? -1 : 1
   const order = ORDERS[sortTarget]
-  // The sort is stable, so ties stay in ascending key order even in a descending sort.
+  // `kvs` is already ordered by key, and `sort` is stable. Entries that tie therefore stay in ascending key order, even
+  // in a descending sort.
   if (order !== undefined) kvs.sort((one, other) => direction * order(one, other))
   if (limit > 0n) kvs = kvs.slice(0, Number(limit))
   return { kvs: keysOnly ? kvs.map((entry) => ({ ...entry, value: Buffer.alloc(0) })) : kvs, more, count }

@@ -5,13 +5,16 @@ import { EtcdWatch } from './watch.ts'
 import { ALL_WATCHES, Outbox, rejection, watchResponse } from './watch-responses.ts'
 
 /**
- * The interval between progress notifications for idle watches that set `progress_notify`. etcd's default is ten
- * minutes.
+ * How often an idle watch receives a progress notification, if the client set `progress_notify`. For comparison, etcd
+ * sends one only every ten minutes by default.
  */
 const PROGRESS_MS = 5_000
 const PROGRESS_RETRY_MS = 50
 
-/** Creates the Watch service. `hasHistory` is false for a server backed by PostgreSQL. */
+/**
+ * Creates the Watch service. `hasHistory` says whether the server keeps the previous values of keys. A server backed by
+ * PostgreSQL does not.
+ */
 export const watches = (hasHistory: boolean): ServiceHandlers<typeof WatchDefinition> => ({
   watch: (call, requests, send) =>
     withSession({ ...call, timeoutMs: Number.POSITIVE_INFINITY }, (pooled) =>
@@ -112,8 +115,9 @@ class WatchStream {
   }
 
   /**
-   * Responds to a progress request with the node's current revision. The response applies to all watches on the stream,
-   * so it is postponed while any watch lags behind that revision or starts after it.
+   * Responds to a progress request with the node's current revision. One response covers all watches on the stream, so
+   * they must all be at that revision. If a watch lags behind or starts at a future revision, the response is
+   * postponed.
    */
   #reportProgress(): void {
     if (this.#call.signal.aborted) return

@@ -114,7 +114,9 @@ function constantComparison({ left, operator, right, at }: Comparison, { scope, 
   })
 }
 
-/** Detects a division of int literals that truncates, as in `price * (90 / 100)`. */
+/**
+ * Detects a lost remainder when one int literal is divided by another. For example, `price * (90 / 100)` is always 0.
+ */
 function integerDivision({ first, terms: [next] }: Product, context: Context): void {
   if (next?.operator !== '/' || first.type !== 'literal' || next.operand.type !== 'literal') return
   const { slot } = next.operand

@@ -41,7 +41,10 @@ export class Gate {
     await once(this.#server, 'listening')
   }
 
-  /** Applies a change in network conditions to the connections that `other` has opened. */
+  /**
+   * Call this when the network conditions between the gate's node and `other` change. Updates the connections that
+   * `other` has opened to the node.
+   */
   changed(other: Party): void {
     for (const connection of this.#connections) if (connection.party === other) connection.update()
   }
