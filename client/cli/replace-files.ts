@@ -51,7 +51,8 @@ function writePartial(partial: string, { content, mode }: NewFile, place: string
   const earlier = statSync(place, { throwIfNoEntry: false })
   const fd = openSync(partial, 'wx', mode)
   try {
-    // Preserve the file's owner, so that an unprivileged server can still read a key that root has renewed.
+    // Preserve the file's owner. If root renews a TLS key, an unprivileged server must still be able to read the new
+    // file.
     if (earlier !== undefined && process.getuid?.() === 0) fchownSync(fd, earlier.uid, earlier.gid)
     if (earlier !== undefined && mode === undefined) fchmodSync(fd, earlier.mode)
     writeFileSync(fd, content)

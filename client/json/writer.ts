@@ -90,8 +90,8 @@ export class JsonWriter extends Output {
   }
 
   /**
-   * If the map key written at offset `key` is `"$bytes"`, escapes its `$`, so that the map is not parsed back as a
-   * bytes value.
+   * Prevents a map whose only key is `"$bytes"` from being parsed back as a bytes value, by escaping the `$`. Other
+   * keys are left unchanged. `key` is the offset of the map key in the output.
    */
   #escapeBytesKey(key: number): void {
     if (!BYTES_KEY.every((byte, index) => byte === this.bytes[key + index])) return
@@ -173,7 +173,10 @@ const DELETE = 0x7f
 
 const BYTES_KEY = [...Buffer.from('"$bytes"')]
 const ESCAPED_DOLLAR = '\\u0024'
-/** The JSON form of each character up to and including the backslash, indexed by character code. */
+/**
+ * How each character is written inside a JSON string, indexed by character code. The table ends at 0x5C, the backslash,
+ * because JSON requires no escapes for higher codes.
+ */
 const ESCAPES = Array.from({ length: BACKSLASH + 1 }, (_, code) =>
   JSON.stringify(String.fromCharCode(code)).slice(1, -1),
 )

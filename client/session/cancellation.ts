@@ -2,8 +2,8 @@
 const callbacksBySignal = new WeakMap<AbortSignal, Set<() => void>>()
 
 /**
- * Calls `cancel` once when the signal fires, and returns a function that unregisters it. Each signal gets a single
- * listener, because Node warns of a leak when there are more than ten.
+ * Registers `cancel` to be called when the signal fires. Returns a function that undoes the registration. All callbacks
+ * for a signal share one listener, because Node.js warns of a leak if a signal has more than ten listeners.
  */
 export function onAbort(signal: AbortSignal, cancel: () => void): () => void {
   const all = callbacksBySignal.get(signal) ?? listen(signal)

@@ -23,7 +23,10 @@ export class Link {
   #backoffMs: number = LIMITS.reconnectFirstMs
   /** The timer for the connection timeout, or for the delay before the next attempt. */
   #timer: NodeJS.Timeout | undefined
-  /** The latest rate-limit rejection from a proxy. Calls fail with it immediately until `untilMs`. */
+  /**
+   * Set when a proxy rejects a call because of a rate limit. Until `untilMs`, new calls fail with `status` without
+   * being sent.
+   */
   #rateLimit: { readonly status: Status; readonly untilMs: number } | undefined
   #shouldStayConnected = false
   #isClosed = false

@@ -11,7 +11,7 @@ export interface CheckedProgram {
   readonly facts: Facts
   /** The program's direct callees, by name. */
   readonly callees: ReadonlyMap<string, CheckedProgram>
-  /** The number of programs in the longest call chain that starts at this program. */
+  /** The length of the longest call chain that starts at this program. A program without callees has depth 1. */
   readonly depth: number
   /**
    * The total syntax tree depth along the deepest call chain: this program's own depth plus the largest `nesting` of

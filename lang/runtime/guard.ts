@@ -51,7 +51,7 @@ export function checkKnownKeys(
   }
 }
 
-/** The keys that are known before the program runs, excluding scan prefixes. */
+/** Returns the keys that the program specifies as literals or parameters. Scan prefixes do not count as keys. */
 export function fixedKeys(
   { keyUses }: Facts,
   literals: readonly Value[],

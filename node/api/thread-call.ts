@@ -29,8 +29,8 @@ export class ServedThreadCall extends PausableCall implements StreamCall {
     if (token !== '') this.metadata.set('authorization', `Bearer ${token}`)
     this.path = StoreService[method].path
     this.#port = port
-    // On a watch call, request an acknowledgement for every frame. Changes are coalesced until the acknowledgement
-    // arrives, so a busy client receives fewer updates.
+    // On a watch call, request an acknowledgement for every frame. While the watch waits for one, it combines new
+    // changes, so a busy client receives fewer frames.
     this.#ackIntervalBytes = method === 'watch' ? 0 : ACK_INTERVAL_BYTES
     this.on('error', (refusal: Refusal) => this.#finish(refusal))
     port.on('message', (message: Uint8Array | null) => {

@@ -22,7 +22,7 @@ const DIRECT_METHODS: ReadonlySet<string> = new Set(
 export interface Guard {
   /** Checks the calls that grpc-js serves. */
   readonly interceptor: ServerInterceptor
-  /** Calls `enter` if the call may be served, and otherwise rejects the call. */
+  /** Checks a call that bypasses grpc-js. Runs the callback if the call is allowed, and rejects the call otherwise. */
   enter(call: DirectCall, enter: () => void): void
 }
 
@@ -51,7 +51,7 @@ export class NodeServer extends Server {
   readonly #handlers = new Map<string, (call: DirectCall) => void>()
   #isClosed = false
 
-  /** Without `guard`, all calls are served. */
+  /** `guard` decides which calls are served. If it is omitted, the server accepts every call. */
   constructor(guard?: Guard) {
     const first: ServerInterceptor = (method, call) =>
       this.intake?.interceptor(method, call) ?? new ServerInterceptingCall(call)
@@ -65,8 +65,8 @@ export class NodeServer extends Server {
   }
 
   /**
-   * Registers a handler with grpc-js. If the method is listed in `DIRECT_METHODS`, the handler also serves direct connections.
-   * `addService` calls this function for each method.
+   * Registers a handler with grpc-js. `addService` calls this function for each method. The handlers for
+   * `DIRECT_METHODS` are also saved here, to serve the connections that bypass grpc-js.
    */
   override register: Server['register'] = (path, handler, ...more) => {
     const isNew = super.register(path, handler, ...more)

@@ -54,7 +54,7 @@ export function onAccept(step: Step, from: NodeId, message: Body<'accept'>): voi
   const isRepetition = before !== null && before.slot === slot && compareBallots(before.ballot, ballot) === 0
   if (!isRepetition) {
     // Check whether the decree that this node accepted earlier (`before`) was chosen (rules A3 and A4). A proposal for
-    // a later slot proves that some decree was chosen for `before.slot`, but not which one. We can be sure only if
+    // a later slot proves that some decree was chosen for `before.slot`. We know that it was `before.decree` only if
     // `before.ballot` is at least `origin`, the ballot in which the incoming decree was first proposed.
     const ownIsChosen = before !== null && before.slot < slot && rules.isChosenOne(before, origin)
     const holdsPrevious =

@@ -9,14 +9,14 @@ import { requestLatestDecree } from './sync.ts'
 import { compareBallots, type NodeId } from './types.ts'
 
 /**
- * The number of heartbeat rounds kept in the leader's history. The history records the latest chosen slot at the start
- * of each round, and is used to compute follower lag.
+ * How many heartbeat rounds the leader remembers. When a round starts, the leader records its latest chosen slot. It
+ * later uses these records to compute how far each follower lags.
  */
 const ROUND_HISTORY_MAX = 128
 
 /**
- * Starts a heartbeat round. Each round also confirms that this node is still the leader, which reads depend on (rule E
- * in docs/internals/protocol.md).
+ * Starts a heartbeat round. A successful round confirms that this node is still the leader. Reads depend on this
+ * confirmation (rule E in docs/internals/protocol.md).
  */
 export function beginRound(step: Step, phase: Leading): void {
   phase.round += 1
@@ -36,7 +36,7 @@ export function beginRound(step: Step, phase: Leading): void {
  */
 function updateOutdatedMembers(step: Step, phase: Leading): void {
   const { config } = step.state
-  // If the configuration has never changed, there is nothing to send. Some members may also still run Decree 0.1.0,
+  // Never send the initial configuration. Every member already has it, and some members may still run Decree 0.1.0,
   // which supports neither `config` messages nor membership changes.
   if (config.version === 1) return
   for (const [id, { configVersion }] of phase.followers) if (configVersion < config.version) sendConfig(step, id)
@@ -54,7 +54,8 @@ export function onConfirm(step: Step): void {
 }
 
 /**
- * Called on each leader tick. Starts a heartbeat round if one is due, or if reads are still waiting for one to start.
+ * Starts a heartbeat round every `heartbeatTicks`, or sooner if pending reads need a new round. The leader calls this
+ * on every tick.
  */
 export function tickRounds(step: Step, phase: Leading): void {
   if (phase.wantsRound || step.state.tick % step.options.heartbeatTicks === 0) beginRound(step, phase)

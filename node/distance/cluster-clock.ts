@@ -16,7 +16,7 @@ interface ClockSample {
    * monotonic time keeps the offset valid even if this node's wall clock jumps.
    */
   readonly baseMs: number | null
-  /** Monotonic time of the response. */
+  /** When the ping response arrived, on this node's monotonic clock. */
   readonly atMs: number
 }
 

@@ -10,23 +10,24 @@ export class Interrupted extends Error {
 }
 
 /**
- * Small entries are neither cached nor charged to the byte budget. The size threshold is the budget divided by this
- * number.
+ * An entry is small if this many values of its size would fit in the byte budget (see `Heads`). Small entries are
+ * neither cached nor charged to the budget.
  */
 const SMALL_ENTRIES_PER_BUDGET = 4_096
 /**
- * The cache is cleared when it exceeds this many entries. Writing a key evicts it, so only keys that are read but never
- * written accumulate.
+ * The cache is cleared when it exceeds this many entries. A write removes its key from the cache, so the cache fills up
+ * only with keys that are read and then not written.
  */
 const CACHED_MAX = 50_000
 
 /**
- * Reads the metadata of stored entries. Two operations use this class: expiring owned keys, and overwriting keys that
- * the caller may not read. Neither operation needs the values, so neither is charged for their size.
+ * Reads the metadata of stored entries. The executor uses this class to expire keys that have an owner, and to
+ * overwrite keys that the caller may not read. Neither operation needs the values, so neither is charged for their
+ * size.
  *
  * However, the store still verifies each row's full checksum, so reading thousands of large rows can take seconds. An
- * operation is therefore interrupted once it exceeds a byte budget. The entries read so far are cached for its next
- * attempt.
+ * operation is therefore interrupted once it exceeds a byte budget. The entries read so far are cached, so that the
+ * retry gets further.
  */
 export class Heads {
   readonly #view: ReadView
@@ -39,7 +40,8 @@ export class Heads {
   }
 
   /**
-   * Resets the read budget to `bytes` before an operation starts or is retried. At least one entry can always be read.
+   * Resets the budget to `bytes`. Call this before each attempt at an operation. The attempt can always read its first
+   * entry, even if that entry exceeds the budget.
    */
   resetBudget(bytes: number): void {
     this.#bytesLeft = bytes
@@ -48,8 +50,8 @@ export class Heads {
   }
 
   /**
-   * Returns the stored entry of a key, possibly with a placeholder instead of its value. Throws `Interrupted` if the
-   * attempt's byte budget is spent.
+   * Returns a key's stored entry. A large value is replaced with the placeholder `true`. Throws `Interrupted` if the
+   * byte budget is spent.
    */
   get(key: string): PatchEntry | undefined {
     const cached = this.#cached.get(key)

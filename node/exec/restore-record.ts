@@ -15,7 +15,7 @@ export interface Restore extends RestoreProgress {
   readonly step: number
 }
 
-/** Whether the restore is still running or still being undone. No program may run during that time. */
+/** Whether the restore is still running or is being undone. In either case, programs must not run. */
 export function isRestoreInProgress({ restored, entries, undoing }: RestoreProgress): boolean {
   return undoing ? restored > 0 : restored < entries
 }
@@ -44,7 +44,7 @@ export function latestRestore({ view, flight }: Pick<Layers, 'view' | 'flight'>)
 
 /**
  * Records a restore's progress in the batch being built. `before` is the previous progress, or null for a new restore.
- * A new restore gets a session named after `building.revision`, so the caller must first assign a new revision.
+ * For a new restore, the caller must first advance `building.revision`, because that revision becomes the session id.
  */
 export function recordRestore(building: Layer, before: Restore | null, progress: RestoreProgress): Restore {
   const session = before?.session ?? sessionName('restore', building.revision)

@@ -12,7 +12,10 @@ const PLAINTEXT_FALLBACK_MS = 2_000
 
 /** How connections are encrypted and authenticated. */
 export interface Access {
-  /** Returns the certificates for a new connection, and may throw an Error. Null disables TLS. */
+  /**
+   * A function that returns the certificates for a new connection. It may throw an Error. Set this field to null to
+   * disable TLS.
+   */
   readonly tls: (() => SecureContext) | null
   /** The access token sent with every call, if any. */
   readonly token: string | null
@@ -28,8 +31,8 @@ export interface Access {
 }
 
 /**
- * The delay between closing one connection and the next after the certificates change, in ms. Closing them one at a
- * time keeps most connections open at any moment.
+ * When the certificates change, the old connections are closed one at a time, this many ms apart. That way, most
+ * connections are open at any moment.
  */
 const RENEWAL_MS = 300
 
@@ -65,7 +68,7 @@ class NodeCredentials extends ChannelCredentials {
     return this.usesTls
   }
 
-  /** Compares by identity. gRPC shares connections between channels whose credentials are equal. */
+  /** Compares by identity, because gRPC would share connections between channels whose credentials are equal. */
   override _equals(other: ChannelCredentials): boolean {
     return other === this
   }
@@ -91,9 +94,10 @@ class NodeCredentials extends ChannelCredentials {
   }
 
   /**
-   * Returns the socket to use for a new connection to `address`, after starting TLS if it is enabled. `isAbandoned`
-   * returns whether the caller has cancelled the attempt. If so, a failed handshake neither triggers the plaintext
-   * fallback nor calls `onInsecure`.
+   * Starts TLS on a new connection to `address`, if TLS is enabled. Returns the socket to use.
+   *
+   * `isAbandoned` returns true once the caller has cancelled the attempt. A handshake that fails after cancellation
+   * neither triggers the plaintext fallback nor calls `onInsecure`.
    */
   async secure(address: string, socket: Socket, isAbandoned = () => false): Promise<Socket> {
     const { tls, isTlsOptional = false, onInsecure } = this.#access
@@ -149,8 +153,8 @@ export function credentialsFor(access: Access): ChannelCredentials {
 }
 
 /**
- * Closes the connections that were opened with outdated certificates, which forces both ends to authenticate again. The
- * current certificates come from `Access.tls`.
+ * Closes every connection whose certificates differ from those that `Access.tls` now returns. Both ends must then
+ * authenticate again.
  */
 export function renewConnections(credentials: ChannelCredentials): void {
   if (credentials instanceof NodeCredentials) credentials.renew()

@@ -26,7 +26,10 @@ function nested(before: string, open: string, middle: string, close: string, aft
   return { levels, nest: (depth) => before + open.repeat(depth) + middle + close.repeat(depth) + after }
 }
 
-/** Builds a module of `length` programs, each calling the next. `body` wraps a call expression in a program body. */
+/**
+ * Builds a module of `length` programs, each calling the next. `body` takes a call such as `p1()` and returns the body
+ * of the calling program.
+ */
 export function callChain(length: number, body: (call: string) => string): string {
   const programs = Array.from({ length }, (_, index) => {
     return `program p${index}() { ${index === length - 1 ? 'return 1;' : body(`p${index + 1}()`)} }`

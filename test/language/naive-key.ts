@@ -17,8 +17,8 @@ function stringPart(part: string): string {
 }
 
 /**
- * Encodes a number as its floor followed by its fractional part. Negative numbers are encoded as an offset from the
- * smallest int.
+ * Encodes a number as its floor followed by its fractional part. A negative floor is written as a minus sign followed
+ * by the digits of `floor + 2 ** 63`.
  */
 function numberPart(part: Value, at: number): string {
   if (!isNumber(part) || part < -(2n ** 63n) || part >= 2n ** 63n) throw new NaiveFault('invalid_key', at)

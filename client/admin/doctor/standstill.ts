@@ -126,8 +126,8 @@ const EXPLAIN: Readonly<Record<Standstill, (view: View) => FindingDraft>> = {
       nodes: up,
       observed: `Only ${up.length} of ${countText(members.length, 'member')} ${up.length === 1 ? 'is' : 'are'} running.`,
     } as const
-    // Find the members that have lost their data. Such a member's address still responds, but the node there no longer
-    // identifies itself as that member.
+    // A member has lost its data if a node responds at the member's address but does not identify itself as that
+    // member.
     const lost = members.filter(
       (member) => !up.includes(member.address) && nodeOf(view.servers, member)?.reached !== false,
     )

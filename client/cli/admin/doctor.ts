@@ -9,7 +9,7 @@ import { addressOf, clusterOf, type Define, type SharedOptions, type Streams, ti
 /** The column at which the report is wrapped. Suggested shell commands are never wrapped. */
 const COLUMNS = 100
 
-/** The list of checks to print when the cluster is healthy. */
+/** Tells the user what was checked. Printed when the cluster is healthy. */
 const CHECKED =
   'majority and leader, network between the nodes, data, clocks, versions, members, settings, disk space, ' +
   'disk speed, memory, connections'

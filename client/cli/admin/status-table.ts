@@ -21,7 +21,8 @@ const COLUMNS = ['address', 'role', 'lag', 'keys', 'in use', 'on disk', 'memory'
 const VERBOSE_COLUMNS = ['address', 'role', 'ballot', 'applied', 'complete', 'lag', 'revision', 'version', 'id']
 
 /**
- * Formats the status as a table followed by a summary, with `*` marking the leader. `isVerbose` adds internal counters.
+ * Formats the status as a table followed by a summary. The leader's row is marked with `*`. `isVerbose` adds internal
+ * counters.
  */
 export function statusTable(servers: readonly ServerStatus[], isVerbose = false): string {
   const hasHashes = servers.some((server) => server.reached && server.status.stateHash.length > 0)
@@ -71,8 +72,8 @@ function storageRow(server: ServerStatus): readonly Row[] {
 }
 
 /**
- * Returns the table row for a node's program cache statistics, or an empty list if the node has compiled no programs.
- * Usually only the leader has a row.
+ * Returns the table row for a node's program cache statistics. Returns an empty list if the node has compiled no
+ * programs, as is usual for a follower.
  */
 function cacheRow(server: ServerStatus): readonly Row[] {
   if (!server.reached || server.status.programs === undefined) return []

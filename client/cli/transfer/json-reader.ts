@@ -93,8 +93,8 @@ function push(pieces: JsonPieces, text: string, name: string): readonly JsonPiec
 }
 
 /**
- * Checks the metadata in etcdctl's output, and returns an error message if it shows a problem. `text` is the output
- * with the entries removed.
+ * Returns an error message if etcdctl's output is incomplete or malformed. `text` is the output with the entries
+ * removed.
  */
 function checkEtcdMetadata(text: string): string | undefined {
   try {
@@ -124,8 +124,8 @@ function parseRecord(
 }
 
 /**
- * Parses one `"key": value` member of a JSON object. If the member is rejected, it is written to the rejects file as
- * `[key, value]`, so that it can be imported again.
+ * Parses one `"key": value` member of a JSON object. Rejected records are saved to a file for a later import, but a
+ * member is not valid JSON on its own. The record's raw text therefore has the form `[key, value]`.
  */
 function parseMember(piece: JsonPiece, note: FieldWarner): ParsedRecord {
   const parts = splitMember(piece.text)

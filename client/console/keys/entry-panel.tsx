@@ -21,7 +21,7 @@ interface EntryPanelProps {
   readonly changes: number
 }
 
-/** Shows a key and its value, and lets the user edit or delete it. */
+/** Shows one entry, and lets the user edit the value or delete the key. */
 export function EntryPanel({ name, changes: changeCount }: EntryPanelProps) {
   /** The key's entry. It is undefined while loading, and null if the key does not exist. */
   const [entry, setEntry] = useState<WholeEntry | null | undefined>(undefined)

@@ -11,7 +11,7 @@ import { problemOf } from './problem.ts'
  * accepted the previous one.
  */
 export function sendEvents(reply: FastifyReply, pieces: AsyncIterable<string>): FastifyReply {
-  // Disable response buffering in proxies such as nginx, which would delay events.
+  // Tell proxies such as nginx not to buffer the response, because buffering would delay events.
   reply.type('text/event-stream').header('x-accel-buffering', 'no')
   return reply.send(Readable.from(pieces, { objectMode: false }))
 }
@@ -21,7 +21,10 @@ export function problemEvent(error: unknown): string {
   return `event: problem\ndata: ${JSON.stringify(problemOf(error))}\n\n`
 }
 
-/** An empty event-stream comment. Sending it flushes the response headers without waiting for the first event. */
+/**
+ * An empty comment line in the server-sent events format. Clients ignore it, so it can be sent to flush the response
+ * headers or to keep the connection alive.
+ */
 export const COMMENT = ':\n\n'
 
 /** Resolves with the watch's next batch of changes, or with undefined once the watch has ended. */
@@ -29,8 +32,10 @@ type NextBatch = () => Promise<WholeBatch | undefined>
 
 /**
  * Formats a watch as chunks of server-sent events. Each batch is read only after the client has accepted the previous
- * one. A comment is sent after `heartbeatMs` of inactivity, so that proxies and the client do not consider the
- * connection dead. An error becomes the last event.
+ * one. If the watch fails, the last event describes the error.
+ *
+ * After `heartbeatMs` of inactivity, yields `COMMENT`, so that proxies and the client do not consider the connection
+ * dead.
  */
 export async function* eventsOf(
   first: ReturnType<NextBatch>,

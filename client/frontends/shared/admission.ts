@@ -16,8 +16,8 @@ import { unary } from '../../session/unary.ts'
 export type ClusterTlsOptions = Pick<Access, 'tls' | 'isTlsOptional'>
 
 /**
- * The timeout for calls to the local node, in ms. It must be well over a second. If the node does not recognize a
- * token, it waits up to a second in case the token is new and is still being replicated.
+ * The timeout for calls to the local node, in ms. The node waits up to a second before rejecting an unknown token, in
+ * case the token is still being replicated. The timeout must therefore be well over a second.
  */
 const CALL_TIMEOUT_MS = 5_000
 

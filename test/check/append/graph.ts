@@ -1,4 +1,10 @@
-/** Kinds of edges, as bits of a mask. */
+/**
+ * The kinds of edges from operation A to operation B, as bit flags:
+ * - `WW` (write-write): B appended to a list after A did.
+ * - `WR` (write-read): B read an element that A appended.
+ * - `RW` (read-write): A read a list before B appended to it.
+ * - `REALTIME`: A finished before B began.
+ */
 export const WW = 1
 export const WR = 2
 export const RW = 4

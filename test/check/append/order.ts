@@ -126,10 +126,11 @@ function checkNeighbours(
 }
 
 /**
- * Returns the appends that took effect but were never read. They must be ordered after all appends that were read.
+ * Returns the appends that took effect but appear in no read. These must have happened after all appends that do
+ * appear.
  *
- * If a read began after an append was acknowledged, the read should have seen it. Such an append is reported as lost
- * instead of being returned.
+ * An append is lost if a read missed it despite starting after the append was acknowledged. Lost appends are reported
+ * to `findings` and left out of the result.
  *
  * `tookEffect` contains the operations whose outcome was unknown to the client but whose effects were observed.
  */

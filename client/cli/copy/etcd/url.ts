@@ -22,7 +22,10 @@ const DEFAULT_PORT = 2379
 /** The URL parameters that specify TLS files. Their names match the `etcdctl` options. */
 const TLS_NAMES = { ca: 'cacert', cert: 'cert', key: 'key' } as const
 
-/** Parses an `etcd://` or `etcds://` URL. If it is invalid, throws a `UsageError` that does not reveal the password. */
+/**
+ * Parses an `etcd://` or `etcds://` URL. Throws a `UsageError` if the URL is invalid. The error message never includes
+ * the password.
+ */
 export function parseEtcdUrl(text: string): EtcdUrl {
   const [, protocol, name, password, hosts = '', parameters = ''] = URL_PATTERN.exec(text) ?? []
   const addresses = hosts.split(',').map((host) => (/:\d+$/.test(host) ? host : `${host}:${DEFAULT_PORT}`))
