@@ -2,9 +2,9 @@ const KiB = 1024
 const MiB = 1024 * KiB
 
 /**
- * The limits of the language. Sizes are in bytes: UTF-8 for text, and the encoded size for values (see size.ts).
- * If a limit is exceeded, the error has the code `limit_exceeded` and names the limit, its bound and the requested
- * amount.
+ * The limits of the language. Sizes are in bytes. Text is measured in UTF-8, and values by their encoded size (see
+ * size.ts). Exceeding a limit causes a `limit_exceeded` error, which reports the limit's name, the maximum allowed and
+ * the amount requested.
  */
 export const limits = {
   /**
@@ -24,8 +24,8 @@ export const limits = {
   moduleBytesMax: 256 * KiB,
   moduleTokensMax: 32_000,
   /**
-   * Maximum number of exported programs in a module. This bounds the module's total size, because every exported
-   * program gets its own copy of the helpers that it calls.
+   * Maximum number of exported programs in a module. Each exported program gets its own copy of the helpers that it
+   * calls, so without this limit a module could expand far beyond the size of its source.
    */
   exportsMax: 128,
   /** Maximum length of a module or program name. Names appear in keys, messages and traces. */
@@ -43,11 +43,15 @@ export const limits = {
    */
   nestingMax: 64,
   /**
-   * Maximum nesting depth of lists and maps in a value. The generated protobuf decoders accept messages nested up to
-   * 100 levels deep. Each map takes three levels, and the frame or record that contains the value takes up to five.
+   * Maximum nesting depth of lists and maps in a value. The limit comes from the generated protobuf decoders, which
+   * accept at most 100 nested messages. Each map level needs three messages, and the enclosing frame or record needs up
+   * to five: 31 × 3 + 5 = 98.
    */
   valueNestingMax: 31,
-  /** Maximum number of elements in a list or map. Iterating over them blocks the event loop. */
+  /**
+   * Maximum number of elements in a list or map. This limits how long iterating over the elements can block the event
+   * loop.
+   */
   elementsMax: 100_000,
   /** Maximum total size of a request's parameters. They must fit into one message together with the program. */
   parametersBytesMax: 3 * MiB,
@@ -111,9 +115,11 @@ export const costs = {
   /** Reading this many bytes of a stored value costs one unit. */
   bytesReadPerUnit: 256,
   /**
-   * The cost of decoding a stored list or map, as a multiple of the cost of reading it. Nested lists and maps are
-   * decoded, and charged, one level at a time. Reading and decoding together cost 1 + 3 = 4 times the read cost, which
-   * matches what earlier releases charged. A higher weight would reject programs that those releases accepted.
+   * The cost of decoding a stored list or map, as a multiple of the cost of reading it. Each nesting level is decoded
+   * and charged separately.
+   *
+   * Earlier releases charged 4 times the read cost in total, which leaves 3 for decoding. With a higher weight,
+   * programs that ran on those releases could exceed `costMax`.
    */
   openedWeight: 3,
 } as const

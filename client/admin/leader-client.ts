@@ -20,8 +20,8 @@ import { sentence } from './words.ts'
 /** How long to wait before reporting that there is no leader. This is much longer than a normal handoff takes. */
 const LEADERLESS_MS_MAX = 1_500
 /**
- * The default time limit for retrying an admin request, in ms. Requests are retried after a temporary rejection or
- * while there is no leader. The limit is much longer than a normal election.
+ * How long to keep retrying an admin request by default, in ms. Requests are retried after a temporary rejection or
+ * while there is no leader. This limit leaves ample time for a normal election.
  */
 export const ADMIN_RETRY_MS_MAX = 10_000
 /** Pause between two requests, in ms. */
@@ -154,9 +154,10 @@ export class LeaderClient {
         const [refusal] = servers.flatMap((server) =>
           !server.reached && server.isUnauthenticated ? [`${server.address}: ${server.why}`] : [],
         )
-        // If the leader was not found because nodes rejected our credentials, report `not_allowed` instead of
-        // `unreachable`. The cluster can look healthy in this case (`standstill` is null): just after tokens are
-        // enabled, the leader rejects us while followers that have not received the tokens yet still answer.
+        // If the leader was not found because nodes rejected the client's credentials, report `not_allowed` instead of
+        // `unreachable`. This can happen even if the cluster looks healthy (`standstill` is null). Just after tokens
+        // are enabled, the leader already rejects the client, but followers still respond until they receive the
+        // tokens.
         const isLocked = standstill === 'no-access' || standstill === null
         const lock = isLocked ? refusal : undefined
         const code = lock === undefined ? 'unreachable' : 'not_allowed'
@@ -206,7 +207,10 @@ export function withLeader<T>(access: ClusterAccess, act: (leader: LeaderClient)
   return act(leader).finally(() => leader.close())
 }
 
-/** Retries a request until it is executed, is rejected permanently, or `patienceMs` elapses. Throws a DecreeError. */
+/**
+ * Sends a request to the leader, and retries temporary failures for up to `patienceMs`. Throws a DecreeError if no
+ * attempt succeeds.
+ */
 export function callLeader<R extends Response>(
   access: ClusterAccess,
   patienceMs: number,
@@ -215,7 +219,10 @@ export function callLeader<R extends Response>(
   return withLeader(access, (leader) => retryTemporaryFailures(patienceMs, () => leader.attempt(call), access.signal))
 }
 
-/** Retries until an attempt succeeds, fails permanently, or `patienceMs` elapses. Throws the last attempt's error. */
+/**
+ * Calls `attempt` until it succeeds. Gives up after a permanent failure, after `patienceMs`, or when `signal` is
+ * aborted, and then throws the last attempt's error.
+ */
 export async function retryTemporaryFailures<R extends object>(
   patienceMs: number,
   attempt: () => Promise<R | Failure>,

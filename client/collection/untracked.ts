@@ -1,11 +1,12 @@
 import { AsyncLocalStorage } from 'node:async_hooks'
 
 /**
- * Warns once if a `transact` callback uses a collection from `db.collection`, whose calls bypass the transaction. This
- * is only a warning, because some applications bypass the transaction on purpose.
+ * Warns once if a `transact` callback uses a collection from `db.collection`, because calls on such a collection bypass
+ * the transaction. This is not an error, since some applications bypass the transaction on purpose.
  *
- * Detection relies on `AsyncLocalStorage`, which slows down every promise in the process before Node.js 24. It is
- * therefore enabled only while a `transact` callback runs, and only if the connection has collections.
+ * Detection relies on `AsyncLocalStorage`. In Node.js versions below 24, that API slows down every promise in the
+ * process. Detection is therefore enabled only while a `transact` callback runs, and only if the connection has
+ * collections.
  */
 export class UntrackedUse {
   readonly #context = new AsyncLocalStorage<{ isRunning: boolean }>()

@@ -63,8 +63,8 @@ export class Watches {
   }
 
   /**
-   * Registers `end` to be called when the connection closes. Callers that add watches directly to the feed must remove
-   * them in this callback. Returns a function that unregisters the callback.
+   * Registers `end` to be called when the connection closes, and returns a function that unregisters it. Code that
+   * bypasses `begin` and adds watches directly to `feed` must remove those watches in `end`.
    */
   onClose(end: (error: DecreeError) => void): () => void {
     this.#onClose.add(end)

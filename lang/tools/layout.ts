@@ -32,8 +32,8 @@ export function indent(content: Layout): Layout {
 }
 
 /**
- * Wraps `content` in brackets. If it does not fit on one line, it is indented on separate lines. `last` is the break
- * before the closing bracket.
+ * Wraps `content` in brackets. If the result does not fit on one line, the content starts on a new line and is
+ * indented. `last` is the line break to use before the closing bracket.
  */
 export function bracketed(open: string, content: readonly Layout[], last: Layout, close: string): Layout {
   return content.length === 0 ? `${open}${close}` : group(open, indent([softline, ...content]), last, close)
@@ -57,8 +57,8 @@ interface Task {
 }
 
 /**
- * Renders a layout, wrapping lines at `columnsMax` code points where possible. The first line is assumed to be indented
- * to `level` already, so the result does not include its indentation.
+ * Renders a layout, wrapping lines at `columnsMax` code points where possible. `level` is the starting indentation
+ * level. The caller is responsible for indenting the first line.
  */
 export function renderLayout(layout: Layout, level: number, columnsMax: number): string {
   const parts: string[] = []

@@ -16,7 +16,10 @@ export type RequestStatus =
   /** The session does not exist or has expired, so it is unknown whether the request was executed. */
   | { readonly type: 'expired' }
 
-/** Looks up a request in all layers from the top down, then in the merged view. */
+/**
+ * Returns the status of request `number` in session `id`. Searches the pending batches from newest to oldest, and then
+ * the store.
+ */
 export function lookUp(layers: Layers, id: string, number: number): RequestStatus {
   let exists = false
   let acked = 0

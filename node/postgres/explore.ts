@@ -33,8 +33,8 @@ export function explore(
   try {
     program.run(view, parameters, options)
   } catch {
-    // Ignore the error, which may be caused by treating unfetched entries as absent. A real error will recur in the
-    // actual run.
+    // Ignore the error, because the program may have failed only for lack of the unfetched entries. A genuine error
+    // will recur in the real run.
   }
 }
 
@@ -44,7 +44,7 @@ export class RepeatableIds {
   #current: string[] = []
   #next = 0
 
-  /** Call before running the request's program. */
+  /** Makes `next` start over with this request's first id. Call this before each run of the request's program. */
   begin(request: object): void {
     this.#current = this.#ids.get(request) ?? []
     this.#ids.set(request, this.#current)

@@ -56,7 +56,8 @@ export class RecentChanges {
   slotAt(revision: number): number | null {
     if (revision >= this.revision) return this.slot
     if (revision < (this.#decrees[this.#start]?.before ?? this.revision)) return null
-    // The search can safely include the evicted decrees, because their revisions are all at or below `revision`.
+    // The array may still begin with `#start` evicted decrees. Their revisions are all at or below `revision`, so the
+    // search always counts them. Subtract them from the result.
     return this.from + partitionPoint(this.#decrees, (decree) => decree.revision <= revision) - this.#start
   }
 

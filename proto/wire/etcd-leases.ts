@@ -3,7 +3,7 @@ export const LEASE_KEY_PREFIX = 'etcd/lease/'
 
 const LEASE_KEY_PATTERN = new RegExp(`^${LEASE_KEY_PREFIX}[0-9a-f]{16}$`)
 
-/** Whether the key represents a lease. A lease key is the `LEASE_KEY_PREFIX` prefix followed by a 16-digit hexadecimal id. */
+/** Whether the key represents a lease. A lease key consists of `LEASE_KEY_PREFIX` and a 16-digit hexadecimal id. */
 export function isLease(key: string): boolean {
   return LEASE_KEY_PATTERN.test(key)
 }

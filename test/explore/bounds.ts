@@ -11,13 +11,13 @@ export interface Bounds {
   readonly proposers: number
   /** The highest slot for which a leader may propose a decree. */
   readonly slots: number
-  /** The total number of crashes and restarts across all nodes. */
+  /** The maximum number of crashes, across all nodes. Each crash is followed by a restart. */
   readonly crashes: number
   /**
    * The maximum number of reads. Each read is confirmed by a heartbeat round, which also announces the chosen slots.
    */
   readonly reads: number
-  /** The total number of catch-up requests from lagging followers to their leader. */
+  /** The maximum number of catch-up requests that lagging followers may send to their leader, in total. */
   readonly syncs: number
   /**
    * Limits how many times tombstones are garbage-collected, across all nodes. If this is 0, the generated decrees

@@ -25,7 +25,10 @@ afterEach(() => {
   for (const close of cleanups.splice(0).reverse()) close()
 })
 
-/** Starts a REPL on a terminal. `type` sends keys, and `until` waits for a condition. */
+/**
+ * Starts a REPL on a fake terminal. In the returned object, `type` sends keystrokes, and `until` waits for an assertion
+ * to pass.
+ */
 async function start(options: ConstructorParameters<typeof Screen>[0] = {}, behave?: Behaviour) {
   const server = await FakeServer.start(behave)
   cleanups.push(() => server.stop())

@@ -94,8 +94,8 @@ function instanceMonitor(warn: (message: string) => void) {
   const see = async (connection: Connection, { place, info, settings }: Instance): Promise<void> => {
     const maxBytes = Number(settings.get('maxmemory')) || Number.POSITIVE_INFINITY
     usage = {
-      // Do not report the size of the append-only file. It is misleading, because the file includes all data
-      // overwritten since the last rewrite.
+      // Report 0 instead of the size of the append-only file. That size would be misleading, because overwritten values
+      // stay in the file until Redis rewrites it.
       fileBytes: 0,
       freeBytes: Math.max(0, maxBytes - Number(info.get('used_memory') ?? 0)),
       diskBytes: maxBytes,

@@ -44,7 +44,7 @@ function numberOf(name: string): number | null {
   return /^[1-9]\d{0,14}$/.test(digits) ? Number(digits) : null
 }
 
-/** Number of removed segments that are kept for reuse. */
+/** The maximum number of segment files that are kept for reuse after they are removed from the log. */
 const SPARES_MAX = 2
 /**
  * A new segment is filled with zeros and synced in steps of this many bytes, so that other writes to the disk can

@@ -34,7 +34,7 @@ export type TlsNames = { readonly [N in keyof Required<TlsOptions>]: string }
 /** The option names for a server's certificate files. */
 export const SERVER_OPTION_NAMES: TlsNames = { ca: '--tls-ca', cert: '--tls-cert', key: '--tls-key' }
 
-/** A matching set of certificates and key, in PEM format. */
+/** The trusted CA certificates, and optionally a certificate with its matching private key. All are in PEM format. */
 export interface TlsIdentity {
   readonly ca: Buffer
   readonly cert?: Buffer
@@ -78,8 +78,8 @@ export function readIdentity(options: TlsOptions, names: TlsNames): TlsIdentity 
 }
 
 /**
- * Returns the TLS options for a server. Session resumption is disabled because it skips the certificate check, which
- * would admit clients with an expired or missing certificate.
+ * Returns the TLS options for a server. Session resumption is disabled, because a resumed session skips the certificate
+ * check. A client could otherwise connect with an expired or missing certificate.
  */
 export function serverContextOptions({ ca, cert, key }: TlsIdentity): SecureContextOptions {
   return { ca, cert, key, minVersion: 'TLSv1.2', secureOptions: constants.SSL_OP_NO_TICKET }

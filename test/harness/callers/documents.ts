@@ -7,8 +7,8 @@ export type Document = { readonly n: number; readonly rows: readonly Row[] }
 type Row = { readonly id: number; readonly name: string; readonly price: number; readonly ok: boolean }
 
 /**
- * The maximum number of rows in a document. Such a document is about 30 KB, which still fits into a single request from
- * the lightweight gRPC client.
+ * The maximum number of rows in a document. With this many rows, a document is about 30 KB, which is small enough for
+ * the lightweight gRPC client to send in one request.
  */
 export const ROWS_MAX = 600
 
