@@ -8,8 +8,8 @@ export const LIMITS = {
   /** Maximum size of a gRPC message, in both directions. The server has the same limit. */
   messageBytesMax: 8 * MiB,
   /**
-   * Maximum size of a request. This is below the gRPC message limit, to leave space for the enclosing frame. The server
-   * applies stricter limits to programs and parameters.
+   * Maximum size of a request. This is below `messageBytesMax` to leave room for the other fields of the enclosing gRPC
+   * message. The server enforces stricter limits of its own.
    */
   requestBytesMax: 7 * MiB,
   /** Maximum size of a frame that batches several requests. Smaller frames let the server start processing sooner. */
@@ -52,8 +52,8 @@ export const LIMITS = {
    */
   silenceMs: 100,
   /**
-   * If a response is late but the server has sent other data within this time, the server is considered busy rather
-   * than silent (see `silenceMs`).
+   * A server that has sent any data in the last `heardMs` is considered busy rather than silent, even if a response is
+   * late (see `silenceMs`).
    */
   heardMs: 100,
   /**
@@ -62,8 +62,8 @@ export const LIMITS = {
    */
   largeBytes: 16 * KiB,
   /**
-   * Extra time that is added to `silenceMs` and `heardMs` while a server is receiving a large request. During the
-   * upload, the server reports its progress every half second.
+   * Extra time that is added to `silenceMs` and `heardMs` for a large request. It is needed because the server reports
+   * upload progress only every half second.
    */
   takingInMs: 600,
   /** The slowest upload rate that timeouts allow for: 1 Mbit/s. */
@@ -86,8 +86,8 @@ export const LIMITS = {
   /** How long the client waits before opening another stream through a proxy that has responded with status 429. */
   proxyRateLimitMs: 500,
   /**
-   * While a server is unresponsive, the client probes other servers at this interval to find the leader. A single call
-   * probes on behalf of all calls.
+   * While a server is unresponsive, the client probes other servers at this interval to find the leader. The probes are
+   * shared by all pending calls.
    */
   probeMs: 20,
   /** A server counts as unreachable if it sends nothing within this time after the client starts connecting. */
@@ -103,8 +103,8 @@ export const LIMITS = {
    */
   homeMs: 1_000,
   /**
-   * When an idle client loses its last stream, it opens a new one after this delay. Even an idle client needs a stream
-   * to learn of new members.
+   * When an idle client loses its last stream, it opens a new one after this delay. Without a stream, the client would
+   * not learn of new members.
    */
   reopenMs: 500,
   /**
@@ -126,8 +126,8 @@ export const LIMITS = {
    */
   lastSendMs: 50,
   /**
-   * How long the client avoids a server after its stream breaks. This applies even if other servers name it as the
-   * leader, because their information may be stale.
+   * How long the client avoids a server after the stream to that server breaks. The client does so even if other
+   * servers say that the avoided server is the leader, because their information may be stale.
    */
   brokenMs: 200,
   /**
@@ -136,28 +136,31 @@ export const LIMITS = {
    */
   doubtMs: 60_000,
   /**
-   * Maximum number of timed-out or cancelled calls whose outcome the client keeps querying (see `doubtMs`). The same
-   * limit applies to the outcomes that it has stored. The oldest are dropped first.
+   * Maximum number of timed-out or cancelled calls whose outcome the client keeps querying (see `doubtMs`). The client
+   * also caches at most this many outcomes. In both cases, it drops the oldest first.
    */
   doubtsMax: 1_000,
   /**
-   * The outcome of a timed-out or cancelled call is stored without its values if it exceeds this size. This applies
-   * both in the client and in the cluster.
+   * Maximum size of the result that the client or the cluster retains for a timed-out or cancelled call. A larger
+   * result is stripped of its return value and of the values that the program read.
    */
   doubtBytesMax: 16 * KiB,
   /**
-   * `change` batches concurrent updates to a key, and runs their callbacks in turn. If a callback takes longer than
-   * this, the batch proceeds without that update. An update's time limit doubles after each of its first five write
-   * conflicts.
+   * How long `change` waits for one callback. `change` batches concurrent updates to a key and runs their callbacks one
+   * at a time. If a callback is too slow, the batch proceeds without that update. Each write conflict doubles the time
+   * allowed for the update's callback, up to five doublings.
    */
   changeWaitMs: 10,
   /** `change` stops adding concurrent updates to a batch once the key's new value exceeds this size. */
   changeBytesShared: 16 * KiB,
-  /** While a transaction retries after a conflict, other transactions on the same key wait for at most this long. */
+  /**
+   * Transactions that conflict on the same key retry one at a time. If a retry takes longer than this, the next one
+   * starts anyway.
+   */
   turnMsMax: 100,
   /**
-   * Maximum backoff after a conflict. The backoff limit starts at twice the response time and doubles with each
-   * conflict.
+   * Maximum backoff after a conflict. Each backoff is random, with an upper bound that starts at twice the response
+   * time. The bound doubles with each conflict, but never exceeds this value.
    */
   conflictLastMs: 1_000,
   /** Maximum number of entries requested per scan page. The program cost limit may force smaller pages. */
@@ -168,28 +171,36 @@ export const LIMITS = {
   keysMax: 3_000,
   /** Maximum number of entries per `load` transaction. More would delay other callers. */
   loadEntriesMax: 500,
-  /** `load` starts a new transaction when the entries reach this size. */
+  /** `load` stops adding entries to a transaction once they total this many bytes. */
   loadBytes: 256 * KiB,
   /** Maximum number of concurrent `load` transactions: enough to keep the cluster busy while using little memory. */
   loadsInFlightMax: 8,
   /** Maximum number of watches per connection. The server has the same limit per gRPC call. */
   watchesMax: 10_000,
-  /** A watch buffers this many bytes for a slow reader. It fetches further changes when the reader has caught up. */
+  /**
+   * Maximum size of the unread changes that a watch buffers. Once the buffer is full, the watch fetches no more changes
+   * until the application catches up.
+   */
   watchBytesMax: 4 * MiB,
   /**
-   * When the application falls behind, a watch merges its unread batches into one. Two conditions must hold:
+   * When the application falls behind, a watch merges its unread batches into one. The application counts as behind if
+   * both of these conditions hold:
    * - The buffer has reached `watchBatchesMax` batches or `watchBytesMax` bytes.
    * - The oldest batch has been waiting for at least `watchLagMs`.
    */
   watchBatchesMax: 1_000,
   watchLagMs: 200,
-  /** Watches switch to another server after this much silence. A healthy server sends something every second. */
+  /**
+   * If a server sends nothing for this long, the client moves its watches to another server. A healthy server sends a
+   * message every second, even if nothing has changed.
+   */
   watchSilentMs: 3_000,
   /** How often the client checks whether a watch stream has been silent for `watchSilentMs`. */
   watchLookMs: 250,
   /**
-   * If this many bytes arrive between two silence checks, a large response is in transit, so the watch stream counts as
-   * alive. Fewer bytes could be just ping responses, which even a partitioned node sends.
+   * A watch stream counts as alive if at least this many bytes arrive between two silence checks. That much data
+   * indicates that a large response is in transit. Less data could consist solely of ping responses, which even a
+   * partitioned node sends.
    */
   watchPartBytes: 4 * KiB,
   /** Maximum backoff between attempts to find a server that serves watches. The initial backoff is `retryFirstMs`. */
@@ -200,8 +211,8 @@ export const LIMITS = {
    */
   noteWarningsMax: 100,
   /**
-   * The client first tries a stored program as read-only, which wastes a round trip if the program can write. Each
-   * connection therefore caches the names of programs that can write. This is the maximum number of cached names.
+   * Maximum number of names in a connection's cache of stored programs that can write. The client assumes that any
+   * other stored program is read-only, and a wrong assumption costs an extra round trip.
    */
   knownWritersMax: 10_000,
 } as const

@@ -29,9 +29,9 @@ interface CursorContext {
 }
 
 /**
- * Returns the completions at the end of `text`. Where a key is allowed, the candidates come from `keys`. Elsewhere they
- * are keywords, functions and names. `following` is the text after the cursor. It is needed in a module, so that
- * programs declared further down are offered too.
+ * Returns the completions at the cursor. `text` is the text before the cursor, and `following` is the text after it.
+ * Candidates include keywords, functions and names, as well as `keys` wherever a key is allowed. In a module, programs
+ * declared in `following` are offered too.
  */
 export function completionOf(text: string, keys: readonly string[], following = ''): Completion {
   const { from, spans, isKey, isText } = cursorContext(text)
@@ -110,8 +110,8 @@ function candidates(text: string, spans: readonly Span[], isBegun: boolean): rea
   const scope = spans.filter(({ start }) => start >= (current?.start ?? 0))
   const names = namesOf(text, scope, current?.parameters)
   const programs = current === undefined ? [] : programsExcept(current.name, text)
-  // Where a key is expected, offer functions only once the user starts typing a word. Until then, stored keys are more
-  // useful.
+  // Where a key is expected, the user most likely wants an existing key, so hide the functions until the user starts
+  // typing a word.
   if (expectsKey(text, spans)) return isBegun ? [...KEY_FUNCTIONS, ...programs, ...names] : names
   if (before === ';' || before === '{' || (before === '}' && last.look === 'sign' && !isInList(text, spans))) {
     return [...STATEMENTS, ...programs, ...names.filter(({ kind }) => kind === 'variable')]

@@ -12,9 +12,9 @@ import { futureRevision, type History, type Page } from '../history/index.ts'
 import { writeEntry } from '../store/index.ts'
 
 /**
- * Answers a range query from this node's local data. To avoid a stale result, it first calls `confirm`, which runs an
- * empty program on the leader. The leader responds with a revision that covers every completed transaction. The read
- * then waits until this node has applied that revision.
+ * Answers a range query from this node's local data. To avoid a stale result, the node first calls `confirm`, which
+ * runs an empty program on the leader. The leader responds with a revision that includes every completed transaction.
+ * The node waits until it has applied that revision, and then reads the range.
  */
 export function serveRows(
   history: History,
@@ -35,8 +35,8 @@ export function serveRows(
   }
   const finish = (result: Page | Failure): void => {
     if ('code' in result) return respond(result)
-    // Check the access token again. While the read was waiting, the node may have applied a token change, followed by
-    // writes that the caller must not see.
+    // Check the access token again. While the read was waiting, the token may have lost its rights. The result could
+    // then include later writes that the caller must not see.
     ifAllowed((guard) => {
       const { revision } = history.window
       const response = { type: 'committed', revision, reads: new Map(), value: null, complete: true } as const

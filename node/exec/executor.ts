@@ -61,8 +61,8 @@ export class Executor {
   readonly #room: WaitingRoom
   readonly #queue: WorkQueue
   /**
-   * Requests that accessed an owner (such as a lease) while it was being deleted. They wait here until the owner and
-   * all of its attached keys are gone.
+   * Requests that accessed an owner key (such as a lease) whose deletion was in progress. They wait here until the
+   * owner and all the keys that it owns have been deleted.
    */
   readonly #blocked: WorkQueue
   readonly #preparation: Preparation
@@ -156,7 +156,7 @@ export class Executor {
     this.#nowMs = Math.max(this.#nowMs, nowMs)
     const request = upgradeLegacyEtcdRequest(withScopedSession(submitted))
     const mode = this.#mode
-    // Redirect before compiling, so that a program sent from node to node is compiled only once.
+    // Followers redirect without compiling. Otherwise every node that the client tried would compile the same program.
     if (mode.type === 'follower') return this.#redirect(respond, mode.leader)
     if (mode.type === 'leading') {
       const refusal = checkExpectedWait(mode.term, this.#queue, request, this.#options.waitMsMax, this.#nowMs)
@@ -164,8 +164,8 @@ export class Executor {
     }
     const budget = this.#budget
     if (budget.isSpent) {
-      // This turn's time budget is spent, so queue programs without compiling them. Other requests are cheap to
-      // prepare.
+      // No time is left in this event loop turn, so a program is queued uncompiled. Other kinds of requests are still
+      // prepared now, because that is cheap.
       const work =
         request.kind.type === 'program'
           ? { request, respond, program: null }
@@ -206,12 +206,11 @@ export class Executor {
   }
 
   /**
-   * Finishes a turn of the event loop. Processes queued work for as long as the time budget allows, and then renews the
-   * budget. Call this after submitting a turn's requests, and in each following turn while `wantsTurn` is true. `nowMs`
-   * is the monotonic time.
+   * Processes queued work for as long as the time budget allows, and then renews the budget. Call this at the end of
+   * each event loop turn in which requests were submitted or `wantsTurn` is true. `nowMs` is the monotonic time.
    *
-   * Returns false if the turn overran its budget (see `isTurnLong`). The executor then does no work until the end of
-   * the next turn.
+   * Returns false if the turn overran its budget (see `isTurnLong`). In that case, the executor does no work until the
+   * end of the next turn.
    */
   turn(nowMs: number): boolean {
     this.#nowMs = Math.max(this.#nowMs, nowMs)
@@ -223,8 +222,8 @@ export class Executor {
   }
 
   /**
-   * Whether a slow request has overrun this event loop turn's time budget. If so, the batch should be proposed in the
-   * next turn.
+   * Whether a slow request has overrun the time budget for this event loop turn. If so, the host should wait until the
+   * next turn to propose the batch, so that heartbeats can go out first.
    */
   get isTurnLong(): boolean {
     return this.#budget.isOverdrawn
@@ -287,7 +286,7 @@ export class Executor {
     this.#drain(term)
   }
 
-  /** Whether `takeBatch` may return a batch. */
+  /** Whether a `takeBatch` call is worthwhile. Even if this is true, the batch can turn out to be empty. */
   get hasBatch(): boolean {
     const term = this.#term
     if (term?.established !== true || term.layers.flight !== null) return false
@@ -386,8 +385,8 @@ export class Executor {
   }
 
   /**
-   * Responds to waiting requests whose deadline has passed, and looks for expired sessions and keys. Call it about every
-   * 10 ms.
+   * Sends a `timeout` error for each waiting request whose deadline has passed. Also checks for expired sessions and
+   * keys. Call this method about every 10 ms.
    */
   expire(nowMs: number): void {
     this.#nowMs = Math.max(this.#nowMs, nowMs)
@@ -473,8 +472,8 @@ export class Executor {
   }
 
   /**
-   * Executes a request. If the request had no effect and must be retried later, returns the queue in which it should
-   * wait.
+   * Tries to execute a request. If the request cannot run yet, it has no effect, and this method returns the queue in
+   * which the caller must put it. Returns null if the request was executed or is now waiting for the parser.
    */
   #execute(term: Term, work: Work): WorkQueue | null {
     try {
@@ -491,7 +490,8 @@ export class Executor {
   }
 
   /**
-   * Sends the responses that consensus has confirmed, then executes queued requests, until the time budget is spent.
+   * Sends the responses that consensus has confirmed, then executes queued requests. Stops as soon as the time budget
+   * is spent.
    */
   #drain(term: Term): void {
     // A response callback may re-enter this method. In that case, leave the work to the outer call.

@@ -21,8 +21,8 @@ interface Shape {
  * with the same shape share one parse job, which is skipped if none of them is still waiting.
  *
  * Sessions take turns, so a session with many new shapes cannot starve the others. Each session's shapes are parsed in
- * arrival order. A client could gain extra turns by creating many single-request sessions, which cost nothing. All such
- * sessions of the same `SessionKind` therefore share one turn.
+ * arrival order. All single-request sessions of the same `SessionKind` share one turn. Otherwise a client could gain
+ * extra turns at no cost by using a new session for every request.
  */
 export class ParkedWork {
   readonly #room: WaitingRoom
@@ -69,9 +69,9 @@ export class ParkedWork {
   }
 
   /**
-   * Called when the parser finishes its job. Returns the requests that were waiting for the job, without releasing
-   * their space in the `WaitingRoom`. Also returns the source text of a program with the parsed shape, so that the
-   * caller can compile and cache it even if no requests remain.
+   * Ends the current parse job and returns the requests that were waiting for it. They keep their space in the
+   * `WaitingRoom`. The returned `text` is the source of the program for which the job was started. With it, the caller
+   * can compile and cache that program even if no requests remain.
    */
   end(): { readonly job: ParseJob; readonly text: string; readonly waiting: readonly Parked[] } {
     const ended = this.#current
@@ -140,9 +140,9 @@ export class ParkedWork {
 }
 
 /**
- * Returns a request's key for round-robin scheduling. The key is normally the request's session, or the client's stream
- * if there is no session. Sessions that exist for just one request are grouped by their kind, which is the first
- * character of their name.
+ * Returns the key that groups requests for round-robin scheduling. The key normally identifies the request's session,
+ * or the client's stream if there is no session. All single-request sessions of the same `SessionKind` share one key:
+ * the first character of the session name, which encodes the kind.
  */
 function schedulingKey({ request: { session } }: Parked): string {
   const hasMany = isOfKind('client', session) || isOfKind('reads', session)

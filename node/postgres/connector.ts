@@ -37,7 +37,10 @@ export interface ConnectorOptions {
   readonly engine?: Engine
 }
 
-/** PostgreSQL 13 is the first version that exposes 64-bit transaction ids to SQL. */
+/**
+ * The oldest supported version is PostgreSQL 13, because earlier versions lack SQL functions for 64-bit transaction
+ * ids.
+ */
 const VERSION_MIN = 130_000
 const OPEN_TIMEOUT_MS = 5_000
 /** The timeout for one connection attempt, in ms. Attempts are `RETRY_DELAY_MS` apart. */
@@ -51,9 +54,12 @@ const QUERY_TIMEOUT_MS = 10_000
  * this process did.
  */
 const COUNTER_MARGIN = 100_000
-/** The timeout for obtaining a second connection from a connection pooler, in ms. */
+/** The timeout in ms for the extra connection that `#isShared` opens to test a connection pooler. */
 const POOLER_MS_MAX = 1_000
-/** Table creation is retried, because other processes may be creating the same tables concurrently. */
+/**
+ * Maximum number of attempts to create the tables. An attempt can fail if another process is creating them at the same
+ * time.
+ */
 const CREATE_ATTEMPTS_MAX = 8
 const CREATE_RETRY_DELAY_MS_MAX = 200
 /**
@@ -177,8 +183,9 @@ export class Connector {
   }
 
   /**
-   * Advances the server's revision counter past the revisions that are already in use. The counter can be behind if the
-   * data was copied from another server. `seen` is a revision found in a stored entry.
+   * Advances the database's revision counter past the revisions that are already in use. The counter can be behind if
+   * the data was copied from another database server. If a stored entry is known to be ahead of the counter, pass its
+   * revision as `seen`.
    */
   async raise(connection: Connection, seen = 0): Promise<void> {
     const { behind, raise, continueAbove } = connection.statements
@@ -226,8 +233,8 @@ export class Connector {
   }
 
   /**
-   * Whether a pooler shares this client's server connection with other clients between transactions. If so, the client
-   * would lose its settings and prepared statements.
+   * Whether a connection pooler lends this client's database connection to other clients while this client is idle.
+   * Such a pooler is unusable, because the client would lose its settings and prepared statements.
    */
   async #isShared(client: Client): Promise<boolean> {
     // Some poolers give a client a dedicated connection once it changes a session-level setting. Such poolers are safe

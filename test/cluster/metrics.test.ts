@@ -53,7 +53,8 @@ describe('a server with --metrics', { timeout: TEST_MS_MAX }, () => {
       await db.close()
       for (const address of monitored) {
         expect(await sample(address, 'members')).toBe(3)
-        // Poll the sync count. A write commits once a majority has synced it, so this node may still be syncing.
+        // A write commits once a majority has synced it to disk, so this node may not have synced all writes yet. Wait
+        // until it has.
         await waitFor('syncs', async () => (await sample(address, 'disk_sync_duration_seconds_count')) >= 10)
         expect(await sample(address, 'journal_bytes')).toBeGreaterThan(0)
         await waitFor('round trips', async () => (await sample(address, 'peer_round_trip_seconds_count')) >= 2)

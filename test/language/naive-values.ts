@@ -23,7 +23,10 @@ export function codePoints(text: string): number[] {
   return [...text].map((character) => character.codePointAt(0) as number)
 }
 
-/** Compares lexicographically; a prefix sorts first. The result is negative, zero or positive. */
+/**
+ * Compares two sequences lexicographically, so `[1]` sorts before `[1, 2]`. The result is negative if `a` sorts first,
+ * positive if `b` sorts first, and zero if they are equal.
+ */
 export function compareSequences(a: ArrayLike<number>, b: ArrayLike<number>): number {
   for (let index = 0; index < a.length && index < b.length; index += 1) {
     const difference = (a[index] as number) - (b[index] as number)

@@ -43,7 +43,7 @@ function parseWithReferenceGrammar(text: string): ParseOutcome | 'refused' {
   return catchScanError(() => parseDirectly(text))
 }
 
-/** Returns `refused` if the scanner rejects the text before parsing. */
+/** Returns the result of `act`, or `refused` if `act` throws a scanner error. */
 function catchScanError(act: () => ParseOutcome): ParseOutcome | 'refused' {
   try {
     return act()

@@ -7,8 +7,8 @@ import { checkAppends } from './append.ts'
 import { elementsOf } from './lists.ts'
 
 /**
- * Generates a small history with random reads. The checker must accept it if and only if its operations can be executed
- * serially.
+ * Generates a small history whose reads return random results. The checker must accept the history if and only if some
+ * serial execution produces those results.
  */
 
 function randomHistory(random: Random): HistoryBuilder {

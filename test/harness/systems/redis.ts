@@ -11,7 +11,10 @@ export function redisVersion(): string | null {
   return status === 0 ? (/v=(\S+)/.exec(stdout)?.[1] ?? 'of unknown version') : null
 }
 
-/** Starts a Redis server, optionally with a replica. Both sync their append-only files before they respond. */
+/**
+ * Starts a Redis server, optionally with a replica. Each server syncs its append-only file before it responds to a
+ * client.
+ */
 export async function startRedis(version: string, hasReplica: boolean): Promise<System> {
   const servers = [await RedisServer.start(REDIS_SETTINGS)]
   const [primary] = servers as [RedisServer]
