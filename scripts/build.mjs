@@ -1,13 +1,13 @@
-// Installs packages, generates proto/gen and builds dist/. Each step runs only if its inputs have changed, so every npm
-// script calls this first. See docs/internals/build.md.
+// Installs packages, generates proto/gen and builds dist/. Every npm script runs this file first. That is cheap,
+// because each step runs only if its inputs have changed. See docs/internals/build.md.
 //
 //   --force       Rebuilds everything.
 //   --skip-types  Compiles without checking types.
 //   --for NAME    Builds only what is needed to run dist/NAME.js.
 //   --prepare     Builds only what the package contains. npm runs this after an install and before packing.
 //
-// The scripts are JavaScript with types in comments, because Node.js 20 cannot run TypeScript. Modules that need
-// packages are imported only after the install step.
+// The build scripts are JavaScript with types in comments, because Node.js 20 cannot run TypeScript. Modules that
+// depend on npm packages are imported only after the install step.
 import { existsSync, mkdirSync, readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs'
 import { dirname, join, resolve } from 'node:path'
 import { fileURLToPath } from 'node:url'
@@ -40,7 +40,7 @@ process.chdir(fileURLToPath(new URL('..', import.meta.url)))
  * of dist/ to keep the relative paths in source maps valid.
  */
 const STAGING = 'dist.next'
-/** The list of third-party modules in a bundle, from which the licence file is made. */
+/** The name of the file that lists a bundle's third-party modules. `LICENCES_FILE` is generated from these lists. */
 const MODULES_FILE = '.modules'
 const PACKAGE_DIST = join('dist', PACKAGE_DIRECTORY)
 const CONSOLE_DIST = join('dist', CONSOLE_DIRECTORY)
@@ -62,7 +62,8 @@ if (!flags.prepare && !ENTRY_POINTS.includes(flags.for)) {
 
 const consoleInputs = [
   ...listFiles(CONSOLE_DIRECTORY, ['.ts', '.tsx', '.css', '.html', '.svg', '.json']),
-  // The console's editor bundles the language implementation, the CLI's help text, and the recipes (as examples).
+  // These files are inputs too, because the console's editor includes the language implementation and the CLI's help
+  // text, and offers the recipes as examples.
   ...listFiles('lang', ['.ts', '.ohm']),
   'client/cli/repl/help.ts',
   'docs/recipes.md',
@@ -83,7 +84,7 @@ async function generate() {
   generateProtos()
 }
 
-/** Bundles the library, the commands and the library's types. It does not check types. */
+/** Bundles the library and the commands, and writes the library's type declarations. Does not run a type check. */
 async function buildPackage() {
   logProgress('bundling')
   const { bundle } = await import('./bundle.mjs')
@@ -96,7 +97,10 @@ async function buildPackage() {
   rmSync(STAGING, { recursive: true })
 }
 
-/** Compiles each module to a separate file, for tests, the simulator and benchmarks. Keeps the other steps' outputs. */
+/**
+ * Compiles each module to a separate file, for tests, the simulator and benchmarks. Replaces everything in dist/ except
+ * the bundles and the console.
+ */
 function compileModules() {
   logProgress('compiling')
   rmSync(STAGING, { recursive: true, force: true })

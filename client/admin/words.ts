@@ -7,7 +7,7 @@ export function listText(words: readonly string[]): string {
   return LIST.format(words)
 }
 
-/** Durations use the largest unit that fits at least twice, falling back to seconds. */
+/** The units for `durationText`, largest first. */
 const UNITS = [
   ['day', 86_400_000],
   ['hour', 3_600_000],
@@ -15,7 +15,10 @@ const UNITS = [
   ['second', 1_000],
 ] as const
 
-/** Formats a duration such as `12 minutes`, rounding down. */
+/**
+ * Formats a duration in whole units, rounding down. Switches to a larger unit only when the count in that unit would be
+ * at least 2: `119 minutes`, but `2 hours`.
+ */
 export function durationText(ms: number): string {
   const [unit, size] = UNITS.find(([, each]) => ms >= 2 * each) ?? ['second', 1_000]
   return new Intl.NumberFormat('en', { style: 'unit', unit, unitDisplay: 'long' }).format(Math.floor(ms / size))

@@ -43,15 +43,15 @@ export function parseValue(text: string, readNumber: ReadNumber = exactNumber): 
   return readJson(text, readingOf(readNumber))
 }
 
-/** The result of `parseEncoding`. Its lists and objects can contain an `EncodedValue` in place of an element. */
+/** The result of `parseEncoding`. An `EncodedValue` can be the whole result, or be nested in a list or object. */
 export type Parsed = Input | EncodedValue
 
 /**
  * A faster `parseValue` for values that will only be passed to `encodeValue`. Lists and objects at nesting depth
- * `valueDepth` are converted straight to the wire format. The top-level value has depth 0, and its members have depth
- * 1.
+ * `valueDepth` are converted straight to the wire format. The top-level value has depth 0.
  *
- * The rest of the text is parsed normally. Throws `invalid_argument` if that part is nested deeper than `nestingMax`.
+ * Throws `invalid_argument` if the text is nested deeper than `nestingMax`. Nesting inside a converted list or object
+ * does not count.
  */
 export function parseEncoding(text: string, valueDepth: number, nestingMax = Number.POSITIVE_INFINITY): Parsed {
   const reading: JsonReadOptions<Parsed> = readingOf(exactNumber)
@@ -63,7 +63,7 @@ export function parseEncoding(text: string, valueDepth: number, nestingMax = Num
   try {
     return readJson(text, reading) as Parsed
   } catch (error) {
-    // If the text also has a syntax error, let `JSON.parse` throw instead, because its error messages are familiar.
+    // If the text is not valid JSON, let `JSON.parse` throw the error, because users are familiar with its messages.
     JSON.parse(text)
     throw error
   }

@@ -3,7 +3,7 @@ import { positionAt } from '../source.ts'
 import { isWellFormed } from '../text.ts'
 import { abbreviate } from './abbreviate.ts'
 
-/** Builds the errors for invalid characters and literals. Offsets are in UTF-16 code units. */
+/** This module builds the errors for invalid characters and literals. All offsets are in UTF-16 code units. */
 
 /** The error for a character that cannot begin a token. */
 export function unexpectedCharacter(text: string, at: number): SourceTextError {

@@ -1,13 +1,14 @@
 import { scan } from './scan.ts'
 
 /**
- * Returns the program on one line, without comments and with `?` in place of each string and number, so that it
- * contains no user data. Output longer than `lengthMax` is truncated and ends with `…`. Throws a `SourceTextError` if the
- * text cannot be tokenized.
+ * Removes user data from a program's text: drops the comments, and replaces each string and number with `?`. The result
+ * is a single line. If it is longer than `lengthMax`, it is truncated and ends with `…`. Throws a `SourceTextError` if
+ * the text cannot be tokenized.
  */
 export function withoutLiterals(text: string, lengthMax = Number.POSITIVE_INFINITY): string {
   let written = ''
-  // Track the last token separately, because inspecting the end of `written` would copy the whole string each time.
+  // Remember the last token instead of inspecting the end of `written`. V8 concatenates strings lazily, and each
+  // inspection would force it to copy the whole string.
   let last = ''
   let at = 0
   scan(text, {

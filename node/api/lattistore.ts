@@ -19,7 +19,8 @@ type Result = NonNullable<WireResponse['result']>
 /**
  * Serves the LattiStore API (`client.KV`) for LattiStore's clients and test harness. Each request runs in a separate
  * session named after the request id, so that a retry gets the original response. A request with id 0 (proto3's value
- * for a missing id) is never treated as a retry. Large messages are queued in `intake` before being read.
+ * for a missing id) is never treated as a retry. `intake` schedules the decoding of large requests, so that they do not
+ * block the node.
  */
 export function serveLattiStore(server: Server, handler: ApiHandler, intake: Intake): void {
   const execute: handleUnaryCall<Buffer, WireResponse> = (call, send) => {
@@ -48,7 +49,10 @@ function readRequest(reader: WireReader, end: number): { id: bigint; timeout: bi
   return { id, timeout, body: bodyAt === null ? '' : stringAt(reader, bodyAt) }
 }
 
-/** Returns the retry delay in gRPC's standard pushback trailer, because LattiStore's API has no field for it. */
+/**
+ * Builds the standard gRPC trailer that tells a client how long to wait before retrying. A trailer is needed because
+ * LattiStore's responses have no field for this delay.
+ */
 function retryTrailers(response: Response): Metadata | undefined {
   if (response.type !== 'failed' || response.retryAfterMs === undefined) return undefined
   const hint = new Metadata()

@@ -27,7 +27,8 @@ describe('TaskQueue', () => {
       inTurns.push(done.length - before)
     }
     expect(done).toEqual(Array.from({ length: 20 }, (_, n) => n))
-    // Each task takes at least 4 ms, so three tasks always use up a turn's 10 ms budget, regardless of machine load.
+    // At most three tasks can start in one event loop turn, because the budget is 10 ms and each task takes at least 4
+    // ms. A busy machine can only lower that number.
     expect(Math.max(...inTurns)).toBeLessThanOrEqual(3)
     expect(inTurns.length).toBeGreaterThan(5)
   })

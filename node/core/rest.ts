@@ -2,13 +2,13 @@ import type { CoreOptions } from './options.ts'
 import type { Rules } from './rules.ts'
 import type { Leading, State } from './state.ts'
 
-/** A heartbeat is overdue when it is this many ticks late. */
+/** The grace period for a heartbeat. A sleeping follower wakes up this many ticks after the heartbeat was expected. */
 const OVERDUE_TICKS = 2
 
 /**
- * Returns how many ticks the host may sleep without delaying any of the core's work. The result is at least 1. No
- * failure detection or other work is due during that time. The host may therefore deliver the missed ticks in a batch,
- * but must do so before any other event.
+ * Returns how many ticks the host may sleep before the core has work to do, such as failure detection. The result is at
+ * least 1. On waking, the host may deliver all the missed ticks at once. It must deliver them before it delivers any
+ * other event.
  */
 export function restTicks(state: Readonly<State>, options: CoreOptions, rules: Rules): number {
   const { phase, tick } = state
@@ -23,8 +23,8 @@ export function restTicks(state: Readonly<State>, options: CoreOptions, rules: R
     return Math.max(1, Math.min(heartbeatAt, rotateAt) - tick)
   }
   if (phase.type !== 'follower') return 1
-  // Wake up as soon as a heartbeat is overdue, instead of sleeping until the election timeout. After a longer sleep,
-  // the host could not tell whether the leader had been silent or the local machine had been paused.
+  // Wake up as soon as a heartbeat is overdue, instead of sleeping until the election timeout. A sleeping node does not
+  // notice if its own machine is paused, so it could mistake such a pause for the leader's silence.
   const overdueAt = state.leaderHeardAt + options.heartbeatTicks + OVERDUE_TICKS
   return state.electionAt > overdueAt + 1 ? Math.max(1, overdueAt - tick) : 1
 }

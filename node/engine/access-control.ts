@@ -33,13 +33,13 @@ export class AccessControl {
     this.#wasSecured ??= this.#view.isSecured
   }
 
-  /** Records the hash of another node's secret. An empty hash means that the node has none. */
+  /** Records the hash of another node's admin secret. `localAdmin` is empty if that node has no admin secret. */
   recordPeerSecret(node: NodeId, localAdmin: string): void {
     if (localAdmin === '') this.#localAdmins.delete(node)
     else this.#localAdmins.set(node, localAdmin)
   }
 
-  /** The address of the member whose secret has this hash; null if there is none. */
+  /** Returns the address of the member whose admin secret has this hash, or null if no member matches. */
   localAdmin(hash: string, config: Config | null): string | null {
     if (config === null || hash === '') return null
     return membersAndLearner(config).find(({ id }) => this.#localAdmins.get(id) === hash)?.address ?? null

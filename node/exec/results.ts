@@ -16,13 +16,13 @@ export interface EncodedResult {
 
 /**
  * Returns two encodings of a result: `whole` is the full result, and `kept` is the copy that the cluster stores for
- * retries. The stored copy never includes notes, and is truncated if it exceeds `bytesMax` (at least 256):
+ * retries. The stored copy never includes notes, and is truncated if it exceeds `bytesMax`:
  *
  * - A committed result keeps only its revision, and is marked `complete: false`.
  * - An aborted result keeps only the fact that it aborted.
  * - A failure keeps the start of its message.
  *
- * Throws an Error if a value cannot be encoded.
+ * `bytesMax` must be at least 256. Throws an Error if a value cannot be encoded.
  */
 export function encodeResult(result: Result, bytesMax: number): EncodedResult {
   const whole = encodeFullResult(result)

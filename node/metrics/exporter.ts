@@ -87,8 +87,8 @@ export async function createExporter() {
     measurements,
     contentType: registry.contentType,
     /**
-     * Renders the metrics page. `reading` is null during startup, when only measurements and process metrics are
-     * available.
+     * Renders the metrics page. During startup, `reading` is null, and the page shows only the process metrics and the
+     * events recorded through `measurements`.
      */
     text: (reading: Reading | null): Promise<string> => {
       replaceSamples(transactions, 'outcome', outcomes)
@@ -104,7 +104,8 @@ export async function createExporter() {
 function replaceSamples(target: Counter | Gauge, label: string | undefined, value: Value): void {
   target.reset()
   if (value === null) {
-    // Resetting a gauge without labels would leave a sample of zero, so remove the sample.
+    // The metric has no value, so it must not report one. `reset` merely sets an unlabelled gauge to 0, so remove the
+    // sample explicitly.
     if (label === undefined) target.remove()
   } else if (typeof value === 'number') target.inc(value)
   else for (const [name, one] of value) target.inc({ [label ?? '']: name }, one)

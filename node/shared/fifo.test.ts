@@ -49,7 +49,10 @@ test('a removed item can be garbage-collected', async () => {
   expect(fifo.length).toBe(99)
 })
 
-/** Collects garbage in a later turn, because reading a WeakRef keeps its target alive until the turn ends. */
+/**
+ * Waits for the next event loop turn, and then collects garbage. The wait is needed because creating or reading a
+ * WeakRef keeps its target alive for the rest of the current turn.
+ */
 async function collect(): Promise<void> {
   setFlagsFromString('--expose-gc')
   await new Promise((resolve) => setImmediate(resolve))

@@ -38,8 +38,8 @@ afterEach(async () => {
 })
 
 /**
- * Finds a shell command on `page` that contains `words`, preferring one that ends with them. Returns the command,
- * adapted to run in the test directory.
+ * Searches a page of the manual for a shell command that ends with `words` or, failing that, contains `words`. Returns
+ * the command, adapted to run in the test directory.
  */
 function documentedCommand(page: string, words: string): string {
   const commands = PAGES.filter(({ path }) => path === page).flatMap(({ blocks }) =>

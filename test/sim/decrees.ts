@@ -37,7 +37,7 @@ type Event = Extract<
   | 'delete of an owner finished by later decrees'
 >
 
-/** How long the cluster keeps a single-request session, in ms. */
+/** How long a single-request session must be idle before the cluster may drop it, in ms. */
 const ONE_SHOT_IDLE_MS = 600_000
 
 /** Tracks the contents of the chosen decrees in slot order, and checks that they are consistent. */
@@ -74,7 +74,7 @@ export class Decrees {
   #revision = 0
   #timeMs = 0
 
-  /** `saw` is called with the name of each expiry-related event. */
+  /** `saw` records test coverage. It is called whenever a decree exercises one of the cases in `Event`. */
   constructor(bounds: DecreeBounds, saw: (what: Event) => void) {
     this.#bounds = bounds
     this.#saw = saw
@@ -118,9 +118,9 @@ export class Decrees {
   /**
    * Call this when a node forwards a request. Records the minimum revision that a forwarded read must see.
    *
-   * Normally, a read must see every revision that clients had received when it reached the leader. However, the
-   * forwarding node can confirm the leader's authority in advance (`request.backing`). The read then only needs to see
-   * the revisions that clients had received when it was forwarded. See rule E in docs/internals/protocol.md.
+   * A read must see every revision that any client received before a cutoff. Normally, the cutoff is the read's arrival
+   * at the leader. However, the forwarding node can confirm the leader's authority in advance (`request.backing`). The
+   * cutoff is then the moment of forwarding. See rule E in docs/internals/protocol.md.
    */
   forwarded(request: Request): void {
     if (request.backing !== undefined) this.#answeredWhenForwarded.set(request, this.#answeredRevision)
@@ -135,8 +135,9 @@ export class Decrees {
   }
 
   /**
-   * Call this when a node receives a request. Returns a function that checks the response. The response must depend
-   * only on chosen decrees. A read must also see every revision that was reported to a client before the read arrived.
+   * Call this when a node receives a request. Returns a function that checks the response. The response must not reveal
+   * anything from a decree that has not been chosen. A read must also see every revision that was reported to a client
+   * before the read arrived.
    */
   expectAnswer(node: string, request: Request): (response: Response) => void {
     const { kind } = request
@@ -161,7 +162,7 @@ export class Decrees {
     }
   }
 
-  /** Checks that a newly started process knows about every expiring key. */
+  /** Checks that the expiry index of a newly started process contains every key that has an expiry time. */
   checkExpiryIndex(node: string, view: ReadView): void {
     const known = new Set(view.expiring(Number.POSITIVE_INFINITY))
     for (const [key, { expiresMs }] of view.scan('', '')) {

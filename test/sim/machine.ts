@@ -54,11 +54,11 @@ export interface MachineOptions {
   readonly comparisonTicks: number
   /** Speed of the machine's monotonic clock relative to simulated time. */
   readonly clockRate: number
-  /** Usual time in ms to parse a large program. Some take much longer. */
+  /** How long parsing a large program typically takes, in ms. The actual time is random, and can be much longer. */
   readonly parseMs: number
   /**
-   * How far the node's work clock advances each time it is read, in ms. A large value makes work appear slow, so that
-   * the node spreads it over many event loop turns.
+   * The node times its own work with a simulated clock, which advances by this many ms on every reading. A large value
+   * makes work appear slow, so the node spreads the work over many event loop turns.
    */
   readonly workStepMs: number
   /** The delay between event loop turns, in ms. Messages can arrive during this delay. */
@@ -74,7 +74,7 @@ export interface MachineOptions {
 /** Typical time to read a snapshot chunk, in ms. */
 export const SERVE_MS = 0.2
 
-/** One computer: a permanent disk, and a server process that can be stopped and restarted. */
+/** One simulated computer. Its server process can be stopped and restarted, and its disk persists across restarts. */
 export class Machine {
   readonly name: string
   readonly address: string
@@ -86,7 +86,7 @@ export class Machine {
   joins = false
   /** If false, `start` does nothing. */
   mayStart = true
-  /** The time to read a snapshot chunk for another member. */
+  /** How long this machine takes to read a snapshot chunk that another member has requested. */
   serveMs = SERVE_MS
   readonly #world: World
   readonly #options: MachineOptions
@@ -101,16 +101,16 @@ export class Machine {
   #store: DurableStore | null = null
   /** Writes given to the store that are not yet in the log, in order. */
   #unwritten: Writes[] = []
-  /** Writes that are in the log, but may not survive a power cut yet. */
+  /** Writes that are in the log but have not been synced. A power cut can lose them. */
   readonly #unsynced = new Set<readonly Writes[]>()
   #isStopping = false
   #identity: string | null = null
   /** Incremented whenever a server process starts or exits. Actions scheduled for an earlier process are dropped. */
   #generation = 0
   #isRunning = false
-  /** Actions queued while the process is paused, or null if it is not paused. */
+  /** The callbacks to run when the paused process resumes. Null if the process is not paused. */
   #pausedActions: (() => void)[] | null = null
-  /** The process crashes after this many actions. Infinity means never. */
+  /** How many more events the process handles before it crashes (see `crashSoon`). Infinity if no crash is planned. */
   #actionsLeft = Number.POSITIVE_INFINITY
   #losesPower = false
   /** When the node last finished a full data comparison with its peers. Measured on the node's own clock. */
@@ -162,7 +162,7 @@ export class Machine {
     return this.#waiting
   }
 
-  /** Starts the server with the data on the disk. */
+  /** Starts the server process, which recovers its state from the disk. */
   start(): void {
     if (this.#isRunning || this.isRemoved || !this.mayStart) return
     this.#isRunning = true
@@ -223,7 +223,7 @@ export class Machine {
     this.#losesPower = true
   }
 
-  /** Stops the server as SIGTERM does: it hands off leadership, writes a checkpoint and exits. */
+  /** Simulates SIGTERM. The server gets `withinMs` to hand off leadership, and then writes a checkpoint and exits. */
   stop(withinMs: number): void {
     if (this.disk.isDeleted) return
     const life = this.#generation
@@ -316,8 +316,8 @@ export class Machine {
   }
 
   /**
-   * Called when the store has recovered from `deleteFiles` by saving its data to new files. `writes` lists the pending
-   * writes that became durable as a result.
+   * Called when a store whose files were deleted (see `deleteFiles`) has saved its data to new files. `writes` lists
+   * the pending writes that became durable as a result.
    */
   #onFilesRewritten(writes: readonly Writes[]): void {
     const { truth, witness } = this.#world
@@ -416,9 +416,9 @@ export class Machine {
   }
 
   /**
-   * Opens a stream with a single watch. Returns a function that closes the stream from the client's side, or null if
-   * the server is not listening. Once the server process has exited, the stream's write-completion callbacks do
-   * nothing.
+   * Opens a stream with a single watch. Returns null if the server is not listening. Otherwise, returns a function that
+   * closes the stream from the client's side. If a write to `call` completes after the server process has exited, the
+   * completion is ignored.
    */
   watch(prefix: string, after: number | null, call: WatchCall, detail: WatchDetail): (() => void) | null {
     if (!this.#isRunning || this.#engine === null) return null
@@ -439,7 +439,8 @@ export class Machine {
   }
 
   /**
-   * Reads rows from the node's revision history. `respond` is never called if history is disabled or the process exits.
+   * Reads rows from the node's revision history. There is no response if the node keeps no history, or if the process
+   * exits before the read completes.
    */
   readRows(query: RowsRead['query'], revisionMin: number, timeoutMs: number, respond: RowsRead['respond']): void {
     this.#act(() => this.#engine?.history?.read({ query, revisionMin, deadlineMs: this.#nowMs() + timeoutMs, respond }))
@@ -746,8 +747,8 @@ export class Machine {
   }
 
   /**
-   * Runs a function in the server process. It is queued if the process is paused, and dropped if the process has
-   * exited.
+   * Runs `action` in the server process. If the process is paused, `action` runs when the process resumes. If the
+   * process has exited, `action` never runs.
    */
   #act(action: () => void): void {
     if (!this.#isRunning) return
@@ -804,8 +805,8 @@ interface Writes {
 }
 
 /**
- * If a store's files are deleted while it is open, it saves its data to new files. This is the delay between attempts,
- * in ms.
+ * An open store whose files have been deleted tries to save its data to new files. If saving fails, the store tries
+ * again after this many ms.
  */
 const SAVE_RETRY_MS = 200
 

@@ -28,15 +28,13 @@ export interface Launch {
 export interface StartOptions {
   /** The value of `--node-ips`. Defaults to the founding members' addresses. */
   readonly nodeIps?: readonly string[]
-  /** The server's options, in addition to the usual ones. */
+  /** Extra command-line options for the server. They are appended to `Launch.options`. */
   readonly options?: readonly string[]
-  /**
-   * Makes the node use the data directory of the node at this address. By default, each node uses its own directory.
-   */
+  /** The address of another node whose data directory to use. By default, each node uses its own directory. */
   readonly dataOf?: string
 }
 
-/** Manages the processes of a system under test. Each has an address and its own temporary directory. */
+/** Manages the processes of a system under test. Each process has an address and a temporary directory. */
 export class Processes implements AsyncDisposable {
   readonly addresses: readonly string[]
   /** Contains the directories of all processes. */
@@ -72,7 +70,7 @@ export class Processes implements AsyncDisposable {
         this.#onOutput(address, String(data))
       })
     this.#processes.set(address, process)
-    // Use `close`, because the output may still be incomplete at `exit`.
+    // Listen for the `close` event, because the `exit` event can fire before all output has been read.
     process.on('close', (status, signal) => {
       // Ignore deliberate kills. `kill` removes the process from the map before signalling it.
       if (this.#processes.get(address) !== process) return

@@ -9,7 +9,10 @@ export interface TableRow {
   readonly key: string
   /** The beginning of the value's JSON text. */
   readonly json: string
-  /** The preview of each field. Empty unless the value is a map with at most `COLUMNS_MAX` fields. */
+  /**
+   * Each field's name and the beginning of its JSON text. Empty unless the value is a map with at most `COLUMNS_MAX`
+   * fields.
+   */
   readonly fields: readonly (readonly [name: string, json: string])[]
   /** The value's size in bytes, or null if the value is too large for a program to convert to text. */
   readonly size: number | null
@@ -23,8 +26,8 @@ export interface Column {
 }
 
 /**
- * Returns one column per field, with lists and maps last because they are wide. Returns no columns if there are too
- * many distinct fields.
+ * Returns one column per field name. Columns that contain lists or maps are wide, so they come last. Returns no columns
+ * if there would be more than `COLUMNS_MAX`.
  */
 export function columnsOf(rows: readonly Pick<TableRow, 'fields'>[]): readonly Column[] {
   const types = new Map<string, ValueType[]>()
@@ -48,8 +51,8 @@ export function cellType(json: string): ValueType {
 }
 
 /**
- * Formats possibly truncated JSON text for display in a table cell. Removes quotes, decodes escapes and hides Base64
- * data.
+ * Formats JSON text for display in a table cell. Removes quotes, decodes escapes, and replaces each byte string with
+ * the word `bytes`. The input may be truncated.
  */
 export function cellText(json: string): string {
   const text = json

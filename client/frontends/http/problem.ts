@@ -15,8 +15,8 @@ export const HTTP_ONLY = {
 type ProblemCode = keyof typeof HTTP_ONLY | ErrorCode
 
 /**
- * An RFC 9457 error response, extended with the fields of `DecreeError`. It omits the RFC's `type` field, so `title` is
- * simply the HTTP status text.
+ * An RFC 9457 error response, extended with the fields of `DecreeError`. `title` is the HTTP status text, as the RFC
+ * recommends for responses that have no `type` field.
  */
 export interface Problem {
   readonly status: number
@@ -48,7 +48,7 @@ export function invalid(detail: string): HttpError {
   return new HttpError('invalid_argument', 400, detail)
 }
 
-/** The HTTP status for each error code. Requests rejected at the HTTP level use other statuses. */
+/** The HTTP status for each `DecreeError` code. An `HttpError` specifies its own status, which may differ. */
 export const STATUSES: Readonly<Record<ErrorCode, number>> = {
   syntax_error: 400,
   unknown_name: 400,

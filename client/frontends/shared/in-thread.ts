@@ -4,8 +4,10 @@ import type { CallNode } from './node-channel.ts'
 import type { FrontendMessage, ServingLog, ServingOptions } from './options.ts'
 
 /**
- * Runs the HTTP or etcd server in a worker thread of the node, where a large request or an error cannot delay or crash
- * the node itself. `serve` must start the server and, once it is listening, resolve with a function that stops it.
+ * Runs the HTTP or etcd server in the current worker thread. These servers have their own threads so that a large
+ * request cannot delay the node, and an error cannot crash it.
+ *
+ * `serve` must start the server, wait until the server is listening, and resolve with a shutdown function.
  */
 export async function serveInThread(
   serve: (options: ServingOptions, log: ServingLog, callNode: CallNode) => Promise<() => Promise<unknown>>,
