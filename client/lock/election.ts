@@ -29,7 +29,7 @@ export async function elect(store: LockStore, name: string, value: Input, option
   return hold(`the election ${JSON.stringify(name)}`, terms.ttlMs, place)
 }
 
-/** Yields the current leader, then each new one, or null when there is no leader. */
+/** Yields the current leader, and yields again whenever the leader changes. Null means that there is no leader. */
 export async function* leaders(
   store: LockStore,
   name: string,

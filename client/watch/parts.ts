@@ -1,7 +1,7 @@
 import type { KeyChange, WatchBatch } from '../../proto/gen/decree/v1/store.ts'
 import { valueBytes } from '../session/call.ts'
 
-/** A complete batch of changes, whose values are still in wire format. */
+/** A complete batch of changes. The values have not been decoded yet. */
 export interface WholeBatch {
   /** Applying the batch yields the state as of this revision. */
   readonly revision: number
@@ -31,7 +31,7 @@ export class BatchAssembler {
   /** Adds a part. Returns the complete batch if this was the last part, and undefined otherwise. */
   add({ revision, changes, merged, reset, more, again }: Part): WholeBatch | undefined {
     if (again) this.clear()
-    // Fast path: a complete batch from a single transaction has no duplicate keys.
+    // Fast path: the batch arrived in one part and comes from a single transaction, so it has no duplicate keys.
     if (!merged && !reset && !more && this.#changes.size === 0) {
       let bytes = 0
       for (const change of changes) bytes += changeBytes(change)

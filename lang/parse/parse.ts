@@ -27,8 +27,8 @@ export type ParseOutcome =
     }
 
 /**
- * Parses a program's shape on the calling thread, which takes about 30 µs per token. The shape must come from `scan`,
- * which enforces the nesting limit.
+ * Parses a program's shape (see `ParseJob`). Blocks the calling thread for about 30 µs per token. The shape must come
+ * from `scan`, because `scan` enforces the nesting limit.
  */
 export function parseShape({ shape }: ParseJob): ParseOutcome {
   const words = tokensOf(shape)
@@ -36,8 +36,8 @@ export function parseShape({ shape }: ParseJob): ParseOutcome {
   const segments = rule === 'Module' ? [] : splitStatements(words)
   const outcome = segments.length > 1 ? parseSegments(segments) : null
   if (outcome !== null) return outcome
-  // Fall back to parsing the whole shape at once. Only a full parse gives the right message and position for a syntax
-  // error.
+  // Fall back to parsing the whole program at once. Parsing statement by statement cannot produce the right message and
+  // position for a syntax error.
   const tokens = Tokens.ofShape(shape)
   const match = shapeGrammar.match(shape, rule)
   if (match.succeeded()) return { type: 'tree', tree: shapeBuilder.build(match, tokens) }

@@ -5,7 +5,8 @@ import type { TokenGuard } from './token.ts'
  * Adapts a token's guard for calls from the etcd port, by adding these rules for leases:
  *
  * - Every token may read leases. As in etcd, a lease does not belong to any token.
- * - A token needs access to a lease's keys in order to list them, attach another key, or renew or revoke the lease.
+ * - To renew or revoke a lease, a token needs access to the keys attached to that lease. The same applies to listing
+ *   those keys or attaching another one.
  * - Only the Lease service may write leases, using the `forLeases` guard. This prevents a client from overwriting a
  *   lease with an ordinary put.
  * - A read-only token may never write leases. This prevents its holder from filling the disks with leases.

@@ -55,7 +55,8 @@ export class WatchCalls {
         const { cluster } = watches
         if (isGreeted || cluster === undefined) return call.write(asBuffer(response), written)
         isGreeted = true
-        // Add the cluster id to the first response. Protobuf allows a field to be appended to an encoded message.
+        // Add the cluster id to the first response. There is no need to re-encode the response, because protobuf allows
+        // a field to be appended to an encoded message.
         return call.write(
           Buffer.concat([response, encodedBy((writer) => writer.uint32(WatchResponseTag.cluster).string(cluster))]),
           written,
@@ -71,7 +72,10 @@ export class WatchCalls {
     const end = (): void => {
       if (this.#streams.delete(stream)) watches.end(stream)
     }
-    /** Unfinished requests. Usually at most one, because the call is paused until they finish. */
+    /**
+     * The requests still being processed. There is rarely more than one, because the call stops reading until this
+     * queue is empty.
+     */
     const requests: RequestSteps[] = []
     let hasSentAll = false
     const endIfDone = (): void => {
@@ -167,8 +171,8 @@ function* processRequest(
     yield
   }
   for (const { id, prefix, after: known = null, cluster = watches.cluster, exact, previous } of begins) {
-    // If the client's revision comes from another cluster, it is meaningless here, so start from 0. This happens when a
-    // lost cluster is replaced by a new one at the same address.
+    // A lost cluster may have been replaced by a new one at the same address. A revision from the old cluster is
+    // meaningless in the new one, so such a watch starts from 0.
     const after = known !== null && cluster !== watches.cluster ? 0 : known
     const problem = stream.has(id) ? `The call already has a watch ${id}.` : validatePrefix(prefix)
     if (problem !== null) return problem

@@ -30,8 +30,12 @@ export class ConnectionLost extends Error {
 export type FailureKind = 'conflict' | 'lost' | 'failed'
 
 /**
- * The SQLSTATE codes that indicate a conflict. In order, they are serialization failure, deadlock, lock not available,
- * and unique violation. A unique violation results from concurrent inserts of the same key.
+ * The SQLSTATE codes that indicate a conflict:
+ *
+ * - 40001: serialization failure
+ * - 40P01: deadlock
+ * - 55P03: lock not available
+ * - 23505: unique violation, caused by concurrent inserts of the same key
  */
 const CONFLICT_CODES: ReadonlySet<string> = new Set(['40001', '40P01', '55P03', '23505'])
 

@@ -79,8 +79,8 @@ export function postgresWatch(
   }
 
   /**
-   * Yields all watched entries as one batch. The return value describes the changes that this batch covers. It is null
-   * if the entries must be read again.
+   * Yields all watched entries as one batch. Returns a description of what the client has then seen, or null if the
+   * caller must read the entries again.
    */
   async function* entries(): AsyncGenerator<Batch, SeenChanges | null> {
     let from: Buffer | null = toBytes(maxKey(prefix, FIRST_USER_KEY))
@@ -133,7 +133,7 @@ export function postgresWatch(
       },
     )
   }
-  /** Called when some of the watched keys may have changed. */
+  /** Makes the watch check for new changes. Call this whenever a watched key may have changed. */
   const look = (): void => {
     isDue = true
     stopWaiting?.()
@@ -152,7 +152,7 @@ export function postgresWatch(
     read: (): Progress => {
       const next = piece
       piece = null
-      // Prefetch the next chunk while this one is sent.
+      // Start reading the following chunk while the caller sends `next`.
       if (!isReading && !isClosed) readPiece()
       return next === null ? 'idle' : new EncodedBatches([next])
     },

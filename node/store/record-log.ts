@@ -12,7 +12,7 @@ export interface LogRange {
 export interface RecordWriter {
   /** Appends a record. Calls `done` asynchronously once this record and all earlier records are durable. */
   append(record: Uint8Array, done: () => void): void
-  /** Deletes the records numbered below `first`. The deletion is carried out as part of subsequent writes. */
+  /** Schedules the records numbered below `first` for deletion. Later writes perform the deletion. */
   drop(first: number): void
 }
 

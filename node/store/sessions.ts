@@ -23,7 +23,7 @@ const CACHE_SIZE_MAX = 200
 
 /** The table of client sessions in the merged state. */
 export class Sessions extends MergedTable<Session> {
-  /** Cached results of `get`; null if there is no such session. */
+  /** Caches the results of `get`, by session id. A null value records that the session does not exist. */
   readonly #cache = new Map<string, Session | null>()
 
   constructor(tables: Pick<Tables, 'place' | 'get' | 'scan' | 'count'>, marks: Marks) {
@@ -50,7 +50,10 @@ export class Sessions extends MergedTable<Session> {
     super.set(id, session, before)
   }
 
-  /** Yields each session's id and last modification time, starting after the id `after` (if not empty). See `scan`. */
+  /**
+   * Yields the id and last modification time of each session whose id is greater than `after`. Pass an empty string to
+   * get all sessions. As with `scan`, a deleted session that is still on disk is yielded with undefined as its value.
+   */
   times(after: string): Iterable<Keyed<number | undefined>> {
     return this.scanParts(successorKey(after), ({ timeMs }) => timeMs, timeOf)
   }

@@ -39,7 +39,7 @@ export class MessageTable {
     return this.#to[number] as number
   }
 
-  /** The hash of a set of messages. */
+  /** Hashes a set of messages, given their ids. `renaming` selects the permutation of node names to apply first. */
   hashOfAll(letters: readonly number[], renaming: number): Hash {
     const hashes = this.#hashes[renaming] as number[]
     let high = 0

@@ -6,8 +6,8 @@ import { isMember, leaderOf } from './member-faults.ts'
 import type { World } from './world.ts'
 
 /**
- * The retry interval for a membership change. Retries are needed because a leader loses the pending change when it
- * hands off.
+ * The retry interval for a membership change. Retries are needed because a pending change is lost when leadership
+ * passes to another node.
  */
 const RETRY_INTERVAL_MS = 250
 /** Long enough for an idle session to expire, and for its tombstone to be dropped. */
@@ -29,12 +29,12 @@ export const HANDOFF_TO_RESTARTED: Fault = {
 }
 
 /**
- * Keeps a minority of the members down until the other members have dropped their tombstones.
+ * Keeps a minority of the members down until the running members have dropped tombstones that the minority missed.
  *
- * A node that is far behind fetches data from the next member after the leader in id order, skipping itself. This fault
- * stops the members that come next in that order. For example, if A leads a cluster of A to E, it stops B and C, which
- * will later try to catch up from each other. C restarts either together with B, or after B has received a whole
- * snapshot.
+ * A node that is far behind fetches data from the next member after the leader in id order, skipping itself. The fault
+ * therefore stops the members that directly follow the leader. For example, if A leads a cluster of A to E, the fault
+ * stops B and C, which will later try to catch up from each other. C restarts either together with B, or after B has
+ * received a whole snapshot.
  */
 export const MINORITY_ABSENT: Fault = {
   name: 'long absence of a minority',
@@ -47,7 +47,8 @@ export const MINORITY_ABSENT: Fault = {
     const [first] = absent
     if (first === undefined) return false
     for (const machine of absent) {
-      // Stop gracefully to force a checkpoint. Deleting a row leaves a tombstone only if the row has been checkpointed.
+      // Deleting a row leaves a tombstone only if the row has been checkpointed, so force a checkpoint by stopping
+      // gracefully.
       machine.stop(100)
       machine.mayStart = false
     }
@@ -110,7 +111,10 @@ function afterOthersAreReplaced(name: string, finish: (world: World, absent: Mac
   }
 }
 
-/** Requests the member's removal until it succeeds or fault injection ends, and then calls `then`. */
+/**
+ * Keeps asking the leader to remove the member. Calls `then` once the member has been removed or fault injection has
+ * ended.
+ */
 function remove(world: World, machine: Machine, then: () => void): void {
   const isRemoved = () => !isMember(world, machine)
   if (!world.isStorm || isRemoved()) return then()

@@ -31,7 +31,10 @@ interface Durable {
   readonly merged: Set<number>
 }
 
-/** Determines the chosen decrees from the writes on all disks, and fails the run if a node contradicts them. */
+/**
+ * Works out which decrees are chosen by observing the writes to all disks. Fails the run if a node's behavior
+ * contradicts those decrees.
+ */
 export class Truth {
   readonly decrees: Decrees
   readonly watches = new WatchTruth()
@@ -42,7 +45,7 @@ export class Truth {
   readonly #chosen = new Map<number, string>()
   /** The cluster's initial configuration. */
   #initialConfig: Config | null = null
-  /** The configuration that governs each slot, up to the highest chosen slot plus one. */
+  /** The configuration that governs each slot. Covers all chosen slots and the next slot to be chosen. */
   readonly #configs = new Map<number, Config>()
   /** Nodes that joined after the cluster was formed. */
   readonly #joined = new Set<NodeId>()
@@ -150,9 +153,9 @@ export class Truth {
           break
         }
         case 'chunk':
-          // A node needs a snapshot of all rows only if its peers have dropped tombstones that it missed. That must not
-          // happen to a founding member when tombstones are kept for the entire run. Removed nodes are exempt, because
-          // peers do not keep tombstones for them.
+          // A node needs a snapshot of all rows only if its peers have dropped tombstones that it missed. If tombstones
+          // are kept for the entire run, a founding member must therefore never need such a snapshot. Removed nodes are
+          // exempt, because peers do not keep tombstones for them.
           if (write.whole !== null && this.#bounds.absentTicks >= LONG_TICKS && this.#isFounderAndMember(node)) {
             fail(`${node} needed a whole snapshot, although it was only briefly absent`)
           }

@@ -6,8 +6,8 @@ import { durationText, listText } from '../words.ts'
 import { addressesOf, membersOf, type Rule, runningMembers } from './view.ts'
 
 /**
- * How long a membership change may run before it can be reported as stuck. An older change counts as stuck if it made
- * no progress between the two status samples, which are one second apart.
+ * A membership change is reported as stuck if it has run for at least this long and has stopped making progress.
+ * Progress is judged from two status samples, taken one second apart.
  */
 const CHANGE_GRACE_MS = 10_000
 
@@ -70,7 +70,7 @@ export const nonMembers: Rule = (view) => {
   const known = [...members, ...(joining === undefined ? [] : [joining])]
   return view.servers.flatMap((server) => {
     const address = server.reached ? server.status.address : server.address
-    // Skip members' addresses, even if the node there has lost its data. `missingNodes` reports that case.
+    // Skip a member's address, even if the node at that address has lost its data. `missingNodes` reports that case.
     if (known.some((member) => member.address === address)) return []
     if (server.reached && known.some(({ id }) => id === server.status.id)) return []
     const finding = { code: 'not-a-member', nodes: [address] } as const

@@ -26,7 +26,7 @@ interface CopyCommandOptions extends SharedOptions {
 interface CopiedSnapshot {
   readonly revision: number
   readonly entries: number
-  /** The largest difference at which two expiry times still count as equal. Default 0. */
+  /** Two expiry times count as equal if they are at most this many ms apart. Default: 0. */
   readonly driftMsMax?: number
 }
 
@@ -75,10 +75,10 @@ async function run(given: CopyCommandOptions, from: string, to: string, progress
   return act().finally(target.close)
 }
 
-/** Copies all entries and verifies the result. Throws a DecreeError. */
+/** Copies all entries and verifies the result. Throws a DecreeError if either step fails. */
 export async function copy(source: DataSource, target: CopyTarget, progress: Progress): Promise<CommandResult> {
-  // If a cluster's time is ahead, its expiry times are converted to real time whenever they are read. The offset shrinks
-  // during the copy, so two reads of the same expiry time can differ by up to the initial offset.
+  // A cluster's time can be ahead of real time. Expiry times are then corrected by that lead whenever they are read.
+  // The lead shrinks during the copy, so two reads of the same expiry time can differ by up to the initial lead.
   const driftMsMax = Math.max((await source.timeAheadMs?.()) ?? 0, (await target.timeAheadMs?.()) ?? 0)
   const { entries, revision, timeMs } = await copyEntries(source, target, entryProgressReporter(progress, 'copied'))
   const { changed, wrong } = await verifyCopy(
@@ -104,7 +104,8 @@ export async function copy(source: DataSource, target: CopyTarget, progress: Pro
 }
 
 /**
- * Starts reading a snapshot of a store. The entries are in key order and can be iterated once. Throws a DecreeError.
+ * Starts reading a snapshot of a store. The entries are in key order and can be iterated only once. Throws a
+ * DecreeError if the store cannot be read.
  */
 async function openSnapshot(store: DataSource) {
   const pieces = store.read()[Symbol.asyncIterator]()
@@ -119,8 +120,8 @@ async function* entriesIn(pieces: AsyncIterable<BackupPiece>): AsyncGenerator<re
 }
 
 /**
- * Copies a snapshot of `from` into `to`, which must be empty, and returns the snapshot's metadata. If an earlier copy
- * of the same snapshot was interrupted, resumes that copy. Throws a DecreeError.
+ * Copies a snapshot of `from` into `to`, and returns the snapshot's metadata. The target must be empty, unless this
+ * call resumes an interrupted copy of the same snapshot. Throws a DecreeError if the copy fails.
  */
 export async function copyEntries(from: DataSource, to: CopyTarget, onProgress: OnEntries): Promise<BackupState> {
   if (await to.isPostgres?.()) await checkFitsPostgres(entriesIn(from.read()))
@@ -158,7 +159,8 @@ export async function verifyCopy(
     if (isCopied(a, b, from, copied)) continue
     const nowMs = Date.now()
     const hasExpired = [a, b].some((entry) => entry !== undefined && entry.expiresMs > 0 && entry.expiresMs <= nowMs)
-    // If an owned entry is missing from one store, assume that it was deleted there when its owner expired.
+    // An entry is deleted when its owner expires. Assume that this is the cause if an entry that has an owner exists in
+    // only one store.
     const hasGone = (a === undefined || b === undefined) && (a ?? b)?.owner !== ''
     // A target entry with a higher revision than the copied snapshot was written after the copy.
     const isNew = b !== undefined && b.revision > copied.revision
@@ -177,8 +179,8 @@ function isCopied(
   from: DataSource,
   { revision, driftMsMax = 0 }: CopiedSnapshot,
 ): boolean {
-  // Access tokens cannot be compared between the stores, because the target either keeps its own tokens or gives the
-  // copied ones a new revision. Only check that the source's tokens have not changed since the copy.
+  // The access token entries are expected to differ, because the target either keeps its own tokens or stores the
+  // source's tokens at a new revision. Check only that the source's tokens have not changed since the snapshot.
   if (TOKEN_KEYS.has((entry ?? copy)?.key ?? '')) return (entry?.revision ?? 0) <= revision
   return (
     entry !== undefined &&

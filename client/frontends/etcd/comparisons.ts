@@ -9,8 +9,8 @@ import { LEASE_KEY_PREFIX, leaseKey } from './keys.ts'
 
 // An etcd transaction runs as a Decree program, which receives each comparison operator as one of these symbols.
 //
-// Invalid comparisons behave as they do in etcd. If the operator is unknown, the result is true. If the field is
-// unknown, the two sides count as equal.
+// Invalid comparisons behave as they do in etcd. A comparison with an unknown operator is true. If a comparison tests
+// an unknown field of an entry, its two sides count as equal.
 
 const OPERATORS: { readonly [sign: number]: string } = {
   [Sign.EQUAL]: '=',
@@ -32,7 +32,10 @@ const NUMERIC_TARGETS: {
   [Target.LEASE]: ['lease', 'lease'],
 }
 
-/** Returns a comparison's numeric operand, or zero if the operand does not match the comparison's target. */
+/**
+ * Returns the number to compare against. Returns zero if the request supplies the wrong kind of operand, for example a
+ * lease id in a version comparison.
+ */
 export function numericOperand({ target, targetUnion }: Compare): bigint {
   return targetUnion?.$case === NUMERIC_TARGETS[target]?.[0] && typeof targetUnion?.value === 'bigint'
     ? targetUnion.value

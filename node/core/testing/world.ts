@@ -91,8 +91,7 @@ export class World {
   }
 
   /**
-   * Crashes the node. `keeping` is the number of pending writes, oldest first, that still reach the disk. The core
-   * receives no acknowledgement for them.
+   * Crashes the node. The first `keeping` pending writes reach the disk but are never acknowledged. The rest are lost.
    */
   crash(node: Node, keeping: number): void {
     for (const { writes } of node.underWay.slice(0, keeping)) node.disk.apply(writes)

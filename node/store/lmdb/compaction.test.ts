@@ -56,7 +56,10 @@ describe('a data file', () => {
     await tables.close()
   }
 
-  /** Reads a value as text. Copies exactly `length` bytes, because lmdb's buffers extend past the end of the value. */
+  /**
+   * Reads a value as text. The `subarray` call is needed because lmdb returns a buffer that is really larger than its
+   * `length` property says.
+   */
   function textOf(tables: LmdbTables, of: Buffer): string {
     const bytes = tables.get('entries', of)
     return bytes === undefined ? '' : Buffer.from(bytes.subarray(0, bytes.length)).toString()

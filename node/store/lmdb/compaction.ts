@@ -18,7 +18,8 @@ import type { TableBytes } from '../tables.ts'
 export const DATA_FILE = 'data.mdb'
 
 /**
- * The temporary directory for a copy of the data file. An unfinished copy left by an interrupted startup is deleted.
+ * The temporary directory for a copy of the data file. If copying is interrupted, the next startup deletes the
+ * directory.
  */
 export const COPY_DIRECTORY = 'compacted.tmp'
 
@@ -34,14 +35,15 @@ const REUSABLE_BYTES_MIN = 4 * MIB
  */
 const SMALL_FILE_BYTES_MAX = 128 * MIB
 /**
- * Free disk space that must remain after the data file is copied. Below this threshold, a node rejects writes that need
- * more space.
+ * Compaction is skipped unless the copy leaves at least this much disk space free. With less, the node would start to
+ * reject writes that need more space.
  */
 const FREE_BYTES_MIN = 256 * MIB
 
 /**
- * Whether to compact the data file at startup by copying it without its free pages. lmdb reuses free pages but never
- * returns them to the file system. A file with more than 128 MiB in use is compacted only if that would halve its size.
+ * Whether to compact the data file at startup. lmdb reuses free pages but never returns them to the file system, so
+ * compaction copies the file without them. A file with over 128 MiB in use is compacted only if more than half of it is
+ * free.
  */
 export function isCompactionDue({ used, reusable }: TableBytes, freeBytes: number): boolean {
   if (reusable < REUSABLE_BYTES_MIN || freeBytes < used + FREE_BYTES_MIN) return false
@@ -61,7 +63,9 @@ export function removeCopy(directory: string): void {
   rmSync(join(directory, COPY_DIRECTORY), { recursive: true, force: true })
 }
 
-/** Makes the copy durable. If the data file still exists, the copy gets the same owner and mode. */
+/**
+ * Makes the copy durable. If the original data file still exists, its owner and permissions are applied to the copy.
+ */
 export function finishCopy(directory: string): void {
   const descriptor = openSync(copyPath(directory), 'r+')
   try {

@@ -18,15 +18,15 @@ const OLDER_FORMAT = 2
  * Returns a function that converts rows to the current format. Returns null if the store is empty or already uses the
  * current format or a newer one.
  *
- * Throws a StoreError `corrupt` if the format cannot be read.
+ * Throws a StoreError with the code `corrupt` if the row that records the format is damaged.
  */
 export function conversionOf(tables: LmdbTables, onConversion: OnConversion): Convert | null {
   const stored = tables.stored('state', STATE_KEY)
   if (stored === undefined || verifyChecksum('state', STATE_KEY, stored) !== null) return null
   const state = tryDecodeState(stored)
   if (state?.format !== OLDER_FORMAT) {
-    // The state row has no valid checksum, yet every format after `OLDER_FORMAT` requires one. Report the row as
-    // damaged.
+    // Only `OLDER_FORMAT` has no checksums. This state row is not in that format and has no valid checksum, so report
+    // it as damaged.
     verifyOrThrow(tables.place, 'state', STATE_KEY, stored)
     return null
   }
@@ -62,9 +62,10 @@ function tableOf(from: Table, value: Uint8Array): Table {
 const MIB = 2 ** 20
 
 /**
- * Throws a StoreError `unusable` if there is not enough disk space to copy the data file. The required space is an
- * estimate: a conversion adds checksums, but the copy's pages are packed more densely. `what` names the operation in
- * the error message.
+ * Checks that there is enough disk space to copy the data file, and otherwise throws a StoreError with the code
+ * `unusable`. `what` names the operation in the error message.
+ *
+ * The size of the copy can only be estimated, because conversion adds checksums but also packs the pages more densely.
  */
 export function checkSpaceForCopy(tables: Pick<LmdbTables, 'place' | 'bytes'>, what: string): void {
   const needed = Math.ceil((tables.bytes().used * 1.2) / MIB) + 16
