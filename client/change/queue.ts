@@ -24,8 +24,8 @@ const CHECK = 'if revision $key != $revision { abort null; } '
 const COMMIT = `${CHECK}put $key $value;`
 const COMMITS_KEEPING_EXPIRY = expiryPreservingPuts('$key', '$value').map((put) => CHECK + put)
 /**
- * Replaces `CHECK` when a batch deletes the key and then recreates it. Simply overwriting the key would not delete the
- * keys that it owns.
+ * Used instead of `CHECK` when a batch deletes the key and then recreates it. The explicit `delete` is needed because
+ * it also removes the key's owned keys, which a plain `put` would leave in place.
  */
 const CHECK_AND_DELETE = `${CHECK}delete $key; `
 
@@ -59,9 +59,8 @@ interface ComputedValue {
 interface BatchResult {
   readonly made: readonly ComputedValue[]
   /**
-   * Set if the batch ended early because a callback is slow and still running. Resolves to that callback's result,
-   * which builds on the last value in `made`. If the callback fails, its `change` call is rejected and this promise
-   * resolves to null.
+   * The pending result of a slow callback that ended the batch early. The callback's input was the key's value after
+   * the changes in `made`. If the callback fails, its `change` call is rejected and this promise resolves to null.
    */
   readonly late?: Promise<ComputedValue | null>
   /** The calls whose callbacks have not been invoked yet. */
@@ -121,7 +120,7 @@ class ChangeQueue {
   /** The response time of the last request. */
   #latencyMs = 0
 
-  /** `onEmpty` is called when no call is waiting. */
+  /** `onEmpty` is called each time the queue runs out of work. */
   constructor(ask: SendProgram, key: WireValue, onEmpty: () => void) {
     this.#ask = ask
     this.#key = key
@@ -227,8 +226,8 @@ class ChangeQueue {
     const given = { key: this.#key, revision: encodeValue(seen, 'revision'), value }
     const write = (text: string) => request(programOf(text, given))
     if (ttl === null) return write(`${start}put $key $value;`)
-    // An undefined `ttl` means that the key keeps its current expiry. This path never needs `CHECK_AND_DELETE`, because
-    // a key that is deleted and recreated has no expiry to keep.
+    // An undefined `ttl` means that the key keeps its current expiry. `CHECK_AND_DELETE` is not needed in that case,
+    // because `ttl` is never undefined if the batch deletes and recreates the key.
     if (ttl === undefined) return writePreservingExpiry(COMMITS_KEEPING_EXPIRY, COMMIT, write)
     return requireTtlSupport(
       request(programOf(`${start}put $key $value ttl $ttl;`, { ...given, ttl: encodeValue(ttl, 'ttl') })),
@@ -305,7 +304,7 @@ async function computeValue(call: PendingChange, before: WireValue): Promise<Com
   }
 }
 
-/** Whether the key exists and is deleted by a change other than the last one in the batch. */
+/** Whether the batch deletes an existing key and then applies at least one more change to that key. */
 function recreates(made: readonly ComputedValue[], revision: bigint): boolean {
   return revision > 0n && made.slice(0, -1).some(({ value }) => isNull(value))
 }

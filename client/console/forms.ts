@@ -34,13 +34,13 @@ export interface Form<Fields> extends Action {
   readonly change: (changed: Partial<Fields>) => void
   /** Whether the form has unsaved changes. */
   readonly hasWork: boolean
-  /** Clears the input once it has been saved or discarded. */
+  /** Forgets the user's edits. Call this after saving them, or to discard them. */
   readonly end: () => void
 }
 
 /**
- * Returns the state of the named form. Its fields hold the user's unsaved input if there is any, and `initial`
- * otherwise.
+ * Returns the state of the named form. If the form has unsaved input, that input is restored. Otherwise the fields take
+ * their values from `initial`.
  */
 export function useForm<Fields extends object>(name: string, initial: Fields): Form<Fields> {
   const now = () => (unsavedForms.value.get(name) ?? { initial, fields: initial }) as UnsavedForm<Fields>

@@ -156,16 +156,19 @@ function watchForDeletion(store: LockStore, key: string, after: bigint, signal: 
   }
 }
 
-/** Returns a key's value after this watch batch: null if the key does not exist, or undefined if it has not changed. */
+/**
+ * Returns a key's new value according to a watch batch. Returns null if the batch shows that the key does not exist,
+ * and undefined if the batch leaves the key unchanged.
+ */
 export function valueIn({ changes, reset }: WatchBatch, key: string): Value | undefined {
   const change = changes.find((each) => each.key === key)
   return change === undefined && reset ? null : change?.value
 }
 
 /**
- * Adds an entry (a "place") to the back of a lock's queue. The entry is a key that exists until the caller leaves the
- * queue or fails to renew it within `ttlMs`. If this function fails, it removes the entry, provided that the cluster is
- * reachable.
+ * Adds an entry (a "place") to the back of a lock's queue. The entry is stored as a key. That key is deleted when the
+ * caller leaves the queue, or after `ttlMs` without a renewal. If this function fails, it removes the entry, provided
+ * that the cluster is reachable.
  */
 async function enqueue(
   store: LockStore,

@@ -63,22 +63,23 @@ export function checkEntryFeatures(
 }
 
 /**
- * Whether entries may record their creation revision. Without this feature, an entry loses its creation revision when
- * it is first overwritten.
+ * Whether entries may record their creation revision. Without this feature, an entry loses its creation revision the
+ * first time the entry is overwritten.
  *
- * The feature turns on automatically, without a client asking for it. It therefore waits until every member is known to
- * support it. That includes offline members, which might come back with an older version.
+ * Clients do not opt in to the feature, so the cluster enables it only when every member is known to support it.
+ * Offline members count too, because they might come back running an older version.
  */
 export function mayTrackCreation(view: ReadView, memberBelow: MemberBelow): boolean {
   return view.isTracked || memberBelow(FEATURES.owners.level) === null
 }
 
 /**
- * Whether a program may delete an owner key and leave its owned keys for later transactions to delete.
+ * Whether deferred deletes are allowed. In a deferred delete, a program deletes an owner key, and later transactions
+ * delete the owned keys.
  *
- * Every member must be known to support this, including offline members. The feature does not change the storage
- * format, so nothing stops an older version from reading the data and becoming the leader. Such a leader would make the
- * partly deleted owner visible again.
+ * Every member, even an offline one, must be known to support deferred deletes. The storage format stays the same, so a
+ * node running an older version could still read the data and become the leader. That leader would make the partly
+ * deleted owner visible again.
  */
 export function mayDeferDeletes(memberBelow: MemberBelow): boolean {
   return memberBelow(DEFERRED_DELETES_LEVEL) === null
@@ -86,5 +87,8 @@ export function mayDeferDeletes(memberBelow: MemberBelow): boolean {
 
 const DEFERRED_DELETES_LEVEL = 3
 
-/** Retry delay while a member's feature level is unknown. Nodes ping each other twice a second. */
+/**
+ * Retry delay while a member's feature level is unknown. It matches the interval between pings, through which nodes
+ * learn each other's levels.
+ */
 const UNKNOWN_LEVEL_RETRY_MS = 500

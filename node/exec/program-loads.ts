@@ -6,16 +6,16 @@ import { Lru, type Program, withoutLiterals } from '../../lang/index.ts'
  */
 export interface ProgramLoad {
   /**
-   * The program's name. For an unnamed program, this is its source on one line, with literals replaced by `?`. Long
-   * texts are truncated.
+   * The program's name if it has one, and otherwise its source. The source is put on one line, has its literals
+   * replaced with `?`, and is truncated if it is long.
    */
   readonly text: string
   readonly runs: number
   /** The total cost of all runs, in the language's cost units. */
   readonly cost: number
   /**
-   * Identifies this set of counters. If the program is evicted and runs again, its counters restart from zero with a
-   * new id.
+   * Lets callers detect that the counters were reset. The node may discard the statistics of a program that has not run
+   * recently. If that program runs again, its counters restart from zero with a new id.
    */
   readonly id: number
 }

@@ -28,12 +28,12 @@ export interface ReadView {
     isReverse?: boolean,
     isReplaced?: (key: string) => boolean,
   ): Iterable<readonly [key: string, entry: Entry]>
-  /** Undefined if the session does not exist or has expired. */
+  /** Returns the session, or undefined if it does not exist or has expired. */
   session(id: string): Session | undefined
   /**
-   * Yields each session's id and last modification time (ms since 1970), starting after the id `after` (if not empty).
-   * Expired sessions may be yielded with an undefined time. As with `scan`, finish iterating within one event loop
-   * turn, before anything is written.
+   * Yields each session's id and last modification time, in ms since 1970. `after` is the id to resume after, or an
+   * empty string to start at the beginning. Expired sessions may be yielded with an undefined time. As with `scan`,
+   * finish iterating within one event loop turn, before anything is written.
    */
   sessionTimes(after: string): Iterable<readonly [id: string, timeMs: number | undefined]>
   /**
@@ -76,10 +76,10 @@ export interface ReadView {
 /** How many records a store holds. */
 export interface RecordCounts {
   readonly entries: number
-  /** Tombstones of deleted keys. They are kept as long as a member may still need them. */
+  /** The number of tombstones left by deleted keys. A tombstone is kept as long as a member may need it. */
   readonly tombstones: number
   readonly sessions: number
-  /** Tombstones of expired sessions, also kept as long as a member may need them. */
+  /** The number of tombstones left by expired sessions. A tombstone is kept as long as a member may need it. */
   readonly expiredSessions: number
 }
 
@@ -91,8 +91,8 @@ export interface Usage extends StorageUsage {
    */
   readonly usedBytes: number
   /**
-   * Free space inside the files that can be reused for rows. If the amount is large, it is returned to the file system
-   * at the next startup.
+   * Free space inside the store's files. New rows can reuse this space. If there is a lot of it, the store returns it
+   * to the file system at the next startup.
    */
   readonly reusableBytes: number
 }
@@ -103,7 +103,7 @@ export interface Restored extends Omit<DurableState, 'config'> {
   readonly identity: NodeId | null
   /** The initial configuration of the cluster that this node has pledged to form, if any. */
   readonly pledge: Config | null
-  /** Null until the node is a member of a cluster. */
+  /** The cluster's configuration; null until the node is a member of a cluster. */
   readonly config: Config | null
 }
 

@@ -28,8 +28,8 @@ export class PatroniCluster extends Processes {
   readonly #ttl: number
 
   /**
-   * Creates the cluster without starting any process. `etcd` lists the etcd endpoints. `ttl` is the number of seconds
-   * after which another server may take over from an unresponsive one.
+   * Creates the cluster without starting any process. `etcd` lists the etcd endpoints. A standby may take over once the
+   * primary has been unresponsive for `ttl` seconds.
    */
   static async create(size: number, etcd: readonly string[], ttl: number): Promise<PatroniCluster> {
     return new PatroniCluster(await freeAddresses(size), await freeAddresses(size), etcd, ttl)
@@ -85,8 +85,8 @@ export class PatroniCluster extends Processes {
           // must step down before the TTL expires.
           retry_timeout: Math.floor((this.#ttl - 1) / 2),
           synchronous_mode: true,
-          // Make both standbys synchronous. Otherwise one could be ahead of the new primary after a failover, and would
-          // be unable to follow it immediately.
+          // Make both standbys synchronous. After a failover, an asynchronous standby could be ahead of the new
+          // primary, and so could not start replicating immediately.
           synchronous_node_count: 2,
           postgresql: { use_pg_rewind: true },
         },
@@ -102,7 +102,8 @@ export class PatroniCluster extends Processes {
         pg_hba: ['host all all 127.0.0.0/8 trust', 'host replication all 127.0.0.0/8 trust'],
         basebackup: ['no-sync', { checkpoint: 'fast' }],
         parameters: {
-          // Each server needs a separate directory, because it will not start if it finds another server's socket.
+          // Give each server its own socket directory, because PostgreSQL will not start if it finds another server's
+          // socket.
           unix_socket_directories: directory,
           shared_buffers: '32MB',
           // Make standbys look for the new primary more often than the default of every five seconds.
@@ -148,9 +149,9 @@ export class PatroniCluster extends Processes {
   }
 
   /**
-   * Waits for one TTL to pass. `reached` specifies whether etcd is expected to be reachable:
-   * - If true, waits for one TTL, and then until every running instance has contacted etcd again.
-   * - If false, waits until no running instance has contacted etcd for a full TTL.
+   * Waits until the cluster has run for a full TTL with or without etcd:
+   * - If `reached` is true, waits for one TTL, and then until every running instance has contacted etcd again.
+   * - If `reached` is false, waits until every running instance's last contact with etcd is more than one TTL old.
    */
   async waitOutTtl(reached: boolean): Promise<void> {
     const begin = Date.now() / 1_000

@@ -6,8 +6,8 @@ import { Failure } from './failure.ts'
 export const TENANT_PREFIX = 'tenant/'
 
 /**
- * Checks access control in the chosen decrees. Every write must be permitted by a token that was valid at the time. No
- * session may be recorded for a caller that lacks write access.
+ * Checks access control in the chosen decrees. Every write must be permitted by a token that was valid when the write
+ * executed. A decree must not record a session for a caller that lacks write access.
  */
 export class AccessTruth {
   #tokens: readonly Token[] = []

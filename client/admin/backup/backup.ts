@@ -44,8 +44,10 @@ export interface SaveOptions {
 
 /**
  * Saves a point-in-time snapshot of all entries to a file or a stream. A file appears only once it is complete.
- * `timeoutMs` limits the search for a node that can serve the backup. With `survivors`, the most up-to-date node is
- * used even if there is no majority. Throws a DecreeError, and propagates stream errors.
+ * `timeoutMs` limits the search for a node that can serve the backup. If `survivors` is true, the backup comes from the
+ * most up-to-date reachable node, even if a majority is down.
+ *
+ * Errors from the output stream are rethrown unchanged. Any other failure throws a DecreeError.
  */
 export async function backUp(
   access: ClusterAccess,
@@ -54,8 +56,8 @@ export async function backUp(
 ): Promise<Backup> {
   const { timeoutMs, survivors = false } = options
   const { addresses, revision } = await (survivors ? findSurvivors : findSources)(access, timeoutMs)
-  // If a node fails midway through a backup to a file, start over with the next node. A stream cannot be rewound, so it
-  // gets only one attempt.
+  // If a node fails midway through a backup to a file, start over with the next node. A backup to a stream cannot start
+  // over, because the stream cannot be rewound.
   const sources = typeof to === 'string' ? addresses.map((address) => [address]) : [addresses]
   return firstReachable(sources, (each) =>
     saveBackup(receiveBackup(access, { addresses: each, revision }), to, options),

@@ -5,8 +5,8 @@ import { asInt, asList, asString } from '../../wire/parts.ts'
 import { isTooLarge, supportsOwners } from './owners.ts'
 
 /**
- * Deleting an owner key, such as a lease, also deletes the keys attached to it, so those keys are first checked for
- * recent writes. This is the most keys that one program can check without exceeding its cost limit.
+ * The maximum number of owned keys that one program can check for recent writes without exceeding its cost limit. The
+ * check is needed because deleting an owner key, such as a lease, also deletes the keys that it owns.
  */
 export const OWNED_KEYS_MAX = 1_000
 
@@ -52,9 +52,9 @@ export async function countPrefix(request: Request, prefix: string): Promise<Pre
   let example: string | undefined
   const largeOwners: string[] = []
   const text = pageProgram((await supportsOwners(request)) ? 'result = owned(key);' : 'result = [];')
-  // A key can own thousands of other keys, which is more than one program can list. If a request is too large even
-  // though it covers just one key, repeat it without listing the owned keys. The result is then null, and the loop
-  // below adds the key to `largeOwners`.
+  // A key can own more keys than one program can list. If the program exceeds a limit even with a page size of 1, read
+  // that page again without listing the owned keys. The key's result is then null, so the loop below adds the key to
+  // `largeOwners`.
   const passingLargeOwners: Request = (program) =>
     request(program).catch((error: unknown) => {
       const limit = asInt(program.parameters.find(({ name }) => name === 'limit')?.value)
@@ -87,10 +87,10 @@ const DELETE = pageProgram(`
 `)
 
 /**
- * Like `DELETE`, but does not delete an owner if any of its keys was written after `$revision`.
+ * Like `DELETE`, but keeps an owner if any key that it owns was written after `$revision`.
  *
- * Deleting an owner also deletes its keys, but the scan still lists them. They then have revision 0, so the `at > 0`
- * check skips them.
+ * The loop may reach a key that has just been deleted together with its owner. Such a key has revision 0, so the `at >
+ * 0` check skips it.
  */
 const DELETE_WITH_OWNED = pageProgram(`
   result = [0, 0];
@@ -113,8 +113,8 @@ const DELETE_LARGE_OWNER =
  * Deletes the entries under `prefix`, except those written since `countPrefix` produced `count`. Returns a summary of
  * what was deleted. Safe to interrupt and repeat. Throws a DecreeError on failure.
  *
- * If a key owns more than `OWNED_KEYS_MAX` keys, there are too many to check for recent writes. They are deleted along
- * with their owner even if they have changed.
+ * If a key owns more than `OWNED_KEYS_MAX` keys, the owned keys are too many to check for recent writes. Deleting the
+ * owner then deletes them all, even those that have changed.
  */
 export async function deletePrefix(
   request: Request,
@@ -136,8 +136,8 @@ export async function deletePrefix(
     }
     onProgress(entries + outside)
   }
-  // Delete the large owners last, to keep the total accurate. Deleting one of them also deletes its keys, but does not
-  // count them. By now, the loop above has already deleted and counted the owned keys under the prefix.
+  // Delete the large owners last, to keep the total accurate. Keys that disappear together with a large owner are not
+  // counted, so the loop above must first delete and count those that are under the prefix.
   const largeOwners: string[] = []
   for (const key of count.largeOwners) {
     const { value } = await request(programOf(DELETE_LARGE_OWNER, { key: encodeValue(key, 'key'), revision }))

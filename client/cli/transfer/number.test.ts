@@ -3,7 +3,7 @@ import { expect, test } from 'vitest'
 import { Float } from '../../value.ts'
 import { readNumber } from './number.ts'
 
-/** Returns the warning for a number, or null if it is stored exactly. */
+/** Parses a number and returns the warning about lost precision, or null if there is no warning. */
 function lossOf(written: string): string | null {
   let warning: string | null = null
   readNumber(written, (what) => {

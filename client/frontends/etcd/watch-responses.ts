@@ -6,7 +6,7 @@ export const ALL_WATCHES = -1n
 
 /** All watches on a stream are paused while its unsent responses exceed this many bytes. */
 const UNSENT_BYTES_MAX = 4 * 1024 * 1024
-/** The size of a response fragment. It is etcd's request size limit, which etcd also uses for fragments. */
+/** The size of a response fragment. The value matches etcd, which uses its request size limit as the fragment size. */
 const FRAGMENT_BYTES = 1.5 * 1024 * 1024
 /** The memory used by a response or an event, excluding keys and values. */
 const OVERHEAD_BYTES = 200

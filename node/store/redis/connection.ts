@@ -69,10 +69,10 @@ export function newToken(): string {
 
 /**
  * Connects to a `redis://` or `rediss://` URL. `token` identifies the node and stays the same across reconnects.
- * `password` is used if the URL has none.
+ * `password` is used if the URL contains no password.
  *
- * Rejects with `Unavailable`, or with a StoreError `unusable`, for example if the password is wrong or the client
- * library is missing.
+ * Rejects with `Unavailable` if Redis is unreachable or reports a transient error. Rejects with a StoreError `unusable`
+ * for a permanent problem, such as a wrong password or a missing client library.
  */
 export async function connect(url: string, token: string, password = process.env.REDISCLI_AUTH): Promise<Connection> {
   const place = placeOf(url)
