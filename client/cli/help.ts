@@ -1,7 +1,10 @@
 import type { Command, Option } from 'commander'
 import { clientLine } from '../admin/command-lines.ts'
 
-/** Example arguments for each command's help. A command group such as `member` shows its subcommands' examples. */
+/**
+ * The example arguments shown in the help text, by command. The help for a group such as `member` shows the examples of
+ * all its subcommands.
+ */
 const EXAMPLES: Readonly<Record<string, readonly string[]>> = {
   '': ['--server-ip 10.0.0.1', `-e 'put "visits" get "visits" + $n;' --param n=1`, 'get visits', 'help scan'],
   get: ['user/1', 'logo > logo.png'],

@@ -22,7 +22,10 @@ return {token: token, place: place, ahead: scan queue after place limit 1};`
 
 export const LOCK = lockProgram({})
 
-/** Renews the queue entry `$place` and returns its predecessor. Returns null if the entry has expired. */
+/**
+ * Renews the queue entry `$place`, or returns null if that entry has expired. On success, the result holds the entry
+ * directly ahead in the queue, and is empty if there is none.
+ */
 export const RENEW = `if !exists $place { return null; }
 put $place get $place ttl $ms;
 return scan (slice($place, 0, -19)) after $place limit 1;`

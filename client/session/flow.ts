@@ -4,7 +4,10 @@ import { failureOf, type SessionCall } from './call.ts'
 
 /** On overload, the concurrency limit is reduced to this fraction of the calls currently in flight. */
 const DECREASE_FACTOR = 0.7
-/** The concurrency limit grows by this much per full window of responses: every 700 responses if the limit is 700. */
+/**
+ * How much the concurrency limit grows per window of responses. A window is as long as the current limit. For example,
+ * a limit of 700 grows to about 716 after 700 responses.
+ */
 const INCREASE_PER_WINDOW = 16
 const WINDOWS_UNTIL_RESET = 2
 /** The weight of each new response time in the moving averages. */
@@ -16,9 +19,11 @@ const SMOOTHING_FACTOR = 1 / 64
 const DEVIATIONS = 4
 
 /**
- * Limits the number of calls in flight. The limit is cut when a server rejects calls because of overload or does not
- * respond in time, and grows slowly with every response. Excess calls wait in the client, where they cost the cluster
- * nothing and are guaranteed to have no effect if their deadline passes.
+ * Limits the number of calls in flight. The limit drops when a server reports overload or fails to respond in time.
+ * Every response then raises the limit slightly.
+ *
+ * Excess calls wait in the client, where they cost the cluster nothing. A call that times out before it is sent is
+ * guaranteed to have no effect.
  *
  * Under light load, the limit could take hours to recover. It is therefore reset to its maximum if no call has had to
  * wait during the last `WINDOWS_UNTIL_RESET * limit` responses.
@@ -81,8 +86,8 @@ export class Flow {
  * unknown. `answerMs` is the expected response time.
  *
  * Two kinds of call are always worth sending:
- * - A call that may already have been executed. Its outcome is unknown anyway.
- * - An outcome query. While the query is pending, it holds a sequence number, which forces the cluster to retain the
+ * - A call that may already have been executed, because its outcome is unknown anyway.
+ * - An outcome query, because it already holds a sequence number. Until the query finishes, the cluster must retain the
  *   results of all later calls.
  */
 export function isTooLate({ kind, uncertain, deadlineMs }: SessionCall, answerMs = 0): boolean {

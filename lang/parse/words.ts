@@ -7,8 +7,8 @@ export const constantWords: ReadonlySet<string> = new Set(['true', 'false', 'nul
 const expressionWords: ReadonlySet<string> = new Set([...constantWords, 'exists', 'version', 'revision', 'scan'])
 
 /**
- * The reserved words. They cannot be used as names, even where that would be unambiguous. This lets the language grow
- * without changing the meaning of existing programs.
+ * The words that can never be used as names. They are reserved even in positions where the grammar does not use them
+ * yet, so that the language can grow without changing the meaning of existing programs.
  */
 export const reservedWords: ReadonlySet<string> = new Set([...statementWords, ...expressionWords, 'else', 'in'])
 

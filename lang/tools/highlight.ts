@@ -161,8 +161,8 @@ class Spans implements ScanListener {
   }
 
   /**
-   * Adds a span for the text that could not be tokenized. The span covers a whole string or comment if one starts
-   * there, and a single character otherwise.
+   * Adds a span for text that could not be tokenized. If that text begins a string or comment, the span covers the
+   * whole string or comment. Otherwise it covers one character.
    */
   #skip(offset: number): number | undefined {
     const from = Math.max(this.all.at(-1)?.end ?? 0, offset)
@@ -195,7 +195,7 @@ function styleInDeclaration(word: string, next: string, { place, expectsType }: 
   return expectsType && typeWords.has(word) ? 'keyword' : 'name'
 }
 
-/** Highlighting stops after this many errors, more than any hand-typed program contains. */
+/** Highlighting stops after this many errors. A program typed by hand is unlikely to have so many. */
 const FAULTS_MAX = 50
 
 const LOOKAHEAD_UNITS = 20

@@ -40,7 +40,10 @@ export function sendBackup(handler: BackupHandler): handleServerStreamingCall<Ba
   }
 }
 
-/** Resolves when the client has read the buffered data or disconnected. Rejects after `STALLED_MS_MAX`. */
+/**
+ * Waits until the client either reads the buffered data or disconnects. Rejects if neither happens within
+ * `STALLED_MS_MAX`.
+ */
 async function drained(call: BackupCall): Promise<void> {
   const settled = new AbortController()
   const { signal } = settled

@@ -49,11 +49,11 @@ export interface State {
   settledVersion: number
   /** Tick at which a follower becomes a candidate. */
   electionAt: number
-  /** Whether the next election skips the pre-vote because it is a retry of a failed ballot. */
+  /** Whether the next election skips the pre-vote. Set when this node retries after a failed ballot. */
   skipPreVote: boolean
   /**
-   * The number of elections that this node has started since it last saw any leader get a slot chosen. It determines
-   * the timeout backoff (see `backoffFactor` in roles.ts).
+   * Counts the elections that this node starts, to compute the timeout backoff (see `backoffFactor` in roles.ts). The
+   * count returns to 0 when this node sees that a slot has been chosen under some leader.
    */
   failedElections: number
   /**
@@ -82,8 +82,8 @@ export interface State {
   /** The tick at which this node fell behind, or 0 if it is caught up. */
   behindSince: number
   /**
-   * The tick at which this node began waiting for the latest slot's decree, or 0 if it is not waiting. The decree is
-   * missing if the slot's data arrived in a snapshot.
+   * The tick at which this node began waiting for the latest slot's decree, or 0 if it is not waiting. After catching
+   * up from a snapshot, a node has the slot's data but not the decree itself.
    */
   lacksDecreeSince: number
 }
@@ -105,7 +105,10 @@ export type Phase =
 export interface Preparing {
   readonly type: 'preparing'
   readonly ballot: Ballot
-  /** Tick at which the candidacy began. Reset when this node's promise becomes durable. */
+  /**
+   * The tick at which the candidate's timeout started. The timeout restarts when this node's own promise becomes
+   * durable.
+   */
   since: number
   readonly promises: Map<NodeId, ReceivedPromise>
 }
@@ -129,15 +132,16 @@ export interface Leading {
    */
   since: number
   stage: 'completing' | 'reproposing' | 'established'
-  /** The configuration in effect for the slot in flight, or for the next slot. */
+  /** The configuration that governs the slot in flight. If no slot is in flight, it governs the next one. */
   ruling: Config
   /** The heartbeat round during which the current configuration took effect. */
   rulingSince: number
   /** A configuration requested by the host, to be introduced by the next decree. Null if there is no such request. */
   requested: Config | null
   /**
-   * Usually null. If no single node has all the slots that a new leader is missing, the leader syncs from every node in
-   * its election quorum. This field then lists the nodes that remain.
+   * If no single node has all the slots that a new leader is missing, the leader syncs from every node in its election
+   * quorum. This field lists the nodes that it still has to sync from. Null in the usual case, where one source is
+   * enough.
    */
   union: NodeId[] | null
   /** The latest slot chosen in this ballot; 0 if there is none. */
@@ -148,7 +152,7 @@ export interface Leading {
   round: number
   /** Maps each recent heartbeat round to the latest slot that was chosen when the round started. */
   readonly roundChosen: Map<number, number>
-  /** Ticks at which recent slots were proposed. */
+  /** Maps each recent slot to the tick at which it was proposed. */
   readonly flights: Map<number, number>
   confirmed: number
   /** Whether a new round must start as soon as the current one has ended. */
@@ -219,7 +223,10 @@ export interface Sync {
    * not mark any slots as merged on this node.
    */
   readonly everything: boolean
-  /** Whether a whole snapshot is requested, because another node may have dropped tombstones that this node needs. */
+  /**
+   * Whether the request asks for all rows. This is necessary if another node may have dropped tombstones that this node
+   * needs.
+   */
   readonly whole: boolean
   /** The request covers rows written after this slot. It is 0 for a whole snapshot. */
   readonly after: number

@@ -3,8 +3,8 @@ import { NO_MARKS } from '../core/types.ts'
 import { Retention } from './retention.ts'
 
 /**
- * Simulates a node that applies one slot and deletes one key per tick. Returns the slot up to which tombstones may be
- * dropped at the end.
+ * Simulates a node that applies one slot and deletes one key per tick. After the last tick, returns the highest slot
+ * whose tombstones may be dropped.
  */
 function after(ticks: number, retention: Retention, isWatched: (tick: number) => boolean): number {
   let through = 0

@@ -17,7 +17,8 @@ function requestOf(session: string, number: number, kind: Request['kind']['type'
 }
 
 test('a forwarded request is answered exactly once, when the decree with its result is learned', () => {
-  // `other` plays the leader. The forwarding node reads the leader's store, so it sees each decree once it is applied.
+  // `other` plays the leader. The forwarding node shares the leader's store, so a decree becomes visible to both at
+  // once.
   const other = new LoneCluster().lead()
   const session = other.openSession()
   const answers: Response[] = []

@@ -18,7 +18,7 @@ test('reports the memory of a running process, and null for one that has exited'
 
 test('ownMemoryBytes grows with retained allocations', () => {
   const before = ownMemoryBytes()
-  // Allocate far more than garbage collection could free in the meantime.
+  // Allocate far more than garbage collection could free between the two measurements.
   const kept = Buffer.alloc(256 * MiB, 1)
   expect(ownMemoryBytes() - before).toBeGreaterThan(128 * MiB)
   expect(kept).toHaveLength(256 * MiB)

@@ -80,9 +80,10 @@ export class Entries extends MergedTable<Entry> {
   }
 
   /**
-   * Merges an arriving entry with the stored entry; the higher slot wins. Entries with equal slots are identical,
-   * because only one decree is chosen per slot and a decree writes each key only once. If `observer` is open, it is
-   * notified of the entry being replaced.
+   * Merges an arriving entry with the stored entry: the one from the higher slot wins. Entries from the same slot are
+   * identical, because only one decree is chosen per slot and a decree writes each key only once.
+   *
+   * If the arriving entry wins, the old entry is first passed to `observer`.
    */
   merge(key: string, arriving: Entry, observer?: MergeObserver): void {
     const held = this.getIncludingDeleted(key, observer?.isOpen === true ? decodeEntry : decodeEntryMetadata)

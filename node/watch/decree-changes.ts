@@ -48,8 +48,8 @@ export class DecreeChanges implements DecreePosition {
   /** Reads the body of a decree. Throws an Error if it is malformed. */
   static *read(place: DecreePosition, body: Uint8Array, bounds: Bounds): Steps<DecreeChanges> {
     const { revision, isWhole, entries, replaced } = yield* readBody(body, bounds)
-    // `replaced` holds the writes that were overwritten within this decree. They are useful only if the decree records
-    // every write, so that it can be split into transactions. Otherwise, send just each key's final state.
+    // If the decree records every write, send one batch per transaction. That requires `replaced`, the writes that were
+    // overwritten within this decree. If it does not record every write, send only each key's final state.
     const batches = isWhole ? yield* groupByRevision([entries, replaced], bounds) : [entries]
     return new DecreeChanges(place, revision, isWhole, yield* splitIntoBlocks(body, batches, bounds), body.length)
   }
@@ -108,7 +108,7 @@ export class DecreeChanges implements DecreePosition {
       batches.push({ revision, changes, merged: !this.isWhole, more: block.isContinued })
       return changes
     }
-    // If the client has received part of a batch, send the final part even if no remaining change matches the prefix.
+    // A client that has received part of a batch is waiting for the final part, so send that part even if it is empty.
     if (isOpen && !block.isContinued) changesOf(block.revisions[0] ?? 0)
     for (const index of indexes) {
       const own = block.revisions[index] ?? 0
@@ -176,8 +176,8 @@ export function revisionOf(body: Uint8Array): number {
 }
 
 /**
- * Locates the entries in a decree's body. A patch entry has the same fields as a `KeyChange`, so its bytes can be sent
- * to clients without re-encoding.
+ * Locates the `PatchEntry` messages in a decree's body. They can be sent to clients without re-encoding, because
+ * `PatchEntry` has the same fields as `KeyChange`.
  */
 function* readBody(body: Uint8Array, { rowsAtOnce }: Bounds) {
   const reader = new WireReader(body)

@@ -79,8 +79,8 @@ export class Names {
   }
 
   /**
-   * Formats a configuration. The initial configuration is an empty string, which keeps the output short when membership
-   * never changes.
+   * Formats a configuration. Returns an empty string for the initial configuration, to keep the output short when
+   * membership never changes.
    */
   config({ version, members }: Config): string {
     return version === 1 ? '' : ` v${version} ${this.nodes(members.map(({ id }) => id))}`

@@ -60,7 +60,7 @@ test('histories are strictly serializable and each call runs once, despite crash
   await progress(150)
   await clients.finish()
   clients.end([])
-  // Skip the replay checker, which reruns all programs in revision order. On PostgreSQL, revisions only order writes to
-  // the same key.
+  // Skip the replay checker, because it assumes that programs ran in revision order. On PostgreSQL, that holds only for
+  // programs that write the same key.
   expect(clients.problems({ checkers: ['append', 'register', 'end'] })).toEqual([])
 }, 180_000)

@@ -18,12 +18,12 @@ export class Violation extends Error {}
 /** A liveness violation. */
 export class Stalled extends Error {}
 
-/** Determines the chosen decrees from the writes on all disks, and fails if a node contradicts them. */
+/**
+ * Works out which decrees are chosen by observing the writes to all disks. Throws if a node's behavior contradicts
+ * those decrees.
+ */
 export class Invariants {
-  /**
-   * The configuration that governs each slot, if it is known. The map extends to the slot after the highest chosen
-   * slot.
-   */
+  /** The configuration that governs each slot. Covers all chosen slots and the next slot to be chosen. */
   readonly #configs = new Map<number, Config>()
   readonly #proposals = new Map<string, string>()
   readonly #votes = new Map<string, Set<NodeId>>()
@@ -155,7 +155,10 @@ export class Invariants {
     }
   }
 
-  /** Checks rule B: a node's promised ballot never decreases, and the node never accepts a decree in a lower ballot. */
+  /**
+   * Checks rule B: a node's promised ballot never decreases, and the node never accepts a decree in a ballot below the
+   * one that it has promised.
+   */
   persisted(node: NodeId, promised: Ballot, before: Accepted | null, disk: Disk): void {
     if (compareBallots(disk.promised, promised) < 0) fail(`the promised ballot of ${node} decreased`)
     if (disk.accepted !== before && disk.accepted !== null && compareBallots(disk.accepted.ballot, promised) < 0) {

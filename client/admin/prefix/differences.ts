@@ -21,7 +21,10 @@ export interface ComparedKey {
   readonly write: Write
 }
 
-/** Compares the cluster's entries under `prefix` with the backup's, in key order. Throws a DecreeError. */
+/**
+ * Compares the entries under `prefix` in the cluster and in the backup, in key order. Throws a DecreeError if either
+ * cannot be read.
+ */
 export async function* comparePrefix(
   { request, aheadMs }: BulkRunner,
   backup: Pick<BackupFile, 'read'>,
@@ -29,7 +32,7 @@ export async function* comparePrefix(
 ): AsyncGenerator<ComparedKey, void, undefined> {
   const timeMs = await createClusterClock(request)
   const hasExpired = ({ expiresMs = 0 }: Pick<FoundEntry, 'expiresMs'>) => expiresMs !== 0 && expiresMs <= timeMs()
-  // Convert expiry times to this cluster's time.
+  // This cluster's clock is `aheadMs` ahead of real time, so shift the backup's expiry times by the same amount.
   const savedEntries = flattenChunks(liveEntriesOf(backup, prefix), (entries) => {
     return entries.map((entry) => shiftExpiry(entry, aheadMs))
   })
@@ -52,8 +55,8 @@ export async function* comparePrefix(
 }
 
 /**
- * Returns a function that estimates the current cluster time in ms. Keys expire according to cluster time, and the
- * local clock may be wrong.
+ * Returns a function that estimates the current cluster time in ms. Expiry checks need this estimate, because keys
+ * expire according to cluster time and the local clock may be wrong.
  */
 async function createClusterClock(request: Request): Promise<() => number> {
   const { value } = await request(programOf('return now();', {}))

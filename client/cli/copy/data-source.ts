@@ -11,7 +11,10 @@ export interface DataSource {
   read(): AsyncIterable<BackupPiece>
   /** Whether a key's expiry can be extended without a new revision. */
   readonly renewsSilently?: boolean
-  /** Returns cluster time minus wall-clock time, in ms. Keys expire according to cluster time. Default 0. */
+  /**
+   * Returns how far cluster time is ahead of wall-clock time, in ms. Keys expire according to cluster time. If this
+   * method is absent, the two times are assumed to be equal.
+   */
   timeAheadMs?(): Promise<number>
   close(): Promise<void>
 }

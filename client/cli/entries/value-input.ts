@@ -20,7 +20,7 @@ const INPUT_BYTES_MAX = 16 * 1024 * 1024
 
 /**
  * Reads the value for `put` from the argument, or from standard input if the argument is missing or `-`. Throws
- * `UsageError`.
+ * `UsageError` if there is no valid value.
  */
 export async function readPutValue(
   argument: string | undefined,

@@ -35,7 +35,7 @@ export function Tokens() {
     setTokens(tokens)
   }
   const load = () => act(read)
-  // Reload the list when the user switches access tokens, because the new token may have permission to read it.
+  // Reload when the user switches access tokens, because the previous token may not have been allowed to read the list.
   useEffect(() => void load(), [ownToken.value])
   const close = () => {
     setDialog(null)

@@ -1,7 +1,10 @@
 import { startListener } from './listener.ts'
 import { runningPid, type System } from './system.ts'
 
-/** Starts an HTTP server that only responds with `entry`. It uses the same framework as Decree's nodes. */
+/**
+ * Starts an HTTP server that answers every request with `entry` and does no other work. The server uses the same
+ * framework as Decree's nodes.
+ */
 export async function startEmptyHandler(entry: object): Promise<System> {
   const { address, pid, stop } = await startListener('./empty-handler-process.js', JSON.stringify(entry))
   return {
