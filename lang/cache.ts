@@ -11,8 +11,8 @@ export interface CacheStats {
   /** The number of lookups that found the exact program text. */
   readonly textHits: number
   /**
-   * The number of lookups that found the program's shape (its text without the literal values). Includes shapes cached
-   * as invalid.
+   * The number of lookups that found the program's shape (its text without the literal values). Finding a cached
+   * compile error for the shape also counts.
    */
   readonly shapeHits: number
   /** The number of lookups that required parsing the program. */
@@ -71,9 +71,9 @@ export class ProgramCache {
   }
 
   /**
-   * Compiles a program if it is cached or small. Parsing a large program would block the event loop, so in that case
-   * this method returns a parse job. The caller runs the job with `parseShape` on another thread. Throws a
-   * LanguageError if the program is invalid.
+   * Compiles a program if it is cached or small. Otherwise, returns a parse job, because parsing a large program would
+   * block the event loop. The caller must run the job with `parseShape` on another thread, and pass the outcome to
+   * `finish`. Throws a LanguageError if the program is invalid.
    */
   prepare(text: string): Program | ParseJob {
     const known = this.#lookUpText(text)
@@ -91,8 +91,8 @@ export class ProgramCache {
   }
 
   /**
-   * Compiles a program whose shape was parsed on another thread, and caches the outcome. Throws a LanguageError if the
-   * program is invalid.
+   * Finishes compiling a program for which `prepare` returned a parse job, and caches the result. `outcome` is the
+   * job's output. Throws a LanguageError if the program is invalid.
    */
   finish(text: string, job: ParseJob, outcome: ParseOutcome): Program {
     return withSourcePositions(text, true, () => {
@@ -176,9 +176,8 @@ interface CachedShape {
 /** A cached compile error. It does not depend on literal values, so it applies to every program with the same shape. */
 type CachedError = Pick<TokenError, 'code' | 'message' | 'at'>
 
-// The thresholds below keep `prepare` from blocking for more than about 50 ms, because followers suspect a failure if
-// the leader blocks for 150 ms. They are low enough even just after startup, when the parser has not warmed up and is
-// several times slower.
+// Followers suspect a failure if the leader blocks for 150 ms. The thresholds below therefore limit a `prepare` call to
+// about 50 ms. This holds even just after startup, when the parser has not warmed up and is several times slower.
 
 /**
  * Programs with at most this many tokens are parsed on the current thread, whether or not they are valid. The limit is
@@ -186,7 +185,8 @@ type CachedError = Pick<TokenError, 'code' | 'message' | 'at'>
  */
 const SMALL_TOKENS_MAX = 50
 /**
- * A valid program is parsed on the current thread if it has at most this many tokens, not counting repeated statements.
+ * The maximum number of tokens to parse on the current thread for a valid program. A statement that repeats an earlier
+ * one need not be parsed, and counts for much less (see `COPIED_PER_PARSED_TOKEN`).
  */
 const INLINE_PARSED_TOKENS_MAX = 150
 /**
@@ -197,19 +197,23 @@ const COPIED_PER_PARSED_TOKEN = 32
 /** Programs nested deeper than this are parsed on another thread, because nested brackets make the parser backtrack. */
 const INLINE_NESTING_MAX = 12
 
-/** The fractions of the cache's memory reserved for shapes and for program texts. The rest is for cached errors. */
+/**
+ * The fraction of the cache's memory that is reserved for shapes. Program texts get `TEXTS_SHARE`, and cached errors
+ * get the rest.
+ */
 const SHAPES_SHARE = 0.75
 const TEXTS_SHARE = 0.2
 
 /**
- * Bounds the memory used by `CachedShape.lastText`. A program text is stored there only if its length is at most `2 *
- * key.length + LAST_TEXT_UNITS`.
+ * Limits the memory that `CachedShape.lastText` uses. The maximum length of `lastText` is twice the length of the
+ * shape's key, plus this many code units.
  */
 const LAST_TEXT_UNITS = 512
 
 /**
- * The estimated memory usage of a cached shape: a fixed overhead, plus an amount per code unit that covers the compiled
- * closures and `lastText`. The numbers were measured with both dense and sparse code and err on the high side.
+ * A cached shape is estimated to use `SHAPE_BYTES`, plus `SHAPE_BYTES_PER_UNIT` for each code unit of its key. The
+ * estimate includes the compiled closures and `lastText`. Both numbers come from measuring programs in different coding
+ * styles, and err on the high side.
  */
 const SHAPE_BYTES = 2_048
 const SHAPE_BYTES_PER_UNIT = 96

@@ -20,7 +20,7 @@ export interface Member {
 
 /** The members of a cluster. */
 export interface MemberList extends Pick<Health, 'summary' | 'leader'> {
-  /** Whether programs can run. */
+  /** Whether the cluster is able to execute transactions. */
   readonly healthy: boolean
   /** How many members can fail before the cluster stops, or null if it has already stopped. */
   readonly tolerates: number | null

@@ -4,18 +4,21 @@ import type { CallOptions } from '../session/call.ts'
 /** Options for reads that can target an earlier revision. */
 export interface ReadOptions extends CallOptions {
   /**
-   * Reads the state as of this revision. A large scan or count takes several requests, and by default each request
-   * reads the current state. With `'now'`, they all read the state that was current when the first request arrived.
+   * The revision at which to read. A large scan or count takes several requests, and by default the data can change
+   * between them. With `'now'`, every request reads the state that was current when the first request arrived.
    *
-   * The call fails with `compacted` if the revision is no longer in the node's history, with `future_revision` if it
-   * does not exist yet, and with `version_mismatch` if the server keeps no history.
+   * The call can fail with these errors:
+   *
+   * - `compacted` if the revision is no longer in the node's history.
+   * - `future_revision` if the revision does not exist yet.
+   * - `version_mismatch` if the server keeps no history.
    */
   readonly at?: bigint | number | 'now' | undefined
 }
 
 /**
- * Parses the `at` option into a revision. Returns undefined if it is omitted or `'now'`, and throws `invalid_argument`
- * if it is invalid.
+ * Converts the `at` option to a revision. Returns undefined if `at` is omitted or is `'now'`. Throws `invalid_argument`
+ * if `at` is invalid.
  */
 export function parseAt(at: unknown): number | undefined {
   if (at === undefined || at === 'now') return undefined

@@ -44,8 +44,8 @@ export interface JsonReadOptions<Custom> extends JsonErrorFactory {
 
 /**
  * Parses JSON in the format that `writeJson` produces. A number with a decimal point or an exponent is a float. Any
- * other number is an int and keeps its full precision. `{"$bytes":"<base64>"}` is decoded as bytes, unless the key
- * contains escape sequences.
+ * other number is an int and keeps its full precision. `{"$bytes":"<base64>"}` is decoded as bytes. If `$bytes` is
+ * spelled with an escape sequence, as in `\u0024bytes`, the object is an ordinary map.
  */
 export function readJson<Custom>(text: string, reading: JsonReadOptions<Custom>): ParsedJson<Custom> {
   return new JsonReader(text, reading).document()

@@ -37,8 +37,8 @@ export function format(text: string): string {
 
 /**
  * Formats a program's shape: comments and blank lines are dropped, and literals are replaced by `‹string›`, `‹int›` and
- * `‹float›`. All programs with the same shape produce the same output. `tree` must be the syntax tree of `text`. May
- * throw a TokenError.
+ * `‹float›`. All programs with the same shape produce the same output. `tree` must be the syntax tree of `text`. Unlike
+ * `format`, this function does not convert a TokenError to a LanguageError.
  */
 export function formatShape(tree: Tree, text: string): string {
   const lexemes = new Lexemes(text, 'tokens')
@@ -80,8 +80,8 @@ interface Item {
 }
 
 /**
- * A formatted statement. `end` is the index of its last token. `inner` holds the comments from inside the statement,
- * which are moved above it.
+ * A formatted statement. `end` is the index of its last token. `inner` holds the comments that were inside the
+ * statement. In the output, they appear above it.
  */
 interface FormattedStatement {
   readonly text: string

@@ -4,7 +4,10 @@ import type { Change, HistoryWindow } from './window.ts'
 export interface Cursor {
   /** The cursor has passed all changes up to and including this revision. */
   readonly revision: number
-  /** The cursor's offset within the first transaction after `revision`, as a number of changes. */
+  /**
+   * A cursor can stop partway through the first transaction after `revision`. This is how many of that transaction's
+   * changes the cursor has passed.
+   */
   readonly skipped: number
 }
 

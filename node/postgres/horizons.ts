@@ -6,20 +6,23 @@ export type Range = readonly [first: number, last: number]
 
 /**
  * A horizon records which database transactions had begun and which had finished when a snapshot was taken.
- * Transactions are numbered when they begin but may finish in any order, so a single revision cannot describe this.
+ * Transactions get their revisions when they begin, but may finish in any order. No single revision therefore separates
+ * the finished transactions from the unfinished ones.
  */
 export interface Horizon {
-  /** All transactions up to this revision had finished. */
+  /** When the snapshot was taken, every transaction with this revision or a lower one had finished. */
   readonly ended: number
-  /** When the snapshot was taken, no transaction at or above this revision had finished. */
+  /** When the snapshot was taken, no transaction with this revision or a higher one had finished. */
   readonly next: number
-  /** When the snapshot was taken, no transaction at or above this revision had begun. */
+  /** When the snapshot was taken, no transaction with this revision or a higher one had begun. */
   readonly unassigned: number
   /** The revisions of the transactions that are not visible in the snapshot. */
   readonly unseen: readonly Range[]
 }
 
-/** The changes that a reader has seen: all except those in `unseen`. */
+/**
+ * Describes which changes a reader has seen. It has seen every change whose revision is outside the `unseen` ranges.
+ */
 export type SeenChanges = Pick<Horizon, 'ended' | 'unseen'>
 
 /** The number of `Horizon` samples to retain. At two samples per second, they cover ten minutes. */
@@ -38,43 +41,43 @@ export class Horizons {
   #since = 0
 
   /**
-   * All of this store's transactions below this revision have finished. Transactions of other applications on the
-   * database server are ignored, whichever database they use, because they may run for hours.
+   * A lower bound on the revisions of this store's unfinished transactions. Other applications on the database server
+   * may keep a transaction open for hours, so their transactions are ignored, even those in the same database.
    */
   get floor(): number {
     return this.#floor
   }
 
-  /** Upper bound on the revisions reported so far. */
+  /** An upper bound on the revisions that have been visible in any snapshot so far. */
   get highest(): number {
     return this.#highest
   }
 
-  /** All transactions up to this revision have finished. */
+  /** Every transaction with this revision or a lower one has finished. */
   get ended(): number {
     return this.#horizons.at(-1)?.ended ?? 0
   }
 
   /**
    * The lowest revision that can be used to order changes. It is 0 unless the data was moved from another database
-   * server. The new server's counter may have been behind the old server's, so a change made after the move can have a
-   * lower revision than a change made before it.
+   * server. Revisions are derived from the server's transaction ids, and the new server may have issued lower ids than
+   * the old one. A change made after the move can then have a lower revision than a change made before it.
    */
   get since(): number {
     return this.#since
   }
 
   /**
-   * Marks all revisions reported so far as unusable for ordering changes; see `since`. Called when the server's
-   * revision counter turns out to be below `highest`.
+   * Marks all revisions up to `highest` as unusable for ordering changes (see `since`). Call this if the database
+   * server turns out to be assigning revisions below `highest`.
    */
   invalidateRevisions(): void {
     this.#since = this.#highest + 1
   }
 
   /**
-   * Builds a `Horizon` from the result row of `Statements.horizon`. `floor` must have been read before that statement
-   * was sent.
+   * Builds a `Horizon` from the result row of `Statements.horizon`. `floor` must date from before that statement was
+   * sent. A newer floor could mark a transaction as finished even though the statement's snapshot does not include it.
    */
   from(row: Row | undefined, floor: number): Horizon {
     const running = Array.isArray(row?.running) ? row.running.map(Number) : []
@@ -88,8 +91,8 @@ export class Horizons {
   }
 
   /**
-   * Records a sample. Returns true if some transaction may be long-running, because it was already running at the
-   * previous sample. If there is no previous sample, any running transaction counts.
+   * Records a sample. Returns true if a transaction seems to be long-running, meaning that it was unfinished in both
+   * this sample and the previous one. For the first sample, returns true if any transaction is unfinished.
    */
   add(horizon: Horizon): boolean {
     const last = this.#horizons.at(-1)
@@ -107,15 +110,15 @@ export class Horizons {
    */
   knownAt(revision: number): SeenChanges | null {
     const first = revision - (revision % REVISIONS_PER_TRANSACTION)
-    // Each transaction reserves a block of revisions, but never writes at the last one. A client at that revision must
-    // have received it from a read, and has therefore seen all earlier changes.
+    // Each transaction reserves a block of revisions, but never uses the block's last revision for a write. A client at
+    // that revision must have received it from a read, and has therefore seen all earlier changes.
     //
-    // Any other revision comes from a write. The writing transaction may have missed earlier transactions that were
-    // still running, so look up which ones had finished when it began.
+    // Any other revision comes from a write. That write may have missed earlier transactions that were still running,
+    // so look up which transactions had finished when the write began.
     if (revision === first + REVISIONS_PER_TRANSACTION - 1) return { ended: revision, unseen: [allFrom(revision + 1)] }
     const index = this.#horizons.findLastIndex(({ unassigned }) => unassigned <= first)
-    // Use the sample before the one just found. A transaction takes its snapshot slightly before it gets its number. If
-    // the sample at `index` was taken between those two steps, it may include changes that the transaction did not see.
+    // Go back one more sample. A transaction takes its snapshot slightly before its revisions are assigned. The sample
+    // at `index` may date from between those two steps, and so may include changes that the transaction did not see.
     const seen = this.#horizons[index - 1]
     if (seen === undefined) return null
     const earlier = seen.unseen.map(([from, to]): Range => [from, Math.min(to, first - 1)])
@@ -130,7 +133,7 @@ export async function sampleHorizon(connection: Connection, horizons: Horizons):
   const [row] = await connection.run(horizon)
   connection.check(row)
   const isWaiting = horizons.add(horizons.from(row, horizons.floor))
-  // If a transaction seems to be long-running, ask the database whether it belongs to another application and can be
-  // ignored. This is rare, so the extra query is usually skipped.
+  // A long-running transaction can be ignored if it belongs to another application. Finding that out takes an extra
+  // query, so ask only in the rare case that there is such a transaction.
   if (isWaiting) horizons.raiseFloor(Number((await connection.run(floor))[0]?.floor))
 }

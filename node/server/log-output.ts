@@ -5,10 +5,13 @@ import { constants, fstatSync, openSync, writeSync } from 'node:fs'
  */
 export type WriteBytes = (bytes: Uint8Array, offset: number) => number
 
-/** How long a write may wait for the reader of a full pipe, in ms. */
+/** If the output pipe is full, a write waits up to this many ms for space. After that, the line is dropped. */
 const WAIT_MS_MAX = 100
 const WAIT_MS = 5
-/** Interval between attempts to report dropped lines, in ms. */
+/**
+ * After log lines have been dropped, the node logs how many. If that message is dropped too, the node tries again after
+ * this many ms.
+ */
 const REPORT_RETRY_MS = 1_000
 
 /**

@@ -17,7 +17,10 @@ import type { IdentityWrite } from './store.ts'
 // Encodes the Paxos core's writes for the write-ahead log. A decree that is first accepted and later merged is logged
 // only once.
 
-/** Encodes one write. `accepted` is the accepted decree at the time of the write. */
+/**
+ * Encodes one write. `accepted` is what the node last accepted before this write. That decree is already on disk or in
+ * the log, so a write that repeats it is encoded without the decree.
+ */
 export function encodeWrite(write: Write | IdentityWrite, accepted: Accepted | null): LogWrite {
   switch (write.type) {
     case 'identity':

@@ -4,7 +4,7 @@ import { afterAll, beforeAll, expect, it } from 'vitest'
 import { ConsoleFixture } from './stage.ts'
 
 const FOLDER = 'dist/client/console/assets'
-/** The limit on the total size of all scripts. */
+/** The limit on the total size of the web console's JavaScript files. */
 const BYTES_MAX = 800_000
 /** A generous limit for the load time. On an idle machine, loading takes a fraction of a second. */
 const LOAD_MS_MAX = 15_000

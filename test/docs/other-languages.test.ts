@@ -90,7 +90,8 @@ it('transfer.py runs each transfer once and watch.py keeps up, despite node cras
     return waitFor('more transfers', () => sent >= goal)
   }
 
-  // Make each node the leader in turn, and kill it. The scripts connect to the first node whenever it is up.
+  // Make each node the leader in turn, and kill it. The scripts prefer the first node, so this tests both losing the
+  // node that they are connected to and losing a different node.
   for (const address of cluster.addresses) {
     await waitFor(`${address} to be ready to stop`, async () => (await admin.readyToStop(address)).ready)
     await waitFor(`${address} to lead`, () => admin.handOff({ to: address }))

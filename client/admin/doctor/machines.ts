@@ -130,7 +130,8 @@ export const lowMemory: Rule = (view) =>
   runningMembers(view).flatMap((node) => {
     const { address, process } = node
     if (process === undefined) return []
-    // Use the higher of the two samples, because uncollected garbage temporarily reduces free memory.
+    // `doctor` samples each node's status twice. Use the higher reading, because uncollected garbage can briefly reduce
+    // free memory.
     const freeMemoryBytes = Math.max(process.freeMemoryBytes, earlierStatus(view, node)?.process?.freeMemoryBytes ?? 0)
     if (freeMemoryBytes >= MEMORY_BYTES_MIN) return []
     return {

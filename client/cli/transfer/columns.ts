@@ -19,8 +19,8 @@ interface Column {
 
 const DECIMAL_COMMA = /^-?\d+,\d+$/
 /**
- * Matches numbers in accounting or regional notation: `1,234.5`, `(20)`, `20-`, `12,5`, or with a typographic minus
- * sign.
+ * Matches numbers in accounting or regional notation, such as `1,234.5`, `(20)`, `20-` and `12,5`. Also matches numbers
+ * with a typographic minus sign.
  */
 const LOCALIZED_NUMBER = /^(?=.*[,(−]|.*-$)[-−(]?\d+(?:[.,]\d{3})*(?:[.,]\d+)?[-)]?$/
 /**
@@ -103,8 +103,8 @@ const readWithComma: typeof parseCell = (text, onLoss) => {
 }
 
 /**
- * Reads a cell as a string. Exports put quotation marks around strings that look like numbers, and this function
- * removes those marks.
+ * Reads a cell as a string. If a string looks like a number, the `export` command puts it in quotation marks. This
+ * function removes those marks.
  */
 const readText: typeof parseCell = (text) => {
   const value = text.startsWith('"') ? parseCell(text) : text

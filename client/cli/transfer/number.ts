@@ -13,7 +13,8 @@ const PRECISION_MAX = 100
  * otherwise.
  *
  * An out-of-range number is kept as a string. A number with too many digits for a float is rounded, or kept as a string
- * if `keepsDigits` is set. In each of these cases, `onLoss` receives a sentence fragment for the warning.
+ * if `keepsDigits` is set. In each of these cases, `onLoss` is called so that the caller can warn the user. Its
+ * argument is a phrase such as "has 1e999, which is beyond the range of floats…".
  */
 export function readNumber(written: string, onLoss: (what: string) => void, keepsDigits = false): Input {
   if (!/[.eE]/.test(written)) {
@@ -36,10 +37,7 @@ export function readNumber(written: string, onLoss: (what: string) => void, keep
   return new Float(number)
 }
 
-/**
- * Whether a float preserves every digit of the text that it was parsed from. The check prints the float with the same
- * precision and compares the digits.
- */
+/** Whether `number`, the float parsed from `written`, can be printed again with the same significant digits. */
 function isExact(written: string, number: number): boolean {
   if (written.length <= EXACT_DIGITS && !/e/i.test(written)) return true
   const { digits, exponent } = splitDecimal(written)

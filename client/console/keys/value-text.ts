@@ -2,8 +2,11 @@ import { readJson } from '../../../lang/json/read.ts'
 import { bytesIn, indentJson, typeOf } from '../api/json-text.ts'
 
 /**
- * How the editor represents a value. `text` is a string as plain text, and `json` is any value as JSON. `bytes` is held
- * as JSON text but displayed as a hex dump.
+ * How the editor represents a value:
+ *
+ * - `text`: the contents of a string, without quotes or escapes.
+ * - `json`: the JSON text of a value of any type.
+ * - `bytes`: a byte string, which is held as JSON text but displayed as a hex dump.
  */
 export type Format = (typeof FORMATS)[number]
 
@@ -15,8 +18,8 @@ export interface EditorValue {
 }
 
 /**
- * Chooses an editing format that preserves the unedited parts of a value. Browser inputs turn a carriage return into a
- * line feed, so a string that contains one is edited as JSON, where it is escaped as \r.
+ * Chooses a format in which a value can be edited without unintended changes. Browser text fields turn carriage returns
+ * into line feeds. A string with carriage returns is therefore edited as JSON, which escapes them as `\r`.
  */
 export function toEditorValue(json: string): EditorValue {
   if (typeOf(json) === 'bytes') return { format: 'bytes', text: json }
@@ -31,7 +34,7 @@ export function viewsOf(written: EditorValue): readonly Format[] {
   return written.format === 'json' && !isString(written) ? ['json'] : FORMATS
 }
 
-/** Returns the text that displays a value in the format `view`. The value itself is not converted. */
+/** Renders a value in the format `view`, for display only. To change the value's type, use `convertValue`. */
 export function viewOf(written: EditorValue, view: Format): string {
   if (view === 'json') return toJson(written)
   return view === 'text' ? textOf(written) : hexText(bytesOf(written))
@@ -44,8 +47,8 @@ export function conversionsOf(written: EditorValue): readonly Format[] {
 }
 
 /**
- * Changes the type of a value. For example, the string `12` becomes the int 12 when converted to JSON, or its UTF-8
- * encoding when converted to bytes.
+ * Changes the type of a value. For example, converting the string `12` to `json` produces the int 12. Converting the
+ * same string to `bytes` produces its two UTF-8 bytes.
  */
 export function convertValue(written: EditorValue, to: Format): EditorValue {
   if (to === 'json') return { format: to, text: written.text }
@@ -87,7 +90,10 @@ function hexText(bytes: Uint8Array): string {
   return lines.join('\n')
 }
 
-/** Guesses the format of a new value: JSON if the text is valid JSON or starts like JSON, otherwise a string. */
+/**
+ * Guesses the format of a new value. Chooses `json` if the text is valid JSON, is blank, or starts with `[`, `{` or
+ * `"`. Otherwise, chooses `text`.
+ */
 export function guessFormat(text: string): EditorValue {
   const isJson = /^\s*([[{"]|null\s*$|$)/.test(text) || validateValue({ format: 'json', text }) === null
   return { format: isJson ? 'json' : 'text', text }

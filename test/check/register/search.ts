@@ -93,7 +93,10 @@ class Linearization {
     return { type: 'impossible', stuck: this.#stuck.access, state: this.#stuck.state }
   }
 
-  /** Applies all read-only accesses that match the current value. */
+  /**
+   * Applies every read-only access that can come next and whose result agrees with the register's current value.
+   * Returns the indexes of those accesses.
+   */
   #applyMatchingReads(): readonly number[] {
     const absorbed: number[] = []
     for (let isDone = false; !isDone; ) {
@@ -209,7 +212,8 @@ class Linearization {
     for (let place = this.#next[this.#knownCount] ?? 0; place !== this.#knownCount; place = this.#next[place] ?? 0) {
       waiting += 1
       name += `/${place}`
-      // If no later access has been applied, the remaining ones add no information to the key.
+      // Stop once `place` is past the last applied access. All later accesses are unapplied, so listing them in `name`
+      // would add no information.
       if (place + 1 - waiting === happened) break
     }
     if (this.#visited.has(name)) return false

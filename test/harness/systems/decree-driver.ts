@@ -18,9 +18,11 @@ const BATCH_BYTES_MAX = 1024 * 1024
 const FILL_MS_MAX = 60_000
 
 /**
- * Opens a driver that uses Decree's public client library. By default, all callers share one connection. The `strings`
- * variant stores documents as JSON text. In the `reads` variant, an update returns the old document, which is the
- * library's default behaviour.
+ * Opens a driver that uses Decree's public client library. By default, all callers share one connection. There are two
+ * variants:
+ *
+ * - `strings` stores documents as JSON text.
+ * - `reads` leaves the library's `reads` option on, so an update returns the old document.
  */
 export async function openDecree(given: DriverOptions, variant?: 'strings' | 'reads'): Promise<Driver> {
   const { addresses, connections = [addresses], access, keys } = given
