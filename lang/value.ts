@@ -1,7 +1,13 @@
 /**
- * A value of the language at run time. An int is a `bigint` (64-bit signed), a float is a `number` (finite, no negative
- * zero), bytes are a `Uint8Array`, a map is a `Map` in key order (by code point). Null means absence. A list or map may
- * also be `Encoded`.
+ * A value of the language at run time:
+ *
+ * - An int is a `bigint` in the signed 64-bit range.
+ * - A float is a finite `number` other than negative zero.
+ * - A byte string is a `Uint8Array`.
+ * - A map is a `Map` whose keys are sorted by code point.
+ * - `null` stands for a missing value.
+ *
+ * A list or map may also be `Encoded`.
  */
 export type Value = Opened | Encoded
 

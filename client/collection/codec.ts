@@ -144,7 +144,8 @@ export class Codec<T> {
       // new `name` that the caller has just set.
       const readMerged = await this.#readBack(full, merged)
       if (isDeepStrictEqual(readMerged, read)) return merged
-      // Also compare the encodings, because decoded values that contain functions never compare equal.
+      // The comparison above can fail for equivalent values that contain functions, so compare the encoded forms as
+      // well.
       return isDeepStrictEqual(await encodeWithSchema(this.#schema, full, readMerged), encoded) ? merged : encoded
     } catch (error) {
       // The unknown fields cannot be kept, because the old value or the merged value does not match the schema. Store

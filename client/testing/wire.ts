@@ -2,7 +2,7 @@ import type { Value } from '../../lang/index.ts'
 import { Value as ValueTree } from '../../proto/gen/decree/v1/value.ts'
 import type { WireValue } from '../../proto/wire/wire-value.ts'
 
-/** Decodes a value with the generated codec, which is the reference for the hand-written ones. */
+/** Decodes a value with the generated protobuf codec. Tests check the hand-written codecs against that codec. */
 export function kindOf(wire: WireValue | undefined): ValueTree['kind'] {
   return wire && ValueTree.decode(wire).kind
 }

@@ -34,7 +34,9 @@ export interface WatchChange<T = Value> {
 
 /** The changes made by one transaction, or by several transactions if `merged` or `reset` is set. */
 export interface WatchBatch<T = Value> {
-  /** Applying the changes yields the state as of this revision. Pass it as `after` to resume later. */
+  /**
+   * The revision that the watch has reached with this batch. To resume the watch later, pass this revision as `after`.
+   */
   readonly revision: bigint
   /** The changes, with at most one per key. */
   readonly changes: readonly WatchChange<T>[]

@@ -132,10 +132,13 @@ function knownComplete({ state }: Step, phase: Leading, id: NodeId): number {
   return complete >= votedFrom - 2 ? Math.max(complete, votedTo - 1) : complete
 }
 
-/** Whether the leader must propose a decree to advance a membership change, even if there are no client requests. */
+/**
+ * Whether a membership change needs another decree. If so, the leader must propose one without waiting for client
+ * requests.
+ */
 export function wantsDecree(step: Step, phase: Leading): boolean {
-  // Propose one more decree after each change. A removed member cannot shut down until a slot has been chosen under the
-  // new configuration, because an election may still need its promise.
+  // Propose one more decree after each change, so that a removed member can shut down. Until a slot has been chosen
+  // under the new configuration, an election may still need that member's promise.
   return step.state.settledVersion < phase.ruling.version || nextConfig(step, phase, phase.chosen + 1) !== null
 }
 
@@ -181,8 +184,8 @@ function newFollower(tick: number): Follower {
 }
 
 /**
- * Sends the configuration to a node whose copy may be outdated. A removed node shuts down when it receives the
- * configuration, so nothing is sent to it while an election may still need its promise.
+ * Sends the configuration to a node whose copy may be outdated. Skips a removed node that may still be needed for an
+ * election, because receiving the configuration would make that node shut down.
  */
 export function sendConfig(step: Step, to: NodeId): void {
   const { config, settledVersion } = step.state

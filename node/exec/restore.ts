@@ -38,7 +38,7 @@ const RECORD_BYTES = 256
 const REVISIONS_PER_MS = 1_000
 /**
  * The longest time that the source cluster is assumed to have kept running after a backup: one year. The cap is needed
- * because the backup's timestamp may be wrong. The timestamp is 0 if the backup was taken before the first decree.
+ * because the backup's timestamp may be wrong. For example, a backup taken before the first decree has the timestamp 0.
  */
 const BACKUP_AGE_MS_MAX = 366 * 86_400_000
 /**
@@ -48,7 +48,10 @@ const BACKUP_AGE_MS_MAX = 366 * 86_400_000
 const REVISION_MAX = FIRST_UNRECORDED / 2
 /** Retry delay for a chunk that does not fit into the batch. */
 const BATCH_FULL_RETRY_MS = 50
-/** Retry delay for a program that is rejected during a restore. Most restores take longer than this. */
+/**
+ * Retry delay for a program that is rejected during a restore. Retrying sooner would rarely help, because most restores
+ * take longer than this.
+ */
 const RESTORE_RETRY_MS = 1_000
 
 /**
@@ -73,8 +76,8 @@ export function restoreChunk(term: Term, chunk: RestoreChunk, respond: Respond, 
   } else {
     const isDone = latest?.backup === backup && !latest.undoing
     // If this backup is already restored and the chunk's entries are unchanged, report success. The client may be
-    // retrying the last chunk after a lost response. Rerunning the restore command also resends every chunk, which
-    // verifies that all entries are still present.
+    // retrying the last chunk after a lost response. An operator can also rerun the whole restore to verify that all
+    // entries are still present.
     if (isDone && isAlreadyRestored(patch, layers))
       return answer(progressResponse(from + patch.entries.size, layers.revision))
     if (hasEntries(layers, '')) return answer(isDone ? ALREADY_RESTORED : HAS_ENTRIES)
@@ -83,8 +86,8 @@ export function restoreChunk(term: Term, chunk: RestoreChunk, respond: Respond, 
   }
   if (limits.shortage !== null) return answer(overloadedFailure(limits.shortage, RESTORE_RETRY_MS))
   const written = [...patch.entries.keys()].find((key) => !isTokenKey(key) && (layers.get(key)?.value ?? null) !== null)
-  // The key may already exist if a leader with an older version was in charge, because older versions do not block
-  // programs during a restore.
+  // Older versions of Decree do not block programs during a restore. If such a node has been the leader in the
+  // meantime, a program may have written one of this chunk's keys.
   if (written !== undefined) return answer(invalid(`a program has written ${JSON.stringify(written)} meanwhile`))
   const isLast = from + patch.entries.size === entries
   let bytes = RECORD_BYTES + (isLast ? restoredTokensBytes(layers, patch) : 0)
@@ -152,8 +155,8 @@ export function undoRestore(term: Term, respond: Respond, { batchBytesMax }: Lim
 }
 
 /**
- * Yields the keys to delete when undoing a restore. Module keys come first. There are few enough of them for one call
- * to `undoRestore`, so no module is ever left partly deleted.
+ * Yields the keys to delete when undoing a restore, starting with the module keys. A single `undoRestore` call can
+ * delete all the module keys, so no module is ever left partly deleted.
  */
 function* restoredKeys(layers: Layers): Iterable<string> {
   for (const [key] of layers.scan(SUMMARY_PREFIX, '')) yield* keysOfModule(key.slice(SUMMARY_PREFIX.length))

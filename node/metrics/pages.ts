@@ -10,8 +10,8 @@ import { describeListenError } from '../../proto/util/listen-error.ts'
 const CONNECTIONS_MAX = 8
 
 /**
- * Timeouts in ms. Without them, idle clients could hold every connection for a minute. Requests have no body, so the
- * header and request timeouts are equal.
+ * How long a client may take to send its request, in ms. With Node's defaults, idle clients could occupy all available
+ * connections for a minute. The header and request timeouts are equal because requests have no body.
  */
 const HTTP_TIMEOUTS = { headersTimeout: 3_000, requestTimeout: 3_000, connectionsCheckingInterval: 500 } as const
 

@@ -319,7 +319,7 @@ export class Client {
       case 'settled':
         throw clientFailure(`${this.name} received settled for ${open.number}, which is still pending`)
       case 'internal':
-        // The parser's thread died. The request was not executed.
+        // If the node's parser thread died, the request was not executed, so retry it.
         if (response.message.includes('parser')) return this.#retryOnAnotherNode(open.number)
         throw clientFailure(`${this.name} received ${response.code}: ${response.message}`)
       case 'protocol_error':
@@ -330,7 +330,8 @@ export class Client {
             `${this.name} received ${response.code} for a program that cannot fail that way: ${response.message}`,
           )
         }
-        // The program itself failed. A retry would fail in the same way, so the outcome is final.
+        // The error comes from the program, not from the cluster. Do not retry, because the program would fail in the
+        // same way.
         return this.#end(open, { type: 'none', code: response.code })
     }
   }

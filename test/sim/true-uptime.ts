@@ -6,16 +6,16 @@ import { Failure } from './failure.ts'
  */
 const OUTAGE_MS = 3_000
 /**
- * How early a node may start the grace period that protects keys from expiring after an outage, in ms. A node starts it
- * early if a delayed duplicate heartbeat makes the outage appear to be over.
+ * A node may start the post-outage grace period up to this many ms too early. That happens when a delayed duplicate
+ * heartbeat makes the outage appear to be over.
  */
 const TOLERANCE_MS = 1_300
 /** The highest clock rate of any node. */
 const CLOCK_RATE_MAX = 1.25
 
 /**
- * Tracks how long the cluster has actually had a leader, in simulated time. Checks that clients can renew keys after an
- * outage.
+ * Tracks how long the cluster has actually had a leader, in simulated time. Checks that no key expires right after an
+ * outage, before clients have had time to renew it.
  */
 export class TrueUptime {
   readonly #renewalMs: number

@@ -44,7 +44,10 @@ export function addCallCommand(define: Define, streams: Streams): void {
   })
 }
 
-/** Parses words of the form `name=value`, and adds the values of `--param` and `--text`. Throws `UsageError`. */
+/**
+ * Collects a call's arguments from the `name=value` words and from `--param` and `--text`. Throws `UsageError` if an
+ * argument is invalid or repeated.
+ */
 export function parseCallArguments(words: readonly string[], given: SharedOptions = {}): Arguments {
   const args = new Map<string, Argument>(
     Object.entries(parseParameters(given)).map(([name, value]) => [name, { value }]),

@@ -12,13 +12,14 @@ const SLOW_IN_A_ROW = 8
  */
 const SYNCS_BETWEEN_MEASUREMENTS = 100
 /**
- * Timeout for a background sync, in ms. When it expires, the main thread runs a blocking sync. This stalls the node on
- * purpose, so that queued records cannot exhaust memory and other nodes quickly notice the hung disk.
+ * If a background sync takes longer than this many ms, the main thread starts a blocking sync. On a hung disk, this
+ * deliberately stalls the node. A stalled node cannot exhaust its memory with queued records, and the other nodes
+ * quickly notice that it has stopped responding.
  */
 const BACKGROUND_SYNC_TIMEOUT_MS = 100
 /**
- * After a background sync exceeds `BACKGROUND_SYNC_TIMEOUT_MS`, this many syncs run on the main thread. The thread pool is avoided for
- * a while because it may be busy with other work, such as DNS lookups.
+ * After a background sync exceeds `BACKGROUND_SYNC_TIMEOUT_MS`, this many syncs run on the main thread. The thread pool
+ * is avoided for a while because it may be busy with other work, such as DNS lookups.
  */
 const BLOCKING_SYNCS_AFTER_TIMEOUT = 1_000
 
@@ -38,15 +39,16 @@ const SYSTEM = {
 }
 
 /**
- * Syncs files one at a time. On a fast disk the sync blocks, because a thread switch would take as long as the sync
- * itself. On a slow disk it runs in a thread while the process does other work.
+ * Syncs files one at a time. On a fast disk, syncs block the main thread, because handing a sync to another thread
+ * would take as long as the sync itself. On a slow disk, syncs run in the thread pool, so that the main thread can do
+ * other work.
  */
 export class DiskSync {
   readonly #slowMs: number
   readonly #system: typeof SYSTEM
   /**
-   * Number of consecutive slow syncs. After a background sync times out, this is set to a negative value and counts up
-   * with every sync, fast or slow. Syncs therefore stay on the main thread at least until it reaches zero.
+   * The number of consecutive slow syncs. A negative value instead marks a cooldown after a background sync has timed
+   * out. During the cooldown, every sync runs on the main thread and adds 1 to this value.
    */
   #slowInARow = 0
   #syncsUntilMeasurement = 0

@@ -15,7 +15,7 @@ export class Writer {
   readonly collection: Collection
   /** The last acknowledged state of each object. */
   readonly objects: KubeObject[] = []
-  /** The versions of all acknowledged creations and updates. */
+  /** The Kubernetes resource version that each acknowledged create or update produced. */
   readonly versions: number[] = []
   writes = 0
   /** The number of requests that were retried after an unknown outcome. */

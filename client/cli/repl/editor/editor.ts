@@ -163,8 +163,8 @@ export class Editor implements Reader {
   }
 
   /**
-   * Opens the unfinished program in an external editor, or the previous program if nothing has been typed. The edited
-   * text becomes the draft and is not sent automatically.
+   * Opens the unfinished program in an external editor. If nothing has been typed, opens the previous program instead.
+   * The edited text becomes the draft and is not sent automatically.
    */
   async #edit(unfinished: string): Promise<void> {
     const program = unfinished || (this.#history.entries.find((entry) => parseReplCommand(entry) === undefined) ?? '')
