@@ -19,8 +19,8 @@ export { type Cluster, ClusterNode } from './in-process/cluster.ts'
 export interface ClusterOptions {
   /**
    * Number of nodes in a new cluster, 1 to 9. Default 3. The cluster works while a majority of the nodes are running
-   * and can reach each other. If an existing cluster's membership has changed, it restarts with its current members
-   * regardless of this number.
+   * and can reach each other. This option is ignored when you restart a cluster whose membership has changed: that
+   * cluster keeps its current members.
    */
   readonly nodes?: number
   /**
@@ -35,7 +35,10 @@ export interface ClusterOptions {
   readonly storage?: (address: string) => Storage
   /** The network between the nodes. Default: in memory. */
   readonly network?: Network
-  /** Milliseconds until a leader hands off to another node. With 0, a node leads until it fails. Default 5,000. */
+  /**
+   * How many milliseconds each leader serves before it hands off to another node. If 0, a node stays the leader until
+   * it fails. Default 5,000.
+   */
   readonly rotateMs?: number
   /**
    * Whether the nodes keep recent history (up to five minutes or 64 MiB), which the `at` and `previous` options
@@ -60,8 +63,8 @@ const ROTATE_MS = 5_000
 
 /**
  * Starts a cluster inside this process, for tests. The nodes are real, but communicate in memory instead of through
- * sockets. Resolves once a leader is elected. The cluster keeps the process alive, so call `close` or declare it with
- * `await using`.
+ * sockets. Resolves once a leader is elected. A running cluster keeps the process alive, so close the cluster when you
+ * are done, either with `close` or with `await using`.
  *
  * Throws `DecreeError`:
  * - `invalid_argument` if an option is invalid, or if the directory is unusable or in use.

@@ -8,8 +8,10 @@ afterEach(closeAll)
 
 const isProgram = ({ request }: ReceivedRequest) => request.kind?.$case === 'program' && !isGreeting(request)
 /**
- * A program that writes, so its outcome is unknown if it gets no response. A client's first write has sequence number
- * 3, because the greeting and the request that opens the session come before it.
+ * A program that writes. If a call to it gets no response, the outcome is unknown.
+ *
+ * A client's first write has sequence number 3, because the client first runs the `GREETING` program and opens a
+ * session.
  */
 const WRITE = 'put "k" get "k" + 1; return "done";'
 

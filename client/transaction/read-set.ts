@@ -77,14 +77,17 @@ export class ReadSet {
     this.#request = request
   }
 
-  /** Reads a key by calling `read` and adds the key to the read set. Returns null if validation finds a stale read. */
+  /**
+   * Reads a key by calling `read`, adds the key to the read set, and returns the result. Returns null on a conflict,
+   * that is, if something that the transaction has read has since changed.
+   */
   async addKey(key: string, read: () => Promise<StoredValue>): Promise<StoredValue | null> {
     const before = this.#state
     const stored = await read()
     const { revision, at, isExact } = stored
     this.#keys.set(key, revision)
-    // If the key was last written no later than the snapshot `state`, it had the same value in that snapshot. This
-    // reasoning does not apply to a missing key, which may have been deleted after the snapshot.
+    // If the key has not been written since the snapshot `state` was taken, the value just read is also valid in that
+    // snapshot. This reasoning does not apply to a missing key, which may have been deleted after the snapshot.
     const isOlder = (state: State) =>
       (state === before || (state.isExact && at > state.at)) && revision > 0n && revision <= state.at
     return (await this.#accept({ at, isExact }, isOlder)) ? stored : null

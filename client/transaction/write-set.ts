@@ -51,7 +51,10 @@ export class WriteSet {
     return this.#deletes.size
   }
 
-  /** The number of keys that were deleted before this one; undefined if this key was not deleted. */
+  /**
+   * Returns how many other keys the transaction deleted before it first deleted `key`. Returns undefined if it has not
+   * deleted `key`.
+   */
   deleteIndex(key: string): number | undefined {
     return this.#deletes.get(key)?.deletesBefore
   }

@@ -63,8 +63,8 @@ export class Ownership {
   }
 
   /**
-   * Whether `owner` owns any key outside the given prefixes. A single seek skips all stored keys under a prefix,
-   * however many there are. `onSeek` is called for each seek.
+   * Whether `owner` owns any key outside the given prefixes. When the search reaches a stored key under one of the
+   * prefixes, it seeks past that whole prefix instead of visiting each key. `onSeek` is called for each seek.
    */
   hasKeyOutside(owner: string, prefixes: readonly string[], onSeek: () => void): boolean {
     const prefixOf = (key: string) => prefixes.find((prefix) => key.startsWith(prefix))

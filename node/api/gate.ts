@@ -16,16 +16,19 @@ const FOR_ALL_TOKENS: ReadonlySet<string> = new Set([
 /** The node-to-node services, which need no access token. A forwarded request carries the original client's token. */
 const FOR_NODES: ReadonlySet<string> = new Set(['decree.v1.Forward', 'decree.v1.Peer'])
 
-/** The path of the Restore method. It is called once per backup chunk, so its log messages are rate-limited. */
+/**
+ * The path of the Restore method. A restore calls this method once per backup chunk, so the gate limits how often it
+ * logs these calls.
+ */
 const RESTORE = '/decree.v1.Admin/Restore'
 
 /**
- * How long a call with an unknown token waits before it is rejected. The token may be new and not yet replicated to
- * this node, so it is checked again every `POLL_MS`.
+ * How long the gate waits before it rejects a call with an unknown token. The token may simply be too new to have
+ * reached this node, so the gate looks it up again every `POLL_MS`.
  */
 const TOKEN_WAIT_MS_MAX = 1_000
 const POLL_MS = 20
-/** How often open calls are checked for tokens that are no longer valid, in ms. */
+/** The interval in ms at which the gate rechecks the tokens of open calls. */
 const CHECK_INTERVAL_MS = 400
 /** The minimum interval between log messages about Restore calls with the same token, in ms. */
 const RESTORE_LOG_INTERVAL_MS = 60_000
@@ -103,8 +106,8 @@ export class Gate {
   }
 
   /**
-   * Checks a call's access token, and invokes the `enter` callback if the call is allowed. Use this for calls from
-   * direct connections and other threads, which bypass the grpc-js interceptor.
+   * Checks a call's access token, and invokes the `enter` callback if the call is allowed. Use this for calls that
+   * bypass the grpc-js interceptor, namely those that arrive on a direct connection or from another thread.
    */
   enter(call: DirectCall, enter: () => void): void {
     const mayEnter = this.#ruleFor(call.path)
@@ -140,7 +143,10 @@ export class Gate {
     }
   }
 
-  /** Starts tracking a call, and invokes `enter` if its access token is valid. Call `ended` when the call finishes. */
+  /**
+   * Starts tracking a call, and invokes `enter` if the call's access token is valid. When the call finishes, pass it to
+   * `ended`.
+   */
   admit(call: TrackedCall, enter: (holder: Holder) => void): void {
     this.#calls.add(call)
     this.#admit(call, performance.now() + TOKEN_WAIT_MS_MAX, enter)
@@ -172,9 +178,9 @@ export class Gate {
   }
 
   /**
-   * Closes calls whose tokens were revoked or have expired. Also closes a stream if its caller's rights have changed
-   * since it opened. Rights change when the cluster enables tokens or the caller's token is replaced. The client then
-   * reopens the stream with its current rights.
+   * Closes calls whose tokens were revoked or have expired. Also closes streams whose callers' rights have changed,
+   * which makes the clients reopen them with the new rights. A caller's rights change when the cluster enables tokens
+   * or the caller's token is replaced.
    */
   #recheckOpenCalls(gatekeeper: Gatekeeper): void {
     // If tokens are not required, all calls may continue.
@@ -229,7 +235,7 @@ class GuardedCall extends ServerInterceptingCall implements TrackedCall {
           onCancel: () => this.#end(),
         }),
       sendMessage: (message, next) => {
-        // Drop messages once the call has ended. The handler may not have noticed yet that the call was rejected.
+        // A handler may keep sending until it notices that the gate has rejected its call. Drop those messages.
         if (!this.hasEnded) next(message)
       },
       sendStatus: (ending, next) => {

@@ -14,9 +14,15 @@ const CALLERS_MAX = 1_024
  */
 const GAIN = 1 / 8
 const SPREAD_GAIN = 1 / 4
-/** A caller's next request is expected within its average delay plus this many mean deviations. */
+/**
+ * The leader expects a caller's next request within `gapMs` of the last response, plus a safety margin. The margin is
+ * this many times the mean deviation, `spreadMs`.
+ */
 const MARGIN_DEVIATIONS = 2
-/** Minimum margin added to a caller's average delay, in ms. It applies to callers whose timing hardly varies. */
+/**
+ * The minimum safety margin that is added to a caller's `gapMs`. Without a minimum, a caller with very regular timing
+ * would get almost no margin.
+ */
 const MARGIN_MS_MIN = 0.5
 
 /**
@@ -42,14 +48,16 @@ interface Caller {
 /**
  * Decides when the leader begins its next slot in a multi-region deployment.
  *
- * Slots do not overlap, so a request that arrives just after a slot has begun waits for the whole slot. A caller that
- * has just received a response sends its next request a round trip later. If the next slot begins immediately, that
- * request usually just misses it. The leader therefore learns each caller's usual delay, and times the next slot to
- * minimize the expected total wait. Waiting for a caller saves that caller one slot, but delays every queued request
- * and every expected caller. The pause is never longer than half a slot.
+ * Slots do not overlap, so a request that arrives just after a slot has begun must wait for that slot to finish. This
+ * would happen often if each slot began immediately after the previous one, because a caller's next request arrives one
+ * round trip after the leader responds.
  *
- * If the nodes are close to each other, nothing is measured and no slot is delayed. This class reads no clock: all
- * times are passed in, monotonic and in ms.
+ * The leader therefore learns how soon each caller usually sends its next request, and may pause between slots. Pausing
+ * for a caller saves that caller one slot, but delays the other callers. The leader picks the pause that minimizes the
+ * expected total wait. The pause is never longer than half a slot.
+ *
+ * If the nodes are close to each other, nothing is measured and no slot is delayed. This class has no clock of its own.
+ * Its methods take monotonic times in ms.
  */
 export class SlotTiming {
   readonly #callers = new Map<string, Caller>()
@@ -86,12 +94,13 @@ export class SlotTiming {
   }
 
   /**
-   * Records the arrival of a request. Returns a wrapper around `respond` that also records the time of the response,
-   * which it reads from `nowMs`.
+   * Records the arrival of a request. Returns a function to use instead of `respond`, so that the time of the response
+   * is recorded too. `nowMs` is the clock for both events.
    */
   trackRequest(request: Pick<Request, 'session' | 'number' | 'acked'>, respond: Respond, nowMs: () => number): Respond {
     const { session, number, acked } = request
-    // Only sessions opened by the client library are tracked. Other sessions consist of a single request.
+    // Track only sessions opened by the client library. Any other session consists of a single request, so there is no
+    // next request to wait for.
     const isCaller = isOfKind('client', session)
     if (isCaller) this.#recordRequest(session, acked, nowMs())
     const slots = this.#slots

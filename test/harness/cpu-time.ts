@@ -53,7 +53,7 @@ export function ownCpuTimeUs(): number {
 /** CPU time of all processors since the machine started, in microseconds. */
 export interface MachineTime {
   readonly totalUs: number
-  /** Time in which a processor was busy. */
+  /** Busy time, summed over all processors. */
   readonly busyUs: number
   /** Steal time: CPU time that the hypervisor gave to other virtual machines. */
   readonly stolenUs: number

@@ -34,9 +34,9 @@ const CATCH_UP_MS = 500
 const ENTRY_BYTES = 200
 
 /**
- * For paginated range reads, caches how many keys remain after each page, keyed by revision and range. Otherwise every
- * page would have to recount all remaining keys. Each session pool has a separate cache, because a pool serves one
- * cluster.
+ * Caches how many keys remain after each page of a range read, so that the next page does not have to recount them. The
+ * cache key consists of the revision and the range. Each session pool has its own cache, because different pools may
+ * serve different clusters.
  */
 const remainingCounts = new WeakMap<EtcdCall['sessions'], Lru<number>>()
 const REMAINING_COUNTS_BYTES = 1024 * 1024
@@ -80,7 +80,8 @@ export class History {
 
   /**
    * Reads the requested range at revision `at`, or at the current revision if `at` is 0. Skips the keys in `excluded`.
-   * Rejects with an `EtcdError`, or with an error for which `lacksHistory` is true.
+   * If the server keeps no history, rejects with an error that `lacksHistory` recognizes. Other failures produce an
+   * `EtcdError`.
    */
   async read(request: RangeRequest, at: number, excluded: readonly (readonly Span[])[] = []): Promise<RangeState> {
     const needed = planRead(request)

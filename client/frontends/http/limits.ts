@@ -11,19 +11,22 @@ export const LIMITS = {
    */
   bodyBytesMax: 10 * 1024 * 1024,
   /**
-   * The maximum total number of list elements, object keys and object values in a body. Even the largest valid
-   * parameters stay below it.
+   * The maximum total number of list elements, object keys and object values in a body. The limit is high enough for
+   * any valid set of program parameters.
    */
   bodyPartsMax: 1_000_000,
-  /** The maximum nesting depth of lists and objects in a body. A stored value can have up to 31 levels. */
+  /**
+   * The maximum nesting depth of lists and objects in a body. This leaves ample room for a stored value, which has at
+   * most 31 levels.
+   */
   bodyNestingMax: 100,
-  /** The maximum length of a key in a URL path. It fits the longest key with every byte percent-encoded. */
+  /** The maximum length of a key in a URL path. The longest valid key fits even if every byte is percent-encoded. */
   pathLengthMax: 3 * 1024,
   /** How long the headers of a request may take to arrive. */
   headersMs: 10_000,
   /** How long a whole request may take to arrive. */
   requestMs: 60_000,
-  /** How long a connection is kept open between two requests. */
+  /** How long an idle connection may wait for its next request before the server closes it. */
   idleMs: 72_000,
   /** How long a client may leave a response unread. */
   unreadMs: 60_000,

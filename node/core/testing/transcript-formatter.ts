@@ -4,8 +4,8 @@ import { type Accepted, type Ballot, type Config, type Decree, type Marks, NO_BA
 import { decodeChunk, text } from './disk.ts'
 
 /**
- * Formats a core's output for scenario transcripts, one line per item. Only default values (an unchanged configuration,
- * a floor of 0) are omitted, so that any change in behaviour shows up in the transcript.
+ * Formats a core's output for scenario transcripts, one line per item. Any change in behaviour must show up in the
+ * transcript, so a field is omitted only if it has its default value, such as 0 for `floor`.
  */
 export class TranscriptFormatter {
   readonly #config: string

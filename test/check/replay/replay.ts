@@ -11,8 +11,8 @@ export interface ReplayOptions {
   /** Compiles the programs. Default: a cache shared by all replays of this process. */
   readonly programs?: Programs
   /**
-   * If a program's outcome is unknown, the checker may have to search for the revision at which it took effect. This
-   * option limits how many program runs the search may add to one full replay. Default: 200,000.
+   * The maximum number of program runs beyond those needed for one full replay. The checker uses the extra runs to
+   * search for the revisions at which unknown-outcome programs took effect. Default: 200,000.
    */
   readonly runsMax?: number
 }

@@ -20,7 +20,7 @@ const PEER = `
   setTimeout(() => socket.write('from a peer'), 0)
 `
 
-/** Long enough for all data to arrive, unless the proxy holds it back. */
+/** How long a test waits for data before concluding that the proxy is holding the data back. */
 const SETTLE_MS = 100
 
 describe('a network of proxies', () => {
@@ -190,7 +190,10 @@ describe('a network of proxies', () => {
   })
 })
 
-/** Resolves when the socket is closed. `once` would reject if the socket emits an error first. */
+/**
+ * Resolves when the socket is closed. Unlike `once` from `node:events`, this function does not reject if the socket
+ * emits an error first.
+ */
 function closed(socket: Socket): Promise<void> {
   return new Promise((resolve) => {
     socket.once('close', () => resolve())
