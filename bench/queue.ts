@@ -21,7 +21,10 @@ const PERIODS = 10
 const SAMPLES = 50
 /** Allowed growth in disk usage: enough for one or two extra journal segments. */
 const DISK_GROWTH_BYTES = 48 * 1024 ** 2
-/** Returns the allowed memory growth, which leaves a margin for fluctuations caused by garbage collection. */
+/**
+ * Returns how much memory usage may grow from a baseline of `bytes`. The limit is generous because garbage collection
+ * makes usage fluctuate.
+ */
 const memoryGrowth = (bytes: number) => bytes * 0.5 + 48 * 1024 ** 2
 /** The call timeout. It is long because many callers write the same key and must wait for each other. */
 const TIMEOUT_MS = 30_000

@@ -1,6 +1,6 @@
 import { setImmediate } from '../../proto/util/timers.ts'
 
-/** Delivers one batch to a reader and returns its size in bytes. `nowMs` comes from `performance.now()`. */
+/** Delivers one batch to a reader. Returns the batch's size in bytes. `nowMs` comes from `performance.now()`. */
 export type Delivery = (nowMs: number) => number
 
 /**
@@ -21,9 +21,10 @@ interface Turn {
 }
 
 /**
- * Spreads batch deliveries over several turns of the event loop, in FIFO order. Otherwise busy readers would keep the
- * library from reading its sockets. Changes would then queue up in the network, where the library can neither detect
- * the backlog nor merge it.
+ * Spreads batch deliveries over several turns of the event loop, in FIFO order.
+ *
+ * Without pacing, busy readers would keep the library from reading its sockets. Changes would then queue up in the
+ * network, where the library can neither see nor merge them.
  */
 export class Pacer {
   readonly #queue: Delivery[] = []

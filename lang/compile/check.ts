@@ -80,9 +80,10 @@ export interface Facts {
    */
   readonly computedKeys: ReadonlySet<KeyUse['right']>
   /**
-   * The constant keys of each map literal, for `bind` to check for duplicates once the literal values are known. Maps
-   * with only one constant key are omitted. So are maps whose keys are all unquoted names, which have already been
-   * checked.
+   * The constant keys of each map literal. `bind` checks them for duplicates once the literal values are known.
+   *
+   * A map is omitted if it has only one constant key. It is also omitted if its keys are all unquoted names, because
+   * the checker has already compared those.
    */
   readonly mapKeys: readonly (readonly MapKey[])[]
   /** Whether there is a statement that writes, even in a branch that never runs. */
@@ -128,7 +129,10 @@ class Checker {
     deletesRanges: false,
     usesExpiry: false,
   }
-  /** The token index of each variable's first use, which may precede its first assignment in the source. */
+  /**
+   * The token index of each variable's first use. A use may appear before the assignment in the source, so unassigned
+   * variables are reported only at the end.
+   */
   readonly #uses = new Map<string, number>()
   /** The tokens of variables that are used as a key or as the prefix of a scan. */
   readonly #keyUses = new Set<number>()
@@ -405,7 +409,7 @@ class Checker {
   }
 }
 
-/** The error for a duplicate key in a map literal; `at` is the second occurrence. */
+/** The error for a duplicate key in a map literal. `at` is the token index of the key's second occurrence. */
 export function duplicateKey(key: string, at: number): TokenError {
   return new TokenError('syntax_error', `this map has the key "${abbreviate(key)}" twice`, at)
 }

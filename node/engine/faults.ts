@@ -11,7 +11,9 @@ export interface RecordFault {
   readonly at: string
   /** The member whose copy differs; null if the fault is that this node cannot read its own copy. */
   readonly other: Member | null
-  /** Start of the chunk in which the fault was found. */
+  /**
+   * Rows are compared in chunks. This cursor marks the start of the record's chunk, so that the chunk can be rechecked.
+   */
   readonly cursor: string
 }
 
@@ -22,7 +24,10 @@ export interface RowRange {
   readonly through: string
 }
 
-/** Tracks inconsistent or damaged records found by `Comparison` until they are repaired. Each fault is logged once. */
+/**
+ * The inconsistent or damaged records that `Comparison` has found. Each fault is logged once, and is remembered until
+ * the record is repaired.
+ */
 export class Faults {
   readonly #log: Log
   readonly #faults = new Map<string, RecordFault>()

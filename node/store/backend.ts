@@ -7,8 +7,11 @@ export interface Backend {
   /** The name used in messages, such as `the bucket eu-1`. */
   readonly name: string
   /**
-   * Opens the backend for one node. Rejects if the backend is unusable or another node has it open, because two nodes
-   * that share data would break the cluster. The error may be a `StoreError`, such as `corrupt` for damaged data.
+   * Opens the backend for one node. Must reject if another node has the backend open, because two nodes that share data
+   * would break the cluster.
+   *
+   * Also rejects if the backend is unusable. The error may be a `StoreError`, for example with the code `corrupt` for
+   * damaged data.
    */
   open(): Promise<OpenBackend>
 }
@@ -16,8 +19,8 @@ export interface Backend {
 /** A backend that has been opened for exclusive use by one node. */
 export interface OpenBackend {
   /**
-   * The stored data: either the latest pair for each key, in any order, or all pairs in write order. Read once, before
-   * the first write.
+   * The stored data: either the latest pair for each key, in any order, or all pairs in write order. The node iterates
+   * over the pairs once, before its first write.
    */
   readonly pairs: Iterable<Pair> | AsyncIterable<Pair>
   /**
@@ -29,7 +32,7 @@ export interface OpenBackend {
    * stay pending for long, because until it settles the node acknowledges nothing and cannot stop.
    */
   write(pairs: readonly Pair[]): Promise<void>
-  /** Closes the backend. Called only when no write is in progress, and no further writes follow. */
+  /** Closes the backend. The node calls this only after its last write has finished. */
   close(): Promise<void>
 }
 

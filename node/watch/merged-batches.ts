@@ -15,7 +15,10 @@ interface Position {
 export interface MergedReader {
   /** The last slot that the batch covers. */
   readonly slot: number
-  /** Returns the next part, and adds its cost to `work`. Returns null if the batch cannot be completed from memory. */
+  /**
+   * Returns the next part of the batch, and adds the cost of building it to `work`. Returns `'later'` if the work
+   * budget ran out first. Returns null if the batch cannot be completed from memory.
+   */
   read(work: { rows: number }): EncodedBatches | 'later' | null
   /** Releases the batch. Must be called exactly once. */
   close(): void
@@ -33,7 +36,7 @@ export class MergedBatches {
   readonly #hub: HubState
   /** All batches, oldest first. */
   readonly #all = new Set<MergedBatch>()
-  /** For each prefix, the latest batch, which other lagging watches can still share. */
+  /** The latest batch for each prefix. Another lagging watch may be able to reuse it. */
   readonly #latest = new Map<string, MergedBatch>()
   #bytes = 0
 
@@ -141,8 +144,8 @@ class MergedBatch {
   }
 
   /**
-   * Extends the batch backwards until it reaches `to` or the work budget is spent. Returns false if a required change
-   * is no longer available.
+   * Extends the batch backwards until it reaches `to` or the work budget is spent. Returns false if the older changes
+   * are no longer available.
    */
   extend(to: Position, work: { rows: number }): boolean {
     const { recent, options } = this.#hub
@@ -166,8 +169,8 @@ class MergedBatch {
   }
 
   /**
-   * Adds the block's changes, except those superseded by later changes. If a required change is no longer available,
-   * adds nothing and returns false.
+   * Adds the block's changes to the batch, skipping keys for which the batch already has a newer change. If one of the
+   * values to add is no longer available, adds nothing and returns false.
    */
   #addPart(decree: DecreeChanges, block: ChangeBlock, position: Position, work: { rows: number }): boolean {
     const found = new Map<string, Uint8Array>()

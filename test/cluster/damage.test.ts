@@ -80,8 +80,8 @@ it('a node that reads a damaged entry exits, and refuses to restart with the sam
       const [address = ''] = cluster.addresses
       const data = cluster.dataDirectory(address)
       await db.put('a', 'A')
-      // Force entry `a` into the data file. A second write makes the node apply the first one, and `statusOf` requests
-      // the state hash, which forces a checkpoint.
+      // Force entry `a` into the data file. Writing `b` makes the node apply the write of `a`. `statusOf` then forces a
+      // checkpoint by requesting the state hash.
       await db.put('b', 'B')
       await statusOf(address)
       await cluster.kill(address)

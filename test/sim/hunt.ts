@@ -5,7 +5,7 @@ import { MUTANTS, type Mutant } from './mutants.ts'
 import { buildMutant } from './mutate.ts'
 import type { RunFailure } from './series.ts'
 
-/** The project's directory, relative to dist/test/sim/. */
+/** The project's root directory. It is three levels up, because this file runs from dist/test/sim/. */
 const PROJECT = fileURLToPath(new URL('../../../', import.meta.url))
 /** Maximum number of seeds per mutant. */
 const SEEDS_MAX = 500

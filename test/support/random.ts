@@ -9,8 +9,8 @@ export class Random {
   }
 
   /**
-   * Derives an independent generator from this generator's seed and `name`. Drawing from either does not affect the
-   * other.
+   * Creates a new generator, seeded from this generator's seed and `name`. The two generators are independent: using
+   * one does not change the numbers that the other produces.
    */
   stream(name: string): Random {
     let seed = this.#seed ^ 0x9e3779b9

@@ -60,7 +60,9 @@ function snapshotSource(found: readonly KeyChange[]): ExportSource {
 
 const PAGE_ENTRIES = 500
 
-/** Reads page by page, so entries may change during the export. */
+/**
+ * Reads the entries page by page. The result is not a consistent snapshot, because entries can change between pages.
+ */
 function pagedSource(request: Request, prefix: string, why: DecreeError): ExportSource {
   return {
     hasExpiring: () => hasExpiring(request, prefix),

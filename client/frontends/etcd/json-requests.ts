@@ -67,8 +67,8 @@ function snakeCase(name: string): string {
 const BASE64 = /^[\w+/\r\n-]*={0,2}$/
 
 /**
- * Validates a field's JSON type. The generated decoder accepts anything: it skips characters that are not base64, and
- * reads `"false"` as true.
+ * Validates a field's JSON type, because the generated decoder does not. For example, the decoder skips invalid
+ * characters in base64, and reads the string `"false"` as true.
  */
 function checkField(name: string, given: unknown, decoded: unknown): void {
   if (given === undefined || given === null) return

@@ -61,8 +61,8 @@ const COMPATIBILITY_ROUTES: readonly AddRoutes[] = [addOgorodRoutes, addDkvRoute
 const COMPRESSED_BYTES_MIN = 1_024
 
 /**
- * Builds a node's HTTP server. Start it with `listen` and stop it with `close`. `callNode` calls the node directly if
- * it runs in the same process.
+ * Builds a node's HTTP server. Start the server with `listen` and stop it with `close`. If the node runs in the same
+ * process, pass `callNode`, so that requests reach the node directly.
  */
 export async function createApp(
   options: ServingOptions,
@@ -196,14 +196,15 @@ function unknownEncoding(encoding: string): HttpError {
 }
 
 /**
- * Options shared by both validators. The `int64` format is not checked; it only tells client generators which type to
- * use. Meta-schema validation is disabled, because it would take half of the HTTP server's startup time.
+ * Options shared by both validators. The `int64` format is not checked, because it is only a hint for tools that
+ * generate API clients. The schemas themselves are not validated either, because that would take half of the HTTP
+ * server's startup time.
  */
 const AJV_OPTIONS = { strict: false, formats: { int64: true }, meta: false, validateSchema: false } as const
 
 /** Bodies are validated without coercion. */
 const exact = new Ajv(AJV_OPTIONS)
-/** Paths, queries and headers need coercion, because even numbers arrive as strings. */
+/** Paths, queries and headers need type coercion, because all their values arrive as strings. */
 const coercing = new Ajv({ ...AJV_OPTIONS, coerceTypes: 'array', useDefaults: true })
 
 /** Compiles the schemas that validate requests. */

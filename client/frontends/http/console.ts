@@ -23,8 +23,8 @@ const HEADERS = {
 }
 
 /**
- * The content security policy: the page may contact only this node, and cannot turn strings into scripts. The editor
- * needs the nonce because it injects its styles at run time.
+ * Builds the content security policy: the page may contact only this node, and cannot turn strings into scripts.
+ * `nonce` is a random value that authorizes the styles that the editor injects at run time.
  */
 const policyOf = (nonce: string) =>
   [

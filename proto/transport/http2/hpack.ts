@@ -6,7 +6,7 @@ import { HeaderTable } from './header-table.ts'
 /** Header values by lowercase name. Each character is one byte. */
 export type Headers = Readonly<Record<string, string>>
 
-/** Encodes every header as a plain literal, which all receivers accept. */
+/** Encodes the headers without compression. Every HPACK decoder accepts this form. */
 export function encodeHeaders(headers: Headers): Buffer {
   const fields = Object.entries(headers).map(([name, value]) => `\0${literal(name)}${literal(value)}`)
   return Buffer.from(fields.join(''), 'latin1')
@@ -20,7 +20,10 @@ function literal(text: string): string {
   return String.fromCharCode(...length, rest) + text
 }
 
-/** Decodes a block, which may update the connection's `table`. Throws a `Violation` if the block is malformed. */
+/**
+ * Decodes a header block. Decoding may update `table`, the connection's header table. Throws a `Violation` if the block
+ * is malformed.
+ */
 export function decodeHeaders(block: Buffer, table = new HeaderTable()): Headers {
   let at = 0
   const byte = (): number => {

@@ -36,13 +36,13 @@ const ZERO = Buffer.of(0)
 const DEFAULTS = RangeRequest.fromJSON({})
 
 /**
- * Opens an etcd cluster as a copy source. Its data is converted to the format that Decree's etcd front end stores.
- * Throws a `UsageError` if `text` is not a valid etcd URL.
+ * Opens an etcd cluster as a source for `copy`. Keys and leases are converted to the storage format of Decree's etcd
+ * front end. Throws a `UsageError` if `text` is not a valid etcd URL.
  */
 export function openEtcd(text: string, patienceMs: number): DataSource {
   const url = parseEtcdUrl(text)
   const client = new EtcdClient(url, patienceMs)
-  /** Cached snapshot metadata and leases for the revision last read. The keys themselves are not cached. */
+  /** The metadata and leases of the most recent snapshot. The snapshot's keys are not cached. */
   let examined: Awaited<ReturnType<typeof inspectRevision>> | undefined
   return {
     name: url.name,
@@ -63,8 +63,8 @@ export function openEtcd(text: string, patienceMs: number): DataSource {
 }
 
 /**
- * Validates every entry at `revision`, and returns the snapshot metadata and the leases. This extra pass detects data
- * that Decree cannot store before anything is copied.
+ * Validates every entry at `revision`, and returns the snapshot metadata and the leases. If etcd holds data that Decree
+ * cannot store, this extra pass makes the copy fail before anything is written.
  */
 async function inspectRevision(client: EtcdClient, revision: bigint) {
   const timeMs = Date.now()
