@@ -10,7 +10,8 @@ import { callersOf, directAddressOf, injectRegionDelays, REGIONS, ROUND_TRIPS_MS
 
 /**
  * The maximum correction for proxy overhead. The proxies that inject delays add some latency themselves, so we measure
- * that overhead and subtract it from each delay. A measurement above this limit just means that the machine was busy.
+ * that overhead and subtract it from each delay. The correction is capped because a busy machine can inflate the
+ * measurement.
  */
 const OVERHEAD_MS_MAX = 1
 /**
@@ -69,7 +70,7 @@ function startCaller(network: Network, from: number, to: number): Promise<Caller
   return Callers.start(setup, { onFork: (pid) => network.started(callersOf(from), pid) })
 }
 
-/** The median round trip of each caller in ms. */
+/** Returns the median round-trip time between each caller and its echo server, in ms. */
 async function measureRoundTrips(
   network: Network,
   callers: readonly Callers[],

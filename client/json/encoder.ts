@@ -19,12 +19,12 @@ import { PairSorter } from '../wire/key-order.ts'
 import { type ValueWriter, writeValue } from '../wire/writer.ts'
 
 /**
- * Encodes the JSON value at the scanner's position, without building it in memory, and moves the scanner past it. Throws
- * the scanner's error for invalid syntax.
+ * Consumes the JSON value at the scanner's position and converts it straight to the wire format, without building
+ * JavaScript objects. Throws the scanner's error for invalid syntax.
  *
- * Returns undefined, and leaves the scanner where it was, if the store cannot hold the value: it has a duplicate key,
- * invalid base64, a lone surrogate or a number out of range, or is nested too deeply. `readJson` and `encodeValue`
- * report those errors.
+ * If the value cannot be stored, returns undefined and consumes nothing. The possible causes are a duplicate key,
+ * invalid base64, a lone surrogate, a number out of range, and excessive nesting. To get an error message for such a
+ * value, use `readJson` and `encodeValue`.
  */
 export function encodeJson(scanner: JsonScanner): WireValue | undefined {
   const start = scanner.at
@@ -105,8 +105,8 @@ class JsonEncoder {
   }
 
   /**
-   * Encodes `{"$bytes":"<base64>"}` as bytes, starting after the opening brace. Returns false without consuming any
-   * input if the object turns out to be an ordinary map.
+   * Encodes `{"$bytes":"<base64>"}` as bytes. The scanner must be just past the opening brace. If the object turns out
+   * to be an ordinary map, returns false without consuming any input.
    */
   #bytes(): boolean {
     const scanner = this.#scanner

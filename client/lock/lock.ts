@@ -18,14 +18,14 @@ export interface Lock extends AsyncDisposable {
    */
   readonly place: string
   /**
-   * Fires when the lock may have been lost. This happens if none of the renewals sent in the last `ttlMs` has
-   * succeeded. The abort reason is then a `DecreeError` with the code `timeout`. Calling `release` also fires the
-   * signal immediately, with the code `closed`.
+   * Aborted when the lock may have been lost. The lock is renewed in the background, and counts as lost `ttlMs` after
+   * the last successful renewal was sent. The abort reason is then a `DecreeError` with the code `timeout`. Calling
+   * `release` also aborts the signal immediately, with the code `closed`.
    */
   readonly signal: AbortSignal
   /**
-   * Releases the lock, so that the next caller acquires it immediately. If the cluster is unreachable, the lock expires
-   * instead. May be called repeatedly.
+   * Releases the lock, so that the next waiter acquires it immediately. If the cluster is unreachable, the lock becomes
+   * free only when its TTL runs out. May be called repeatedly.
    */
   release(): Promise<void>
 }
@@ -57,8 +57,8 @@ export function hold(what: string, ttlMs: number, place: LockPlace): Lock {
     if (leaving !== undefined) return leaving
     clearTimeout(renewal)
     clearTimeout(expiry)
-    // The signal must fire before another client can acquire the lock. It is safe to call `leave` first, because
-    // `leave` does not send its request until after the abort listeners have run.
+    // The abort listeners must run before another client can acquire the lock. They do, despite the order of these two
+    // lines, because `leave` sends its request asynchronously.
     leaving = place.leave(place.leftMs)
     end.abort(reason)
     return leaving
@@ -68,7 +68,7 @@ export function hold(what: string, ttlMs: number, place: LockPlace): Lock {
     stop(new DecreeError('timeout', `${what} ${message}`, { cause })).catch(() => undefined)
   }
   const renewLater = (): void => {
-    // Unref the timer. The open connection already keeps the process alive.
+    // The timer need not keep the process alive, because the open connection already does.
     renewal = setTimeout(renew, place.restMs).unref()
   }
   const renew = async (): Promise<void> => {
@@ -97,7 +97,7 @@ export function hold(what: string, ttlMs: number, place: LockPlace): Lock {
     token: place.token,
     place: place.key,
     get signal() {
-      // Check for expiry now. After a process pause, the caller may read the signal before the expiry timer has fired.
+      // Check for expiry here too, because the expiry timer may be overdue if the process was paused.
       checkClock()
       return end.signal
     },

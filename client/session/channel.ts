@@ -34,7 +34,9 @@ export interface Greeting {
 
 /** The events of a session stream. They are never emitted synchronously from `open` or `write`. */
 export interface LineEvents {
-  /** Called when the server accepts the stream, which proves that it is a Decree node of a compatible version. */
+  /**
+   * Called when the server accepts the stream. The server is then known to be a Decree node of a compatible version.
+   */
   taken(greeting: Greeting): void
   received(frame: ServerFrame): void
   /** Called when the stream closes. No events follow. */
@@ -48,7 +50,7 @@ export interface WatchEvents {
   ended(ending: Ending): void
 }
 
-/** One stream to a server, with ordered frames in both directions. It carries session frames by default. */
+/** One stream to a server, with ordered frames in both directions. `Frame` is the type of the outgoing frames. */
 export interface Line<Frame = ClientFrame> {
   write(frame: Frame): void
   /** Closes the stream. Pending responses are lost. */
@@ -68,7 +70,10 @@ export interface Channel {
    * this. Default false.
    */
   readonly passesOn?: boolean
-  /** Schedules the function that flushes queued requests. By default it runs after the current event loop callback. */
+  /**
+   * Schedules `write`, which sends the queued requests. If `soon` is omitted, the requests are sent after the current
+   * event loop callback.
+   */
   readonly soon?: (write: () => void) => void
   open(events: LineEvents): Line
   /** Opens a watch stream, which is independent of the session stream. */
@@ -76,7 +81,8 @@ export interface Channel {
   /** Connects now instead of on first use, and reconnects whenever the connection is lost. */
   connect?(): void
   /**
-   * Returns a running count of the bytes received from the server, so that even a partial response counts as activity.
+   * Returns the number of bytes received from the server so far. A growing count shows that the server is alive, even
+   * while a large response is still incomplete.
    */
   arrived?(): number
   close(): void

@@ -42,9 +42,9 @@ export function compileChain({ first, terms }: Sum | Product, compile: Compile):
 }
 
 /**
- * Checks whether `+` concatenated a string or bytes with null. In a module, this is an error. Outside modules it is
- * allowed but recorded, so that the runtime can warn if the result is used as a key, and reject it as a `delete scan`
- * prefix.
+ * Checks whether `+` concatenated null with a string or with bytes. In a module, that is an error. In a plain program,
+ * the result is tracked instead: using it as a key causes a warning, and using it as a `delete scan` prefix causes an
+ * error.
  */
 export function checkNullConcatenation(left: Value, right: Value, sum: Value, frame: Frame, at: number): void {
   if (typeof sum !== 'string' && !(sum instanceof Uint8Array)) return
@@ -113,7 +113,9 @@ export function coalesce(operands: readonly Evaluate[], at: number): Evaluate {
   }
 }
 
-/** Implements `a ? b : c`, which returns the value of the first choice whose condition is true. */
+/**
+ * Implements a chain of conditionals, such as `a ? b : c ? d : otherwise`. The first true condition selects the result.
+ */
 export function choose(
   choices: readonly { readonly condition: EvaluateBool; readonly value: Evaluate; readonly at: number }[],
   otherwise: Evaluate,

@@ -39,7 +39,7 @@ export interface LayerSession {
 export class Layer implements Patch {
   /** The slot for which the batch is proposed; null while it is being built. */
   slot: number | null = null
-  /** Whether the batch is chosen in this ballot. */
+  /** Whether the batch has been chosen in this leader's current ballot. */
   chosen = false
   /** Number of transactions. */
   count = 0
@@ -80,7 +80,9 @@ export class Layer implements Patch {
   /** Approximate memory used by `answers`. */
   answersBytes = 0
   readonly #entries = new Map<string, PatchEntry>()
-  /** The keys assigned to each owner. Some may have been reassigned since. */
+  /**
+   * For each owner, the keys that this layer has assigned to it. A key stays listed even if its owner changes later.
+   */
   readonly #owned = new Map<string, Set<string>>()
   /** The keys of `#entries` in sorted order; null until the first scan. */
   #keys: SortedKeys | null = null
@@ -95,7 +97,10 @@ export class Layer implements Patch {
     return this.#entries
   }
 
-  /** Sets the entry of a key. The caller must add the entry's size to `bytes`, even if it replaces another entry. */
+  /**
+   * Sets the entry of a key. The caller must add the size of `entry` to `bytes`, even if this layer has written the key
+   * before.
+   */
   put(key: string, entry: PatchEntry): void {
     const replaced = this.#entries.get(key)
     if (replaced === undefined) this.#keys?.add(key)
@@ -163,7 +168,7 @@ export class Layer implements Patch {
     return session
   }
 
-  /** Drops a session. Call this only if the session is unchanged in every layer. */
+  /** Drops a session. Call this only if no layer contains changes to the session. */
   drop(id: string): void {
     this.session(id).dropped = true
   }
@@ -223,7 +228,10 @@ export class Layers implements ProgramView {
     else if (this.#markedOwners.size > 0) this.#markedOwners.delete(key)
   }
 
-  /** The in-flight layer. It has been sealed or proposed, but is not yet chosen in this ballot. */
+  /**
+   * The in-flight layer, or null if there is none. A layer is in flight from the time it is sealed until it is chosen
+   * in this leader's current ballot.
+   */
   get flight(): Layer | null {
     return this.#flight
   }
@@ -298,8 +306,8 @@ export class Layers implements ProgramView {
   }
 
   /**
-   * Returns the view for a program restricted by `guard`. The program may overwrite keys that it is not allowed to
-   * read, so the view looks up only the metadata of those keys.
+   * Returns the view for a program restricted by `guard`. A guard can allow writing a key without allowing reading it.
+   * A write needs only the key's metadata, so the view does not load the values of such keys.
    */
   guardedBy(guard: Guard): ProgramView {
     return {
@@ -349,8 +357,8 @@ export class Layers implements ProgramView {
   }
 
   /**
-   * Lazily iterates over the latest live entries in the range, in key order or in reverse. No layer may change during
-   * the iteration.
+   * Lazily yields the current entry of each key in the range, in key order or in reverse. Deleted keys are skipped. No
+   * layer may change during the iteration.
    */
   scan(...[prefix, from, end = '', isReverse = false]: ScanRange): Iterable<Keyed<PatchEntry>> {
     this.#hasReadUnchosen = true

@@ -93,7 +93,7 @@ export class WaitingReads {
     this.#confirm(layer.readsBefore)
   }
 
-  /** Whether some read is waiting only for a heartbeat round that has not started yet. */
+  /** Whether some read needs a new heartbeat round, and does not also have to wait for a batch to be chosen. */
   get hasFree(): boolean {
     return this.#lastIndependent > Math.max(this.#confirmed, this.#started)
   }

@@ -25,8 +25,8 @@ export function tryAnswerFromRecord(
       answerFromRecord(term, known.result, known.layer, respond, context)
       return true
     }
-    // The next two rejections depend on the stored state but are not recorded in a decree. Like reads, they must
-    // therefore wait until consensus confirms that state.
+    // The next two rejections are not recorded in a decree, and the state that causes them may be stale or not yet
+    // chosen. Like reads, they must therefore wait until that state is chosen and this node's leadership is confirmed.
     case 'settled':
       term.reads.add(respond, SETTLED, term.layers.unsettled)
       return true

@@ -24,8 +24,8 @@ export const FIRST_UNRECORDED = 900_000_000_000_000
 
 /** Opens a session for a read-only caller without storing anything. */
 export function openUnrecorded({ reads, layers }: Term, respond: Respond): boolean {
-  // Give each session its own number, so that sessions are scheduled fairly. Correctness does not depend on the numbers
-  // being unique.
+  // Give each session its own number. Sessions are served round-robin, so callers that shared a number would also share
+  // one turn. A duplicate number affects only fairness, not correctness.
   reads.add(respond, { type: 'opened', session: FIRST_UNRECORDED + reads.arrived }, layers.unsettled)
   return true
 }
@@ -33,8 +33,8 @@ export function openUnrecorded({ reads, layers }: Term, respond: Respond): boole
 /**
  * Handles a write request from a read-only caller. The request is answered without running its program in two cases:
  *
- * - The session's records already determine the response.
- * - The session was opened while the token still allowed writes.
+ * - `tryAnswerFromRecord` can answer it, for example because it is a retry with a recorded result.
+ * - Its client session was opened while the token still allowed writes. The request then fails with `session_expired`.
  *
  * Returns true if a response has been sent or queued.
  */
@@ -47,15 +47,15 @@ export function tryAnswerWithoutRunning(
   const { session, number } = request
   if (isUnrecorded(session)) return false
   if (tryAnswerFromRecord(term, session, number, respond, context)) return true
-  // In a single-request session, let the program run and fail if it tries to write. We need not record that failure,
-  // because the caller is promised only that this attempt had no effect. A retry is allowed to succeed, just as it is
-  // after a write fails because storage is full.
+  // In a single-request session, run the program. It will fail if it tries to write. We need not record that failure,
+  // because the error says only that this attempt had no effect. A retry is allowed to succeed, as it is after a
+  // "storage full" error.
   if (!isOfKind('client', session)) return false
   term.reads.add(respond, WRITE_ACCESS_LOST, term.layers.unsettled)
   return true
 }
 
-/** Reports the outcome of an earlier request to a read-only caller. `number` is that request's sequence number. */
+/** Tells a read-only caller the outcome of one of its earlier requests. `number` is that request's sequence number. */
 export function outcomeUnrecorded(
   term: Term,
   { session }: Request,

@@ -25,13 +25,14 @@ const CLOSE_MS_MAX = 1_000
 export interface ForwardingNode extends Pick<ApiHandler, 'submit' | 'nowMs'> {
   readonly leader: { readonly address: string } | null
   /**
-   * The ballot that this node has promised. It is attached to forwarded requests, so that the leader can count this
-   * node as confirming its leadership. See `Engine.backing`.
+   * The ballot that this node has promised. Forwarded requests carry the ballot as evidence that this node still
+   * follows the leader. The leader can then count this node towards the majority that must confirm a read. See
+   * `Engine.backing`.
    */
   readonly backing: Backing | null
   /**
-   * Watches for the outcome of a forwarded request. If this node learns the outcome before the leader's response
-   * arrives, it calls `respond`, at most once. Returns a function that the caller must call to stop watching.
+   * Watches for the outcome of a forwarded request. `respond` is called at most once, and only if this node learns the
+   * outcome before the leader's response arrives. Returns a function that the caller must call to stop watching.
    */
   watchForwarded(request: Request, respond: Respond): () => void
 }
@@ -53,7 +54,10 @@ export class Forwarder implements RequestForwarder {
   readonly #credentials: ChannelCredentials
   readonly #connections = new Map<string, OutgoingConnection>()
   readonly #streams = new Map<string, LeaderStream>()
-  /** Streams to former leaders. Each is closed at the next check, unless its node has become the leader again. */
+  /**
+   * Streams to former leaders. The next `#checkPending` call closes each stream, unless its node has become the leader
+   * again.
+   */
   #staleStreams = new Set<LeaderStream>()
   #count = 0
   #bytes = 0
@@ -190,8 +194,8 @@ export class Forwarder implements RequestForwarder {
         underWay.respond(failed('timeout', 'The leader did not answer within the deadline.', 'unknown'))
       }
       if (leader === null || leader.address === address) continue
-      // After a handoff, the former leader may still send responses, so keep its stream open until the next check. If
-      // it has not responded by then, it may be dead or partitioned.
+      // After a handoff, the former leader may still send responses, so keep its stream open for one more check
+      // interval. Do not wait longer, because that node may be dead or partitioned.
       if (this.#staleStreams.has(stream)) stream.end()
       else doubted.add(stream)
     }

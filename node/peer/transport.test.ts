@@ -36,7 +36,7 @@ function recorder() {
 }
 
 interface Network {
-  /** Starts a node at a free address, or at one that was used before. */
+  /** Starts a node. Pass `address` to reuse the address of a stopped node. By default, the node gets a new address. */
   start(address?: string): Promise<TestNode>
 }
 
@@ -102,7 +102,10 @@ function numbers(node: TestNode, kind: 'heartbeat' | 'syncChunk'): number[] {
 
 const until = (condition: () => void) => vi.waitFor(condition, { timeout: 50_000, interval: 5 })
 
-/** Sends heartbeats until one arrives, because transports may drop messages before they are connected. */
+/**
+ * Sends heartbeats until one arrives. A single heartbeat is not enough, because a transport may drop messages while it
+ * is still connecting.
+ */
 async function connected(from: TestNode, to: TestNode): Promise<void> {
   const before = to.heard.length
   await until(() => {

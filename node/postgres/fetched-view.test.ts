@@ -4,7 +4,10 @@ import { FetchedView, type FetchSet, NotFetched } from './fetched-view.ts'
 
 const entryOf = (revision: number) => ({ slot: 1, revision, version: 0, value: 'v' })
 
-/** Calls `use` and returns the unfetched data that it tried to read, or null if nothing was missing. */
+/**
+ * Calls `use`. If it reads something that `view` has not fetched, returns a description of what to fetch. Otherwise,
+ * returns null.
+ */
 function missingDataOf(view: FetchedView, use: () => unknown): FetchSet | null {
   try {
     use()

@@ -50,7 +50,7 @@ export interface Effects {
   readonly reads: ReadonlyMap<string, Value>
   /** The revision in the program's result, or the store's current revision if there was no result. */
   readonly revision: number
-  /** The writes that the run reported, or undefined if it does not report them. */
+  /** The program's writes. Undefined if the implementation under test does not report writes. */
   readonly writes?: ReadonlyMap<string, Write>
   /** All entries in the store after the run. Absent keys are omitted. */
   readonly state: ReadonlyMap<string, Entry>

@@ -85,8 +85,8 @@ describe.each(TARGETS)('on %s,', (_, options) => {
       return () => session.close()
     })
 
-    // When testing the SQL for distributed databases, a sample of the cases is enough, because all cases generate
-    // nearly the same SQL.
+    // Distributed databases use a separate set of SQL statements. A sample of the cases is enough to cover that set,
+    // because all cases run nearly the same statements.
     const stride = options.engine === undefined ? 1 : rounds(1, 8)
     describe.each([...readCases()])('%s:', (_, all) => {
       const cases = all.filter((_, index) => index % stride === 0)

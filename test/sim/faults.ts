@@ -416,7 +416,7 @@ export const FAULTS: readonly Fault[] = [
   },
   {
     // Makes the leader hand off to a random member, using the same mechanism as the leader placement policy. The member
-    // may be in no state to lead.
+    // is picked even if it is down, partitioned or far behind.
     name: 'handed to one member',
     strike: (world, random) => {
       const leader = world.machines.find(({ leads, isPaused }) => leads && !isPaused)

@@ -7,8 +7,9 @@ export interface Floor {
 }
 
 /**
- * Returns a lower bound on the revision of each operation, by index. The bound is the highest revision reported before
- * the operation began. The operation must read at or above this revision, and write above it.
+ * Returns a lower bound on each operation's revision, in the same order as `operations`. The bound is the highest
+ * revision reported before the operation began. A read must see at least that revision, and a write must get a higher
+ * one.
  */
 export function floorsOf(operations: readonly Operation[]): readonly Floor[] {
   let floor: Floor = { revision: 0, by: null }
@@ -27,9 +28,9 @@ export function floorsOf(operations: readonly Operation[]): readonly Floor[] {
 }
 
 /**
- * Returns an upper bound on the revision that each operation saw, by operation index. The bound is derived from the
- * revisions of all operations that began after the operation ended. It is infinite if there are no such operations.
- * `writers` contains the operations that committed a write.
+ * Returns an upper bound on the revision that each operation saw, in the same order as `operations`. If B began after A
+ * ended, A cannot have seen a higher revision than B did. If there is no such B, the bound for A is infinite. `writers`
+ * contains the operations that committed a write.
  */
 export function ceilingsOf(operations: readonly Operation[], writers: ReadonlySet<Operation>): readonly number[] {
   let ceiling = Number.POSITIVE_INFINITY

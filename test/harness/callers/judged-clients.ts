@@ -76,8 +76,8 @@ export class JudgedClients {
   /** Connects all clients and runs the workloads' setup calls. */
   async connect(): Promise<void> {
     while (this.#clients.length < this.#behaviour.clients) {
-      // Rotate the server list so that each client tries a different server first. This spreads the clients across the
-      // nodes, unless they are redirected to the leader.
+      // Rotate the server list to spread the clients across the nodes. The clients still end up at the leader if the
+      // followers redirect requests instead of forwarding them.
       const at = this.#clients.length % this.#servers.length
       const servers = [...this.#servers.slice(at), ...this.#servers.slice(0, at)]
       this.#clients.push({ db: await connect({ servers, timeoutMs: HEALTHY_TIMEOUT_MS }) })
@@ -143,7 +143,7 @@ export class JudgedClients {
     await this.close()
   }
 
-  /** Records the final state. */
+  /** Ends the history by recording the state of each replica and the results of the final reads. */
   end(replicas: readonly Replica[]): void {
     this.record.end(replicas, this.#reads)
   }
