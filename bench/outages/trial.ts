@@ -7,16 +7,16 @@ import type { TrialCallers } from './callers.ts'
 import type { Fault, Role } from './faults.ts'
 import type { System } from './systems.ts'
 
-/** The duration of each phase of a trial, in ms: before the fault, during the fault, and after the repair. */
+/** How long the system runs undisturbed before the fault is injected. */
 const BEFORE_FAULT_MS = 300
 const FAULT_MS = 1_200
 const AFTER_REPAIR_MS = 1_200
-/** Every caller must receive a response within this time, in ms. */
+/** How long to wait for the callers to receive responses again. If that takes longer, the trial fails. */
 const RESUME_MS_MAX = 60_000
 
 /** The outages measured in one phase of a trial. */
 export interface PhaseOutages extends Outages {
-  /** The longest gap between responses for the caller that can fail over to any node. */
+  /** One of the callers can fail over to any node. This is the longest time that it went without a response. */
   readonly libraryMs: number
   /** The longest gap between responses from the echo server. A long gap means that the machine itself stalled. */
   readonly machineMs: number
@@ -46,7 +46,7 @@ export async function runTrial(
   await waitForResponses(callers, clockMs())
   await callers.forget()
   await sleep(BEFORE_FAULT_MS)
-  // The leader may have changed in the meantime.
+  // Look up the leader again, because it may have changed during the waits above.
   const leads = await system.waitForLeader().catch(() => leader)
   const followers = system.nodes.filter((node) => node !== leads)
   const node = choice.role === 'leader' ? leads : (followers[choice.which % followers.length] ?? '')

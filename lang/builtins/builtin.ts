@@ -5,7 +5,7 @@ import type { Spend } from '../values.ts'
 export interface CallContext {
   /** Charges for data-dependent work before it is done. Throws if the work would exceed the cost limit. */
   readonly spend: Spend
-  /** Milliseconds since 1970. Constant during an execution. */
+  /** The current time in ms since 1970. It does not advance while a program runs. */
   readonly nowMs: number
   /** Whether the calling program is part of a module, where stricter rules apply. */
   readonly isStrict?: boolean

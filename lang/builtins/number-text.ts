@@ -53,7 +53,7 @@ export function parseFloatDigits(digits: string): number | 'overflow' {
   return Number.isFinite(float) ? float + 0 : 'overflow'
 }
 
-/** Returns the integer if it fits into 64 bits. */
+/** Returns the integer unchanged if it fits into a signed 64-bit int, and `'overflow'` otherwise. */
 export function toInt(integer: bigint): bigint | 'overflow' {
   return BigInt.asIntN(64, integer) === integer ? integer : 'overflow'
 }

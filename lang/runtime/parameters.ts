@@ -64,7 +64,7 @@ function unknownParameterError(name: string, parameters: ReadonlyMap<string, num
   const advice = known.length === 0 ? '; it takes no parameters' : `; it takes ${formatParameterNames(known)}`
   return new TokenError(
     'unknown_parameter',
-    // Released clients match this wording to find the parameter's name.
+    // Do not change this wording. Published versions of the client parse it to find the parameter's name.
     `the program names no parameter $${abbreviate(name)}${advice}`,
     undefined,
   ).withParameter(name)

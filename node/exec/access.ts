@@ -8,7 +8,7 @@ import { type Failure, failed } from './requests.ts'
 export interface AccessRules {
   /** Returns the timestamp of the decree being built, in ms since 1970. */
   timeMs(): number
-  /** Whether the caller presented the admin secret from a member's data directory, which grants full access. */
+  /** Whether the caller presented the admin secret from a member's data directory. That secret grants full access. */
   isLocalAdmin(caller: Caller): boolean
 }
 

@@ -278,11 +278,12 @@ export class PostgresEngine implements ApiHandler, AdminHandler, Gatekeeper {
 
   /**
    * Wraps the response callback for an empty program. Clients run such a program to get the starting revision for a
-   * watch, and the watch must see all writes submitted afterwards.
+   * watch, and the watch must see all writes submitted after the program.
    *
-   * Writes use another connection, so they can overtake the empty program. Its revision would then include those
-   * writes, and the watch would skip them. If a write batch has started in the meantime, the wrapper therefore reports
-   * the revision that was known when the program was submitted.
+   * Writes use another connection, so a later write can overtake the empty program. The program would then report a
+   * revision that includes the write, and the watch would skip the write. To prevent this, the wrapper checks whether a
+   * write batch has started since the program was submitted. If so, it reports the revision that was known at
+   * submission.
    */
   #withSubmissionRevision(respond: Respond): Respond {
     const begun = this.#writes.begun()

@@ -29,14 +29,14 @@ import { Ticker } from './ticker.ts'
 export type { Log } from '../engine/event-log.ts'
 
 export interface NodeOptions extends Omit<EngineOptions, 'id' | 'restored' | 'view' | 'merged' | 'seed' | 'hash'> {
-  /** An open store. The node closes it when it stops. */
+  /** An open store. Stopping the node closes the store. */
   readonly store: Store
   readonly peers: PeerTransportFactory
   /** Whether the node may start at a different address than the one recorded in its store. Default false. */
   readonly mayMove?: boolean
   /**
-   * Called when the node cannot continue. The node's owner must then shut it down. `isRemoved` is true if the cause is
-   * the node's removal from the cluster.
+   * Called when the node cannot continue. The code that started the node must then shut the node down. `isRemoved` is
+   * true if the cause is the node's removal from the cluster.
    */
   readonly onFatal: (why: string, error?: unknown, isRemoved?: boolean) => void
   /** Describes the process for the node's status. Omit it for nodes that share a process. */
@@ -229,8 +229,8 @@ export class Node implements ApiHandler {
   }
 
   /**
-   * Hands off leadership if this node is the leader and another member can take over. Requests are still accepted
-   * during the handoff and are redirected once the new leader is known, so that clients need not search for it.
+   * Hands off leadership if this node is the leader and another member can take over. Requests that arrive during the
+   * handoff are held, and then redirected to the new leader. Clients therefore do not have to search for the leader.
    */
   async handOff(): Promise<void> {
     this.engine.handOff()
@@ -238,8 +238,8 @@ export class Node implements ApiHandler {
   }
 
   /**
-   * Stops the node gracefully: hands off leadership if it is the leader, answers pending requests where possible, and
-   * flushes all writes to disk. Idempotent.
+   * Stops the node gracefully. A leader first hands off leadership. The node then answers pending requests where
+   * possible, and flushes all writes to disk. Idempotent.
    */
   stop(): Promise<void> {
     this.#stopping ??= this.#stop()

@@ -25,24 +25,24 @@ export function mergedRows(tables: () => Tables, observe: (observer: MergeObserv
     /** Registers the observer that is notified of merges. There can be only one observer. */
     observe,
     /**
-     * Compares the local rows with a chunk of another node's full snapshot. Two cursors give the chunk's range:
-     * `behind` is its exclusive start, and `through` is its end. Returns null if the chunk's format is unknown.
+     * Compares the local rows with a chunk of another node's full snapshot. The chunk covers the rows after the cursor
+     * `behind`, up to and including the cursor `through`. Returns null if the chunk's format is unknown.
      */
     compare: (chunk: Uint8Array, behind: string, through: string): ComparisonResult | null =>
       compareRows(tables(), chunk, behind, through),
     /**
-     * Scans the entries and tombstones whose keys start with `prefix`, in key order, starting at `from` (if not empty).
-     * Each is yielded as an encoded `EntryRow`. Consume the scan in one turn of the event loop, before anything is
-     * written. If you stop early, call the iterator's `return`, as a `for` loop does.
+     * Yields the entries and tombstones under `prefix` in key order, each as an encoded `EntryRow`. Keys lower than
+     * `from` are skipped. Consume the scan in one turn of the event loop, before anything is written. If you stop
+     * early, call the iterator's `return`, as a `for` loop does.
      */
     entries: (prefix: string, from: string): Iterable<Keyed<Uint8Array>> => tables().entries.encodedRows(prefix, from),
     /** The entry or tombstone of a key, encoded as in `entries`. */
     entry: (key: string): Uint8Array | undefined => tables().entries.encodedRow(key),
-    /** Tombstones of transactions up to this revision may have been dropped. */
+    /** If a key was deleted at or before this revision, its tombstone may have been dropped. */
     get collectedRevision(): number {
       return tables().collectedRevision
     },
-    /** Whether the store may contain keys that have an owner, such as a lease. If false, no key has an owner. */
+    /** False if no key has an owner. True means only that some key may have one. A typical owner is a lease. */
     get hasOwners(): boolean {
       return tables().entries.expiries.hasOwners
     },
@@ -55,8 +55,9 @@ export function mergedRows(tables: () => Tables, observe: (observer: MergeObserv
       return marked !== undefined
     },
     /**
-     * Checks about `bytesMax` bytes of rows for damage, starting after `cursor` (if not empty). Returns the positions
-     * of the unreadable rows, and the cursor for the next call. That cursor is empty once all rows have been checked.
+     * Checks about `bytesMax` bytes of rows for damage, starting after `cursor`. Pass an empty cursor to start at the
+     * first row. Returns the positions of the unreadable rows, and the cursor for the next call. The returned cursor is
+     * empty once all rows have been checked.
      */
     damaged: (cursor: string, bytesMax: number): { readonly at: readonly string[]; readonly cursor: string } => {
       const position = positionOf(cursor)

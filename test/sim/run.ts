@@ -131,8 +131,8 @@ class Run {
     for (const machine of machines) schedule.after(this.#random.between(0, 300), () => machine.start())
     const setup = this.#workloads.flatMap((workload) => workload.setup)
     const begin = (): void => {
-      // A restore can only begin on an empty store. The tenants and module callers write data, so start them here, when
-      // any restore is already under way.
+      // Do not start the tenants and module callers any earlier. They write data, and a restore can begin only on an
+      // empty store.
       this.#tenants?.begin()
       this.#moduleCallers?.begin()
       this.#runSequentially(setup, () => {
@@ -178,8 +178,8 @@ class Run {
 
   #nextCall(): WorkloadCall {
     const workload = this.#random.pick(this.#workloads)
-    // Mix in extra reads to expose stale-read bugs, in which a deposed leader that still believes it leads returns old
-    // data. Such a leader can answer immediately if it has no write in flight.
+    // Mix in extra reads to expose bugs in which a deposed leader returns stale data. A read-heavy load helps, because
+    // such a leader can answer a read immediately if it has no write in flight.
     return this.#random.chance(this.#swarm.readShare) ? this.#random.pick(workload.final) : workload.next(this.#random)
   }
 

@@ -73,8 +73,8 @@ export class Tenants {
   }
 
   /**
-   * Adds a tenant, and revokes its token after a while. Sometimes the token is made read-only first. Then repeats with
-   * a new tenant.
+   * Adds a tenant, and revokes its token after a while. Sometimes the token is made read-only first. After the
+   * revocation, this method schedules itself again to add the next tenant.
    */
   #addTenant(): void {
     if (!this.#isStorm) return

@@ -153,7 +153,8 @@ describe('a backup file', () => {
   test('is rejected if any byte is corrupted, except for gzip metadata', async () => {
     await write({ a: 1, b: 'x' })
     const whole = readFileSync(file)
-    // The offsets of the gzip header's time and OS fields. Corrupting these bytes does not affect the backup.
+    // The offsets of the gzip header's informational fields: the time, the extra flags and the OS. Corrupting these
+    // bytes does not affect the backup.
     const meaningless = [4, 5, 6, 7, 8, 9]
     for (let at = 0; at < whole.length; at += 1) {
       const changed = Buffer.from(whole)

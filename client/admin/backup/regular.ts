@@ -53,7 +53,7 @@ export async function* backUpRegularly(
       const file = join(directory, backupName(beganMs))
       const made = await backUp(await access(), file, { guard: options.guard })
       const { close } = await openBackup(file).catch((error: unknown) => {
-        // Delete a backup that fails verification, because it could not be restored.
+        // The new backup failed verification. Delete it, because a restore would reject it too.
         rmSync(file)
         throw error
       })

@@ -24,7 +24,10 @@ export interface BulkRunner {
   readonly cluster?: string | undefined
 }
 
-/** Connects to a cluster and calls `act` with a `BulkRunner` for it. Throws a DecreeError. */
+/**
+ * Connects to a cluster, creates a `BulkRunner`, and passes the runner to `act`. Throws a DecreeError if connecting
+ * fails.
+ */
 export function withBulkRunner<T>(
   access: ClusterAccess,
   timeoutMs: number | undefined,

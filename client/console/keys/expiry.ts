@@ -4,14 +4,14 @@ const UNITS: Readonly<Record<string, number>> = { s: 1_000, m: 60_000, h: 3_600_
 const DURATION = /^(\d{1,9})\s*([smhd])$/
 const TIME = /^\d{4}-\d\d-\d\d( \d\d:\d\d(:\d\d)?)?$/
 
-/** Formats an expiry for the input field. Empty means that the key never expires. */
+/** Formats an expiry time for the input field. Returns an empty string for a key that never expires. */
 export function expiryText(expiresMs: number | null): string {
   return expiresMs === null ? '' : timeText(expiresMs)
 }
 
 /**
- * Parses an expiry such as `30m` or `2027-06-30 12:00`. Returns null (no expiry) for empty text, and undefined if the
- * text is invalid or the time has passed.
+ * Converts text such as `30m` or `2027-06-30 12:00` to an expiry time in ms since 1970. Returns null (no expiry) for
+ * empty text. Returns undefined if the text is invalid, or if the expiry time is not in the future.
  */
 export function parseExpiry(text: string, nowMs: number): number | null | undefined {
   const entered = text.trim()
@@ -22,9 +22,9 @@ export function parseExpiry(text: string, nowMs: number): number | null | undefi
 }
 
 /**
- * Returns the expiry to save with an edited value. `shownMs` is the expiry that the field initially showed. If the user
- * has not edited the field, the key keeps its current expiry, which another client may have renewed. Returns undefined
- * if the text is invalid or the time has passed.
+ * Returns the expiry time to save with an edited value. `text` is the content of the expiry field, which initially
+ * showed `shownMs`. If the user has not changed the field, the result is `currentMs`, so that a renewal by another
+ * client is not undone. Returns undefined if `text` is invalid, or if the expiry time is not in the future.
  */
 export function expiryToSave(
   text: string,

@@ -50,8 +50,8 @@ function Pages({ folder, filter, counts }: FolderTableProps & { readonly filter:
   /** The last key of each earlier page. */
   const [cursors, setCursors] = useState<readonly string[]>([])
   const after = cursors.at(-1) ?? null
-  // The query does not use `counts`, but the page creates a new `counts` object whenever its watch may have missed
-  // changes. Listing it as a dependency reloads the rows when that happens.
+  // `counts` is a dependency only to force a reload. The data page creates a new `counts` object whenever the console
+  // may have missed changes.
   const query = useMemo(() => new LiveQuery(() => readPage(folder, filter, after)), [after, counts])
   useEffect(() => query.show(), [query])
   useEffect(() => query.skipCooldown(), [ownChanges.value])
@@ -64,7 +64,8 @@ function Pages({ folder, filter, counts }: FolderTableProps & { readonly filter:
   const range = rows.length === 0 ? '' : `Rows ${countText(skipped + 1)}–${countText(skipped + rows.length)}`
   const progress =
     outage.value !== null ? OUTAGE_PLACEHOLDER : reads === 0 ? 'Loading' : `Searched ${countText(reads)} keys so far`
-  // A long search re-renders after every request, usually without finding new rows, so memoize the table.
+  // During a long search, this component re-renders after every request. Most requests find no new rows, so memoize the
+  // table.
   const table = useMemo(() => <Rows key={after} folder={folder} rows={rows} />, [rows.at(-1)])
   return (
     <>

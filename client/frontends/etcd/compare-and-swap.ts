@@ -26,8 +26,8 @@ if lease != null && !exists lease { abort null; }
 put $key $value ttl lease;`
 
 /**
- * Runs a validated transaction on the compare-and-swap fast path. If the transaction has any other form, writes nothing
- * and returns undefined.
+ * The fast path for a transaction that is a simple compare-and-swap (see `SWAP`). `request` must already be validated.
+ * If the transaction has a different form or is too large, writes nothing and returns undefined.
  */
 export async function compareAndSwap(call: EtcdCall, request: TxnRequest): Promise<TxnResponse | undefined> {
   const swap = matchSwap(request)
@@ -39,8 +39,8 @@ export async function compareAndSwap(call: EtcdCall, request: TxnRequest): Promi
   if (answer === undefined) return undefined
   if (answer.$case === 'aborted') throw leaseNotFound()
   const { revision, value, complete } = answer.value
-  // The program returns null on success. After a retry, however, the cluster may no longer have the return value. A
-  // lost value also appears as null, so it must not be mistaken for success.
+  // After a retry, the cluster may no longer have the program's return value. `value` is then null, which would be
+  // mistaken for success, so fail instead.
   if (!complete) throw resultLost()
   const header = innerHeader(revision)
   const succeeded = isNull(value)

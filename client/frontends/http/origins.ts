@@ -64,7 +64,10 @@ export function guardOrigins(app: FastifyInstance, { address, servers, origins }
   }
 }
 
-/** Whether the request is for an image or frame embedded in another site's page. Links from other sites are allowed. */
+/**
+ * Whether the request loads a resource, such as an image or frame, into another site's page. Returns false if the user
+ * merely followed a link from another site.
+ */
 function isEmbedded({ headers }: FastifyRequest): boolean {
   const site = headers['sec-fetch-site']
   return (site === 'cross-site' || site === 'same-site') && headers['sec-fetch-dest'] !== 'document'

@@ -19,7 +19,7 @@ interface SavedDataFile {
   readonly writeLog: () => Promise<void>
 }
 
-/** Retry delay, in ms. */
+/** How long `openSaved` waits after an error before it tries to restore the files again, in ms. */
 const RETRY_DELAY_MS = 1_000
 
 const saved = new Map<string, SavedDataFile>()

@@ -27,8 +27,8 @@ function changeRead(
   const found: { readonly line: number; readonly place: number }[] = []
   for (const operation of history.operations) {
     const { ops, sees, completed } = operation
-    // Use only transactions that consist of a single read. The checker must then find the error by comparing different
-    // transactions.
+    // Corrupt only transactions that consist of a single read. Such a transaction cannot contradict itself, so the
+    // checker has to compare it with other transactions to find the error.
     if (!sees || ops.length > 1) continue
     for (const [place, op] of ops.entries()) {
       if (isListRead(op) && eligible(op[2], operation, history)) found.push({ line: completed, place })
@@ -143,8 +143,8 @@ export const listCorruptions: readonly Corruption[] = [
       )
       const lines = history.operations.flatMap(({ ops, outcome, completed }) => {
         const isSeen = ops.some((op) => op[0] === 'append' && seen.has(Number(op[2])))
-        // Pick an operation that only appends. This ensures that its element was read by another operation, and not
-        // just by the operation itself.
+        // The anomaly requires that a different operation has read the appended element. Pick an operation without
+        // reads, so that it cannot be the reader itself.
         return outcome === 'committed' && isSeen && ops.every(([kind]) => kind === 'append') ? [completed] : []
       })
       if (lines.length === 0) return null

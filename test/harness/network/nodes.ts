@@ -81,7 +81,9 @@ export class Nodes extends ProcessCluster {
     return super.kill(address, signal).finally(() => this.#leading.delete(address))
   }
 
-  /** Stops a listening node with SIGTERM. It must exit in time and with status 0. */
+  /**
+   * Stops a listening node with SIGTERM. Adds to `problems` unless the node exits with status 0 within `STOP_MS_MAX`.
+   */
   async shutDown(address: string): Promise<void> {
     const pid = this.pid(address)
     const tooLong = setTimeout(() => {

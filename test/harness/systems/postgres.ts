@@ -40,7 +40,7 @@ export async function startPostgres(version: string, callersMax: number): Promis
     // List only the two main processes. Their measured CPU time already includes their children, such as the
     // per-connection backends.
     processes: () => [primary, standby].map(({ pid }) => runningPid(pid)),
-    // Progress is measured in consensus log slots, which PostgreSQL does not have.
+    // PostgreSQL has no progress to report, because the harness measures progress in consensus log slots.
     progress: async () => null,
     stop: async () => {
       await Promise.all([primary.stop(), standby.stop()])
@@ -50,7 +50,7 @@ export async function startPostgres(version: string, callersMax: number): Promis
 
 async function startStandby(primary: PostgresServer): Promise<PostgresServer> {
   primary.query('CREATE TABLE entries (key text PRIMARY KEY, value text NOT NULL)')
-  // A standby cannot run serializable transactions.
+  // Use a lower isolation level than on the primary, because a standby cannot run serializable transactions.
   const standby = await PostgresServer.start("default_transaction_isolation = 'repeatable read'", primary)
   primary.query("ALTER SYSTEM SET synchronous_standby_names = '*'")
   primary.query('SELECT pg_reload_conf()')
