@@ -20,7 +20,7 @@ function warn(name: string, meant: string): void {
   process.emitWarning(`there is no option ${name}; did you mean ${meant}, in milliseconds?`, 'DecreeWarning')
 }
 
-/** Checks `timeoutMs` and `signal`. The options themselves may be undefined. */
+/** Checks `options.timeoutMs` and `options.signal`. Does nothing if `options` is undefined. */
 export function validateCallOptions(options: unknown, what: string): void {
   if (options === undefined) return
   const given = checkObject(options, what)
@@ -31,7 +31,7 @@ export function validateCallOptions(options: unknown, what: string): void {
   if (signal !== undefined && !isSignal(signal)) throw invalid(`signal is ${kindOf(signal)}; it must be an AbortSignal`)
 }
 
-/** Checks a timeout: a number above 0, or Infinity for none. */
+/** Throws unless the timeout is a positive number. `Infinity` is allowed, and disables the timeout. */
 export function checkTimeout(timeoutMs: unknown): void {
   if (typeof timeoutMs === 'number' && timeoutMs > 0) return
   const given = typeof timeoutMs === 'string' ? JSON.stringify(timeoutMs) : String(timeoutMs)

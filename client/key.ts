@@ -25,8 +25,8 @@ export function key(...parts: readonly KeyPart[]): string {
 }
 
 /**
- * Returns the prefix of all keys that extend these parts: `keyPrefix('order', 'ann')` is `order/ann/`, which does not
- * match the keys for `anna`. Throws the same errors as `key`.
+ * Builds a key prefix from parts: `keyPrefix('order', 'ann')` is `order/ann/`. The trailing slash keeps the prefix from
+ * matching keys such as `order/anna/1`. Throws the same errors as `key`.
  */
 export function keyPrefix(...parts: readonly KeyPart[]): string {
   return parts.length === 0 ? '' : key(...parts, '')

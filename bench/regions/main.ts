@@ -17,16 +17,16 @@ import { callersOf, directAddressOf, injectRegionDelays, REGIONS } from './regio
 import { pageOf, type Run } from './report.ts'
 
 /**
- * How long to run before injecting delays, in ms. This warms up the callers and servers, so that they perform like
- * long-running processes.
+ * How long the callers and servers warm up before network delays are injected, in ms. After the warm-up, they perform
+ * like long-running processes.
  */
 const UNDELAYED_WARM_UP_MS = 6_000
-/** Maximum time in ms for the servers to choose the leader's region. */
+/** How long the benchmark waits for the servers to choose the leader's region before it starts measuring, in ms. */
 const PLACEMENT_MS_MAX = 25_000
 const CALL_MS_MAX = 10_000
 /**
- * The maximum number of handoffs for moving the leader to a given node. Two are normally enough, because a leader that
- * shuts down hands off to the next node in a fixed order.
+ * `placeLeader` gives up after this many handoffs. Two are normally enough, because leadership passes around the three
+ * nodes in a fixed order.
  */
 const HANDOFFS_MAX = 10
 
@@ -36,7 +36,7 @@ type Placement = number | 'nearest'
 interface Options {
   /** The leader placements to measure, in order. */
   readonly leader: readonly Placement[]
-  /** Whether to run one region's callers at a time instead of all concurrently. */
+  /** Whether to measure the regions one at a time. By default, the callers in all regions run concurrently. */
   readonly alone?: boolean
   /** Whether callers contact the leader directly. Default: they use the node in their region. */
   readonly direct?: boolean
@@ -87,7 +87,7 @@ async function experiment(network: Network, nodes: Nodes): Promise<void> {
 }
 
 async function run(network: Network, nodes: Nodes, ownMs: readonly number[], placement: Placement): Promise<Run> {
-  // If the servers choose the leader's region, start in the worst one, so that they must move the leader.
+  // For `nearest`, put the leader in the worst region first, so that the servers have to move it.
   await placeLeader(nodes, network.addresses[placement === 'nearest' ? REGIONS.length - 1 : placement] ?? '')
   const warmUpMs = Math.max(options.warmUp * 1_000, placement === 'nearest' ? PLACEMENT_MS_MAX : 0)
   const all = [...REGIONS.keys()]
@@ -113,8 +113,8 @@ async function run(network: Network, nodes: Nodes, ownMs: readonly number[], pla
 }
 
 /**
- * Starts a caller that increments a dedicated counter. The simulated network determines the caller's region from its
- * process ID.
+ * Starts a caller that increments its own counter. The simulated network uses the process ID to tell which region the
+ * caller is in.
  */
 async function startCaller(network: Network, region: number): Promise<Callers> {
   // List the nearest server first, as a user would. Use that server's direct address, so that calls within a region
@@ -129,8 +129,8 @@ async function startCaller(network: Network, region: number): Promise<Callers> {
 }
 
 /**
- * Forces handoffs until `wanted` is the leader. Must be called while no delays are injected, because a handoff skips
- * distant nodes.
+ * Forces handoffs until `wanted` is the leader. Network delays must be turned off, because they make nodes appear
+ * distant, and a leader skips distant nodes when it chooses a successor.
  */
 async function placeLeader(nodes: Nodes, wanted: string): Promise<void> {
   for (let times = 0; times < HANDOFFS_MAX; times += 1) {

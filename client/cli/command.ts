@@ -267,10 +267,11 @@ function unknownCommandMessage(word: string, { commands }: Command): string {
 }
 
 /**
- * Joins the addresses that follow `--server-ip` into one argument, so that users can separate them with spaces.
+ * Lets users separate server addresses with spaces, by rewriting `--server-ip a:1 b:2` as `--server-ip a:1,b:2`.
  *
- * The list ends at the first argument that has no dot or colon, because that argument may be a command, even a
- * misspelled one. Nothing is joined after a command such as `get`, because its operands can look like addresses.
+ * Each additional address must contain a dot or a colon. This rule keeps a command name, even a misspelled one, from
+ * being mistaken for a host. Nothing is joined after a command such as `get`, because its operands can look like
+ * addresses.
  */
 function joinServers(args: readonly string[]): readonly string[] {
   const joined: string[] = []

@@ -7,8 +7,8 @@ import { LIMITS } from '../limits.ts'
 export interface NoteWarningsOption {
   /**
    * Whether to emit each note once as a process warning. A note points out a probable mistake in a program. Results
-   * include their notes regardless of this option. Connections default to true, and calls inherit their connection's
-   * setting.
+   * include their notes regardless of this option. For a connection, the default is true. For a call, the default is
+   * the connection's setting.
    */
   readonly noteWarnings?: boolean | undefined
 }
@@ -21,8 +21,8 @@ const KEY_LENGTH = 2_000
 const SHOWN_LENGTH = 120
 
 /**
- * Matches the strings and numbers in a note's message. The closing quote is optional, because long strings are
- * truncated.
+ * Matches the strings and numbers in a note's message. The message may truncate a long string and lose the closing
+ * quote, so the pattern does not require one.
  */
 const QUOTED_VALUES = /"(?:\\.|[^"\\])*"?|-?\d[\d.,]*/g
 

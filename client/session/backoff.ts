@@ -34,7 +34,10 @@ export class Backoff {
     this.#start()
   }
 
-  /** Calls `wake` after the delay requested by a server, capped at `msMax`. */
+  /**
+   * Schedules a retry after a server has requested a delay of `ms`. Calls `wake` after that delay plus up to 50%
+   * jitter, but never waits longer than `msMax`.
+   */
   addWithDelay(call: SessionCall, ms: number, msMax: number, wake: () => void): void {
     this.remove(call)
     const restMs = Math.min(ms * (1 + Math.random() / 2), msMax, RETRY_AFTER_MS_MAX)

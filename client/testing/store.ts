@@ -13,7 +13,10 @@ type Answer = NonNullable<Response['kind']>
  */
 export class Store {
   readonly entries = new Map<string, ViewEntry>()
-  /** Recorded results by session and sequence number, which ensure that a retried write is executed only once. */
+  /**
+   * The results of earlier writes, keyed by session and sequence number. A retried write is answered from this map
+   * instead of being executed again.
+   */
   readonly #record = new Map<string, Answer>()
   #revision = SESSION
   /** The clock that programs see, in ms since 1970. */
@@ -26,7 +29,7 @@ export class Store {
     this.entries.set(key, { value, version: 0, revision: ++this.#revision })
   }
 
-  /** Executes the request, or returns its recorded result. */
+  /** Executes the request and returns its result. A retried write just returns the result of the first execution. */
   execute({ request, frame }: Pick<ReceivedRequest, 'request' | 'frame'>): Answer {
     const { kind, number } = request
     switch (kind?.$case) {

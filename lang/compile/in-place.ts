@@ -4,9 +4,9 @@ import { builtins } from '../builtins/index.ts'
 /**
  * Whether the assignment can update its variable in place.
  *
- * Implemented naively, `x = append(x, y)`, `x += [y]` and `x[k] = y` would copy the list or map on every loop
- * iteration. Instead, only the first update copies. The variable then owns the copy, and later updates mutate it in
- * place. Any other read of the variable may create an alias, so the next update copies again.
+ * A naive implementation of `x = append(x, y)`, `x += [y]` or `x[k] = y` would copy the list or map every time, which
+ * is slow in a loop. Instead, only the first update makes a copy, and later updates mutate that copy. Reading `x`
+ * anywhere else may create an alias, so the next update after such a read makes a new copy.
  */
 export function isInPlaceUpdate(statement: Assignment): boolean {
   return statement.steps.length > 0 || statement.operator === '+=' || isInPlaceCall(statement)

@@ -27,8 +27,8 @@ export class Tokens {
   }
 
   /**
-   * Looks up the caller's token, and returns undefined if it is unknown. For a caller on the etcd port, the token's
-   * `guard` also applies etcd's access rules. Does not check whether the token has expired.
+   * Returns the caller's token, even if it has expired, or undefined if the token is unknown. If the caller uses the
+   * etcd port, the result's `guard` enforces etcd's access rules as well as the token's own rights.
    */
   of({ hash, isEtcd }: Caller): KnownToken | undefined {
     return (isEtcd ? this.#forEtcd : this.#byHash).get(hash)

@@ -9,12 +9,12 @@ const CONFIG: Config = {
   version: 1,
   members: ['a', 'b', 'c'].map((id) => ({ id, address: `${id}:1` })),
 }
-/** A member answers pings twice a second. */
+/** The interval between a member's ping responses: half a second, expressed in ticks. */
 const PONG_TICKS = 50
 
 /**
- * Returns the slot up to which tombstones may be dropped after `ticks`. `isWatched` returns whether node `b` has
- * watchers at a given tick.
+ * Runs node `a` for the given number of ticks, and returns the slot up to which it may then drop tombstones. The
+ * `isWatched` callback decides whether node `b` has watchers at each tick.
  */
 async function collectedAfter(ticks: number, isWatched: (tick: number) => boolean): Promise<number> {
   const { restored: nothing, merged, view } = await openMemoryStore()

@@ -26,16 +26,15 @@ export class ForwardedRequests {
   }
 
   /**
-   * Waits for the request's result to appear in a chosen decree, then calls `respond`. This node learns of such decrees
-   * from the members' votes. `respond` may never be called, because decrees omit read results and truncate large
-   * results.
+   * Calls `respond` when the members' votes show that a decree containing the request's result has been chosen. For
+   * some requests, `respond` is never called, because decrees omit read results and truncate large results.
    *
-   * Returns an idempotent function that cancels the wait. Call it when the result is no longer needed.
+   * Returns an idempotent function that cancels the wait. Call that function when the result is no longer needed.
    */
   expect(request: Request, respond: Respond): () => void {
-    // Results are looked up by request id, and ids are unique only in sessions of the kind `client`. In other sessions,
-    // an id can be reused immediately after a read (reads are not recorded), or ten minutes after a write. Do not track
-    // such requests, because the lookup could find the result of a different request.
+    // Track only requests from `client` sessions, which never reuse a request id. Results are looked up by id, so a
+    // reused id could match the wrong result. Other sessions can reuse the id of a write after ten minutes. They can
+    // reuse the id of a read immediately, because reads are not recorded.
     if (request.kind.type !== 'program' || !isOfKind('client', request.session)) return () => undefined
     const waiting = { request: withScopedSession(request), respond }
     this.#waiting.add(waiting)

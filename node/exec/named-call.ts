@@ -7,9 +7,9 @@ export interface NamedCall {
   readonly name: string
   readonly module: string
   /**
-   * Whether the client has declared the call read-only. The cluster records the result of every other call, so that a
-   * retry does not run it twice. Inspecting the program would not be enough, because a new version may be deployed
-   * between a request and its retry.
+   * Whether the client has declared the call read-only. If not, the cluster records the call's result, so that a retry
+   * does not run the program again. The cluster cannot infer this flag from the program's code, because a new version
+   * may be deployed between a request and its retry.
    */
   readonly isReadOnly: boolean
   /** True if the client explicitly declared the call's access mode (read-only or write). */

@@ -18,9 +18,9 @@ const REDIRECT: Response = { type: 'redirect', leader: null, proposed: false }
  * Serves requests forwarded by other nodes. Call this before the server is bound. `handler` must not forward requests
  * itself, because that could create loops.
  *
- * A forwarded request can carry the sender's Paxos promise, which helps to confirm that this node is still the leader.
- * With TLS, the promise counts only if the sender's certificate matches its address, which `memberAt` looks up by
- * member id. Without TLS, pass null for `memberAt`.
+ * A forwarded request can carry a member's Paxos promise, which helps to confirm that this node is still the leader.
+ * With TLS, the promise counts only if the sender's certificate is valid for that member's address. `memberAt` returns
+ * the address for a member id. Without TLS, pass null for `memberAt`.
  *
  * After `close`, new requests are rejected, and each stream closes after its last response.
  */
@@ -56,7 +56,7 @@ function serveForwardStream(
   memberAt: ((id: string) => string | undefined) | null,
   ended: () => void,
 ): AnswerStream {
-  /** The member that the sender has authenticated as. */
+  /** The sender's member id. Empty until the id has been verified against the sender's certificate. */
   let proved = ''
   const isProved = (node: string): boolean => {
     if (memberAt === null || node === proved) return true

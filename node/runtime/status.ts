@@ -10,7 +10,8 @@ import { hashState, type ReadView, type Store } from '../store/index.ts'
 import { ownMemoryBytes } from './process-memory.ts'
 
 /**
- * Returns a node's status, without the process section. The hash of its state is computed only if `wantsHash` is set.
+ * Returns a node's status, except for the `process` field. Computes a hash of the stored state only if `wantsHash` is
+ * true.
  */
 export async function statusOf(
   engine: Engine,

@@ -28,17 +28,18 @@ export interface RecorderOptions {
   /** A checkpoint also begins after this many changed rows. Default 100,000. */
   readonly checkpointRows: number
   /**
-   * Triggers an early checkpoint when many log records change only a few rows. The threshold is this many records, plus
-   * ten for each changed row. Such a checkpoint is cheap, and it saves replaying the records (about 0.05 ms each) at
-   * the next startup. Default 2,000.
+   * A checkpoint also begins after `checkpointRecords + 10 * changed rows` log records. Default 2,000.
+   *
+   * This rule triggers an early checkpoint when many records change the same few rows. Such a checkpoint is cheap, and
+   * it saves replaying the records (about 0.05 ms each) at the next startup.
    */
   readonly checkpointRecords: number
   /**
-   * Maximum number of rows in a slice, which is the part of a checkpoint that is encoded and written in one turn of the
-   * event loop. Default 200, or about 0.5 ms of work.
+   * Maximum number of rows in a slice. A slice is the part of a checkpoint that is encoded and written in one turn of
+   * the event loop. The default is 200 rows, which take about 0.5 ms to process.
    */
   readonly sliceRows: number
-  /** Size limit for one slice of a checkpoint, in addition to `sliceRows`. Default 128 KiB. */
+  /** A slice ends when it reaches this many bytes, even if it has fewer than `sliceRows` rows. Default 128 KiB. */
   readonly sliceBytes: number
   /** Maximum number of checkpoint slices that may be committed concurrently. Default 16. */
   readonly slicesMax: number
@@ -53,7 +54,7 @@ export const RECORDER_DEFAULTS: RecorderOptions = {
   slicesMax: 16,
 }
 
-/** Maximum time spent merging patches in one turn of the event loop. */
+/** How many milliseconds the recorder may spend merging patches before it yields to the event loop. */
 const MERGE_MS_MAX = 5
 
 /**
@@ -114,9 +115,12 @@ export class Recorder {
   #log: WriteAheadLog | null = null
   /** The total number of bytes that had been logged when the latest checkpoint began. */
   #bytesBefore = 0
-  /** The total number of log bytes whose changes have been written to the tables by completed checkpoints. */
+  /** The total size, in bytes, of the log records that are covered by completed checkpoints. */
   #bytesWritten = 0
-  /** Number of records logged since the latest checkpoint began, including those replayed at startup. */
+  /**
+   * The number of records logged since the latest checkpoint began. At startup, the count is initialized to the number
+   * of replayed records.
+   */
   #records: number
   #queuedWrites: QueuedWrite[] = []
   #runningCheckpoint: RunningCheckpoint | null = null
@@ -126,13 +130,13 @@ export class Recorder {
   /** Completion callbacks for a checkpoint that has been requested but has not begun yet. */
   #checkpointRequests: (() => void)[] = []
   #hasLostLog = false
-  /** Total size of the records that were not logged because the log had been lost (see `loseLog`). */
+  /** The total size, in bytes, of the records that could not be appended because the log was lost (see `loseLog`). */
   #unloggedBytes = 0
 
   /**
-   * Reads the tables and the log, and writes nothing. Call `begin` next.
+   * Recovers the ledger from the tables and the log, without writing anything. Call `begin` next.
    *
-   * Throws a StoreError `newer_format` or `corrupt` if they cannot be read.
+   * If the stored data cannot be read, throws a StoreError with the code `newer_format` or `corrupt`.
    */
   constructor(tables: Tables, place: LogPlace, host: RecorderHost, options: Partial<RecorderOptions> = {}) {
     this.#tables = tables
@@ -185,8 +189,8 @@ export class Recorder {
   }
 
   /**
-   * Schedules the pending patches to be merged. To reduce latency, merging starts one event loop turn after the log
-   * write. If the write is durable by then, the node can send its replies without waiting for the merge.
+   * Schedules the pending patches to be merged. To reduce latency, the log write gets a head start of one event loop
+   * turn. If the write becomes durable in that time, the node can send its replies without waiting for the merge.
    */
   #scheduleMerge(): void {
     if (this.#isMergeScheduled) return
@@ -217,8 +221,8 @@ export class Recorder {
    */
   loseLog(): void {
     this.#hasLostLog = true
-    // A checkpoint normally waits for pending log writes to finish before it begins. Those writes may now never finish,
-    // so stop waiting.
+    // A checkpoint normally waits for pending log writes to finish. Writes to a lost log may never finish, so begin any
+    // waiting checkpoint immediately.
     if (this.#isBeginning) this.#beginCheckpoint()
   }
 
@@ -264,9 +268,9 @@ export class Recorder {
   }
 
   /**
-   * Whether new writes must wait for the running checkpoint to catch up. Writes have an allowance that grows with the
-   * checkpoint's progress, from 25% to 100% of the checkpoint threshold. With a 32 MiB threshold, for example, 8 MiB
-   * may be logged right away, and 20 MiB once the checkpoint is half done.
+   * Whether new writes must wait for the running checkpoint to catch up. The amount that may be logged during a
+   * checkpoint is limited. As the checkpoint progresses, the limit grows from 25% to 100% of the checkpoint threshold.
+   * With a 32 MiB threshold, for example, the limit is 8 MiB at the start and 20 MiB halfway through.
    */
   #mustThrottle(): boolean {
     const pass = this.#runningCheckpoint

@@ -3,7 +3,8 @@ export const DEFAULT_PORT = 50_051
 
 /**
  * Parses addresses and returns the `host:port` of each, in order and without duplicates. Each string contains one or
- * more addresses, separated by commas or white space: `ip`, `host`, `ip:port`, `ipv6` or `[ipv6]:port`.
+ * more addresses, separated by commas or white space. An address is a host name or an IP address, with an optional
+ * `:port`. An IPv6 address with a port is written as `[ipv6]:port`.
  *
  * Throws an Error with a one-sentence message if an address is invalid.
  */

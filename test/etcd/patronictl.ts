@@ -12,8 +12,8 @@ const COMMANDS = [
 ]
 
 /**
- * Returns the output of `patronictl` during a switchover from the first server to the second, with variable parts
- * masked.
+ * Starts two Patroni servers and runs the `patronictl` commands in `COMMANDS`, including a switchover. Returns the
+ * output, after masking the parts that vary between runs.
  */
 export async function patronictlSession(etcd: readonly string[]): Promise<string> {
   await using patroni = await PatroniCluster.create(2, etcd, 30)

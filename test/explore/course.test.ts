@@ -45,7 +45,7 @@ class Scenario {
     }
   }
 
-  /** Like `deliver`, and then completes the receiver's writes. */
+  /** Delivers messages as `deliver` does. After each message, completes the receiver's pending writes. */
   settle(...beginnings: readonly string[]): void {
     for (const beginning of beginnings) {
       this.deliver(beginning)
@@ -68,7 +68,7 @@ it('a deleted key stays deleted on a node that wins an election and fetches rows
   course.persist('A')
   course.deliver('A>B accept 2', 'A>C accept 2')
   course.do('C', { type: 'catchUp' })
-  // C becomes a candidate. B's promise reports that it has accepted slot 2 but has not merged any slot.
+  // C becomes a candidate. In its promise, B reports that it has accepted slot 2 but has not merged any slot.
   course.do('C', { type: 'stand' })
   course.persist('C')
   course.settle('C>B prepare')
@@ -80,8 +80,8 @@ it('a deleted key stays deleted on a node that wins an election and fetches rows
   course.do('A', { type: 'collect' })
   course.settle('C>A syncRequest', 'A>C syncChunk', 'C>A syncRequest', 'A>C syncChunk')
   expect(course.local('C').core.state.sync).toMatchObject({ whole: true, cursor: '1' })
-  // C wins the election and fetches missing data from B. B still sends key 1, because it has not merged the deletion in
-  // slot 2.
+  // C wins the election and fetches missing data from B. Slot 2 deleted key 1, but B has not merged that slot yet, so B
+  // still sends the key.
   course.settle('B>C promise', 'C>B syncRequest', 'B>C syncChunk')
   expect(course.local('C').disk.rows.get(1)?.body).toBe('1A/1')
   // A leads again, and C receives the rest of the snapshot.

@@ -117,8 +117,8 @@ function restText(local: NodeModel, names: Names): string {
     state.votesHeard === null ? '' : `+${names.nodes(state.votesHeard)}`,
     marksText(state.marks),
     syncMarkText(state.syncMark),
-    // A peer has reported dropping its tombstones up to slot `floorMet`. If this node is still behind that slot, it
-    // must request a whole snapshot. Once the node has caught up, the value no longer matters and is omitted.
+    // `floorMet` is the highest slot up to which a peer is known to have dropped tombstones. A node that is behind this
+    // slot must request a whole snapshot. Once the node has caught up, the value no longer matters, so omit it.
     state.floorMet > state.marks.complete ? state.floorMet : '',
     [...state.recent]
       .sort((a, b) => a[0] - b[0])

@@ -6,7 +6,10 @@ import { Failure } from './failure.ts'
 import { canWrite } from './programs.ts'
 import type { Schedule } from './schedule.ts'
 
-/** A process that keeps running after another has taken over its disk. None of its writes become durable. */
+/**
+ * An old process that keeps running after a new one has taken over its disk. The old process's writes never become
+ * durable.
+ */
 export class Shadow {
   /** The generation number that distinguishes this process from others on the same machine. */
   readonly life: number
@@ -45,8 +48,9 @@ export class Shadow {
    * Checks the old process's response to a request that arrived after the disk takeover. The old process must not count
    * itself towards the majority that confirms a read, because the new process may have promised a higher ballot.
    *
-   * Looking for stale reads would rarely catch a violation, so we check the rule directly. A read is stale only if the
-   * other nodes elect a leader and commit a write before the old process hands off or receives a write.
+   * We check this rule directly, because a violation rarely causes a stale read. For a read to be stale, the other
+   * nodes would have to elect a leader and commit a write before the old process receives a write or hands off
+   * leadership.
    */
   checkResponse({ kind }: Request, response: Response): void {
     if (kind.type !== 'program' || canWrite(kind.text) || response.type !== 'committed') return

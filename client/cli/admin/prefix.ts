@@ -91,7 +91,8 @@ export function addDeleteCommand(define: Define, streams: Streams): void {
 }
 
 /**
- * Returns a sentence fragment describing the keys that are deleted along with their owners. Empty if there are none.
+ * Deleting a key also deletes the keys that it owns. Returns a phrase that describes these additional deletions, such
+ * as ", and 3 owned keys outside the prefix", or an empty string if there are none.
  */
 function ownedText({
   outside,

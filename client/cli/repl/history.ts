@@ -5,7 +5,7 @@ import { parsePath } from '../../../proto/util/path.ts'
 import { VARIABLES, variable } from '../../environment.ts'
 import { UsageError } from '../usage.ts'
 
-/** The number of entries kept in the history file. */
+/** The maximum number of entries that the REPL remembers. */
 const HISTORY_ENTRIES_MAX = 1_000
 
 /**
@@ -27,7 +27,10 @@ export class History {
   /** The previous inputs, newest first. */
   entries: readonly string[]
   readonly #file: string
-  /** The candidates that the arrow keys step through: the typed text, then the history entries that start with it. */
+  /**
+   * The list that the arrow keys step through. It holds the typed text, followed by the history entries that start with
+   * that text.
+   */
   #matches: readonly string[] = []
   #position = 0
 
@@ -47,8 +50,9 @@ export class History {
   }
 
   /**
-   * Returns the next matching history entry, if any. `step` is 1 for an older entry and -1 for a newer one. If the user
-   * has edited the text, a new prefix search starts from the edited text, so that the edits are not lost.
+   * Returns the next history entry that starts with what the user typed, if there is one. `step` is 1 for an older
+   * entry and -1 for a newer one. Editing the text starts a new search. The edited text is saved, so that the user can
+   * step back to it.
    */
   recall(text: string, step: number): string | undefined {
     if (text !== this.#matches[this.#position]) {

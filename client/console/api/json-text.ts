@@ -2,8 +2,9 @@ import { partsOf, splitMember } from '../../../lang/json/pieces.ts'
 import { readJson } from '../../../lang/json/read.ts'
 import { closing, group, indent, type Layout, line, renderLayout, softline } from '../../../lang/tools/layout.ts'
 
-// Reads JSON text without converting it to JavaScript values, which would round large ints, turn 1.0 into 1, and lose
-// keys such as `__proto__`. All functions expect valid JSON, as nodes send it.
+// These functions work directly on JSON text, because converting it to JavaScript values would round large ints, turn
+// 1.0 into 1, and lose keys such as `__proto__`. They assume that the text is valid JSON, such as a response from a
+// node.
 
 /** The name of a value's type in Decree's language. */
 export type ValueType = 'null' | 'bool' | 'int' | 'float' | 'string' | 'bytes' | 'list' | 'map'
@@ -73,7 +74,7 @@ export function pretty(json: string, columnsMax = 80): string {
   return renderLayout(open.flat(), 0, columnsMax)
 }
 
-/** Puts each item and member on a separate line. */
+/** Pretty-prints JSON text with each array item and each object property on its own line. */
 export function indentJson(json: string): string {
   return pretty(json, 0)
 }

@@ -26,8 +26,8 @@ export class Outage {
   }
 
   /**
-   * Fails a call early by throwing `unreachable` if the outage has already lasted longer than the call's timeout.
-   * Otherwise the call goes ahead and waits for a leader.
+   * Fails a call early instead of letting it wait for a leader. Throws `unreachable` if the current outage has already
+   * outlasted both the call's timeout and `FAILOVER_MS`.
    */
   check(timeoutMs: number): void {
     if (this.#sinceMs === null || performance.now() - this.#sinceMs < Math.max(timeoutMs, FAILOVER_MS)) return

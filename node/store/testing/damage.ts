@@ -3,9 +3,10 @@ import { open } from 'lmdb'
 const BINARY = { encoding: 'binary', keyEncoding: 'binary', overlappingSync: false } as const
 
 /**
- * Damages a key's entry in the data file of a closed store, by replacing its row with garbage or removing it. The store
- * must not have been shut down cleanly. A clean shutdown writes a digest of the file, so the next startup would reject
- * the whole file.
+ * Garbles or removes a key's row in the data file of a closed store.
+ *
+ * The store must not have been shut down cleanly, because a clean shutdown saves a digest of the file. The damaged file
+ * would no longer match that digest, so the next startup would reject the whole file.
  */
 export async function damageEntry(directory: string, key: string, how: 'garble' | 'remove'): Promise<void> {
   const root = open<Uint8Array, Uint8Array>({ path: directory, noSubdir: false, maxDbs: 10, ...BINARY })

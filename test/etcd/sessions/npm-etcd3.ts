@@ -137,7 +137,7 @@ const first = await election.campaign('first').wait()
 const observer = await election.observe()
 show('leader', [await election.leader(), observer.leader()])
 const successor = election.campaign('successor')
-// Wait until the successor is queued.
+// Wait until the successor has registered as a candidate in the election.
 await successor.getCampaignKey()
 const proclaimed = once(observer, 'change')
 await first.proclaim('first again')
