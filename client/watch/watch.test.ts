@@ -474,8 +474,8 @@ describe('watches of the same prefix', () => {
         if (n === 0) write()
       }
       // In round 2, all ten readers have the same backlog, so the client should merge it only once. That merge accounts
-      // for `2 * watchBatchesMax` calls to `add`, one per batch. The new batches from `write()` account for another `2
-      // * watchBatchesMax`.
+      // for `2 * watchBatchesMax` calls to `add`, one per batch. The new batches from `write()` account for another
+      // `2 * watchBatchesMax`.
       if (round === 2) expect(added).toHaveBeenCalledTimes(4 * LIMITS.watchBatchesMax)
       added.mockRestore()
     }

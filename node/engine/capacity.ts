@@ -114,9 +114,8 @@ export class Capacity {
 
   tick(): void {
     if (this.#ticks % this.#measureTicks === 0 && !this.#isMeasuring) {
-      // After a low-space warning, keep forcing checkpoints until usage falls below `reliefShare`. Otherwise the
-      // "storage is no longer full" message would be logged late, because deleted data takes up space until the next
-      // checkpoint.
+      // Deleted data takes up space until the next checkpoint. After warning that space is low, keep taking frequent
+      // checkpoints until the node has logged its recovery, so that the operator learns of it promptly.
       const fill = this.#fill === 'ample' && this.#loggedFill !== 'ample' ? 'nearly full' : this.#fill
       this.#checkUsage(this.#ticks - this.#checkpointedAt >= CHECKPOINT_TICKS[fill])
     }
