@@ -22,7 +22,7 @@ interface Series extends Subject {
 
 /**
  * Measures every combination of system, workload and caller count once per round. The systems run one at a time, and
- * their order is reversed in every other round.
+ * their order is reversed after each round.
  */
 export async function runRounds(
   contestants: readonly Contestant[],

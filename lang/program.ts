@@ -75,8 +75,8 @@ export class BoundProgram implements Program {
   readonly #literals: readonly Value[]
   #notes: readonly Note[] | undefined
   /**
-   * Caches the run-time warnings of earlier executions, because computing a warning's line and column requires
-   * rescanning the source.
+   * Caches the results of `#runNote` by token index and message. Without the cache, every run that triggers a warning
+   * would rescan the source to find the line and column.
    */
   #runNotes: Map<string, readonly Note[]> | undefined
 
@@ -214,5 +214,8 @@ export class BoundProgram implements Program {
 const NO_READS: RunResult['reads'] = new Map()
 const NO_WRITES: RunResult['writes'] = new Map()
 
-/** The per-entry overhead of protobuf tags and length prefixes in an encoded result. */
+/**
+ * A result includes the key-value pairs that the program read. Each pair is charged this many extra bytes for protobuf
+ * tags and length prefixes.
+ */
 const READ_BYTES = 18

@@ -7,7 +7,7 @@ import { generateTagModules } from './tags.mjs'
 
 const OUTPUT = 'proto/gen'
 
-/** Our .proto files, and those of gRPC's standard services. */
+/** The directories in which protoc looks for our .proto files and for those of gRPC's standard services. */
 const INCLUDE_PATHS = ['proto', 'node_modules/grpc-health-check/proto', 'node_modules/@grpc/reflection/build/proto']
 
 const MESSAGE_FILES = ['decree/v1/store.proto', 'decree/v1/record.proto', 'decree/v1/peer.proto']
@@ -30,12 +30,12 @@ export function generateProtos() {
   rmSync(OUTPUT, { recursive: true, force: true })
   mkdirSync(OUTPUT, { recursive: true })
 
-  // These messages keep their `Value` fields as encoded bytes. The codec generated from value.proto is used only by
-  // tests, as a reference implementation.
+  // Map value.proto to `WIRE_VALUE`, so that these codecs leave `Value` fields as encoded bytes. We also generate a
+  // codec for value.proto below, but only as a reference implementation for tests.
   generateCodecs(MESSAGE_FILES, { 'Mdecree/v1/value.proto': posix.relative(`${OUTPUT}/decree/v1`, WIRE_VALUE) })
-  // Use bigint for these messages, because users can put any 64-bit integer in them. This call must come second:
-  // ts-proto also generates imported files, so the call above writes a value.ts without bigint, which we overwrite
-  // here.
+  // Use bigint for these messages, because users can put any 64-bit integer in them. The order of the calls matters.
+  // ts-proto also generates code for imported files, so the previous call wrote a value.ts that does not use bigint.
+  // This call must overwrite that file.
   generateCodecs(['client.proto', 'decree/v1/value.proto'], { forceLong: 'bigint' })
   generateCodecs(['health/v1/health.proto', 'grpc/reflection/v1/reflection.proto'])
   // etcd's messages are also sent as JSON, with the field names of the .proto files.

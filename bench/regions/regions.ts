@@ -4,8 +4,8 @@ import type { Condition, Network, Path } from '../../test/harness/network/networ
 export interface Region {
   readonly name: string
   /**
-   * Latency of an increment in this region according to the CASPaxos paper (Rystsov, arXiv 1802.07000, section 3.2), in
-   * ms.
+   * How many milliseconds each system takes to increment a counter from this region, according to the CASPaxos paper
+   * (Rystsov, arXiv 1802.07000, section 3.2).
    */
   readonly paper: { readonly gryadka: number; readonly etcd: number; readonly mongodb: number }
   /** The latency target for incrementing a counter from this region, in ms. Assumes optimal leader placement. */
@@ -39,8 +39,8 @@ export function callersOf(region: number): string {
 }
 
 /**
- * Injects network delays between the regions, and returns a function that removes them. `ownMs` is the simulated
- * network's overhead for each entry of `ROUND_TRIPS_MS`, and is subtracted from the delay.
+ * Delays traffic between the regions to match `ROUND_TRIPS_MS`, and returns a function that removes the delays. The
+ * simulated network already adds `ownMs[i]` to round trip `i`, so only the remainder is injected.
  */
 export function injectRegionDelays(network: Network, ownMs: readonly number[]): () => void {
   const mends = ROUND_TRIPS_MS.map(([one, other, roundTripMs], index) => {

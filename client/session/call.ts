@@ -49,19 +49,21 @@ export class SessionCall implements CallStart {
   readonly mayWrite: boolean
   readonly resolve: (answer: Conclusion) => void
   readonly reject: (error: DecreeError) => void
-  /** The call's deadline. All timestamps in this class come from `performance.now()`. */
+  /** When the call times out. Like all timestamps in this class, it uses the `performance.now()` clock. */
   readonly deadlineMs: number
-  /** The call's total timeout. */
+  /** How long the call may take, including all retries. */
   readonly allowedMs: number
   /** Removes the listener on the caller's signal. Called when the call is settled. */
   readonly release: (() => void) | undefined
   /**
-   * The sequence number, which servers use to detect duplicates. Every retransmission of this call carries the same
-   * number, and no other call ever reuses it. It is 0 while the call is waiting to be sent and has no number. See
-   * `Calls`.
+   * The call's sequence number, or 0 until `Calls` assigns one. Servers use the number to detect duplicates, so all
+   * retries of a call carry the same number, and no two calls share one.
    */
   number = 0
-  /** The session in which the request is sent. It must not change if the request may already have been executed. */
+  /**
+   * The session in which the request is sent. The call must stay in this session if a server may already have executed
+   * the request.
+   */
   session: number | undefined
   /** Whether the request was sent without a session. Older servers reject such requests. */
   isBare = false
@@ -71,7 +73,8 @@ export class SessionCall implements CallStart {
    */
   uncertain = 0
   /**
-   * When the call started waiting for a response. Resending resets this time only if no earlier attempt is in flight.
+   * When the call started waiting for a response. A retry updates the timestamp, unless an earlier attempt is still in
+   * flight.
    */
   sentAtMs = 0
   /** The number of redirects and retries. */
@@ -119,7 +122,10 @@ export class SessionCall implements CallStart {
     if (this.uncertain === 0 && this.kind.$case !== 'outcome') this.session = undefined
   }
 
-  /** Records that the server rejected this client. Returns whether all of `servers` have done so. */
+  /**
+   * Records that the server on `stream` rejected this client. Returns true once every server in `servers` has rejected
+   * the client.
+   */
   recordRejection(stream: Stream, servers: readonly Stream[]): boolean {
     this.#rejectedBy ??= new Set()
     this.#rejectedBy.add(stream)
@@ -128,8 +134,8 @@ export class SessionCall implements CallStart {
 }
 
 /**
- * Returns the outcome to report if the call fails now. It is `unknown` for a write that may have been executed and for
- * an outcome query, and `none` otherwise.
+ * Returns the outcome to report if the call fails now. The outcome is normally `none`. It is `unknown` if the call is
+ * an outcome query, or if the call is a write that may have been executed.
  */
 export function outcomeOf(call: SessionCall): Outcome {
   if (call.kind.$case === 'outcome') return 'unknown'
@@ -156,16 +162,15 @@ export function timeoutOf(call: SessionCall, servers: readonly Stream[]): Decree
 }
 
 /**
- * Builds the error for a request that a proxy rejected as too large. The code is `protocol_error` because
- * `limit_exceeded` would tell the caller that the call had no effect, although an earlier attempt may have been
- * executed.
+ * Builds the error for a request that a proxy rejected as too large. An earlier attempt may have been executed, so we
+ * cannot use the code `limit_exceeded`, which guarantees that the call had no effect. We use `protocol_error` instead.
  */
 export function tooLargeForProxy(call: SessionCall, cause: DecreeError): DecreeError {
   const why = `a request of about ${call.bytes} bytes is too large for the proxy: ${cause.message}`
   return failureOf(call, 'protocol_error', why, cause)
 }
 
-/** Throws if the call cannot be made, because its signal has fired or its request is too large. */
+/** Checks that a call can start. Throws if `signal` is already aborted or the request is too large. */
 export function checkStart(bytes: number, signal: AbortSignal | undefined): void {
   if (signal?.aborted) throw new DecreeError('cancelled', 'the call was cancelled', { cause: signal.reason })
   if (bytes <= LIMITS.requestBytesMax) return

@@ -17,7 +17,10 @@ afterEach(closeAll)
 
 const textOf = ({ kind }: ReceivedRequest['request']) => (kind?.$case === 'program' ? kind.value.text : '')
 
-/** Simulates a server on which every stored program can write. The server therefore rejects all read-only calls. */
+/**
+ * Simulates a server on which every stored program can write. A client may not declare such a program read-only, so the
+ * server rejects every call that is marked `readonly`.
+ */
 function withWriters(behave: Behaviour): Behaviour {
   return programs((met) =>
     textOf(met.request).startsWith('readonly ') ? met.reply(failed('protocol_error', 'it can write')) : behave(met),

@@ -6,7 +6,10 @@ import type { Frame } from '../runtime/frame.ts'
 import type { Value } from '../value.ts'
 import type { Compile, Evaluate, Routine } from './evaluate.ts'
 
-/** Thrown by `abort` in a module to unwind the call stack. The abort value is stored in the frame. */
+/**
+ * Programs in a module can call each other, so `abort` throws this error to exit all nested calls at once. The value
+ * given to `abort` is stored in `frame.value`.
+ */
 export const ABORTED = new Error('the program has aborted')
 
 /** Compiles a call to another program in the same module. */
@@ -31,9 +34,9 @@ export function compileRoutineCall({ args, at }: CallExpression, routine: Routin
 }
 
 /**
- * Checks an argument's type. The last result is cached, so that a list or map passed repeatedly in a loop is checked
- * only once. The cached result cannot go stale: once a value has been passed as an argument, an update copies it
- * instead of mutating it.
+ * Checks an argument's type. Each call site remembers the arguments that it checked last, so that a loop does not check
+ * the same list or map repeatedly. This cache cannot go stale, because a value is never mutated after being passed as
+ * an argument. Later updates work on a copy.
  */
 function checkArgument(value: Value, expectation: Expectation, frame: Frame): Value {
   if (typeof value !== 'object' || value === null) return conform(value, expectation, frame.spend)

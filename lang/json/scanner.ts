@@ -132,8 +132,8 @@ export class JsonScanner {
 }
 
 /**
- * Decodes canonical base64, as `writeJson` writes it, and returns undefined for any other text. Node's decoder alone
- * would silently ignore invalid characters and padding.
+ * Decodes base64 strictly. Returns undefined unless the text is in the canonical form that `writeJson` produces. The
+ * check is needed because `Buffer.from` tolerates invalid characters and incorrect padding.
  */
 export function decodeBase64(base64: string): Uint8Array | undefined {
   const bytes = Buffer.from(base64, 'base64')

@@ -189,10 +189,10 @@ function adviceOnNumbers(left: Value, right: Value): string {
 }
 
 /**
- * Concatenating strings normally has a per-byte cost. That cost is waived if the result is certain to be below this
- * size.
+ * Concatenating short strings incurs no per-byte cost. The strings count as short if their combined UTF-8 size would be
+ * below this limit even in the worst case.
  */
 const SMALL_BYTES = 256
 const REFERENCE_BYTES = 10
-/** `adviceToConvert` does not try to parse a string longer than this as a number. */
+/** The maximum length of a string that `adviceToConvert` tries to parse as a number. */
 const NUMBER_UNITS_MAX = 30

@@ -17,16 +17,16 @@ import { bracketed, closing, flatten, group, indent, type Layout, line, separate
 import type { Lexemes, WrittenLiteral } from './lexemes.ts'
 
 /**
- * Lays out expressions, dropping redundant parentheses. Parentheses that affect the syntax tree are kept, as in `(a +
- * b) + c`, so that the formatted text parses to the same tree.
+ * Lays out expressions, dropping redundant parentheses. The formatted text must parse to the same syntax tree as the
+ * source. For example, `(a + b) + c` keeps its parentheses, because `a + b + c` has a different tree.
  */
 export class ExpressionLayouts {
   readonly #lexemes: Lexemes
   readonly #literals: readonly WrittenLiteral[]
-  /** The highest token number of all nodes laid out so far. */
+  /** How far the layout has advanced in the source: the highest token index (`at`) seen so far. */
   last = -1
 
-  /** `literals` contains the text to write for each string and number. */
+  /** `literals` gives the output spelling of each string literal and number literal in the program. */
   constructor(lexemes: Lexemes, literals: readonly WrittenLiteral[]) {
     this.#lexemes = lexemes
     this.#literals = literals
@@ -254,7 +254,7 @@ function clausesOf({ from, to, after, isReverse, limit }: Scan): readonly (reado
  */
 function capturesNextClause(operand: Expression, next: string): boolean {
   // A variable named `expires` is ambiguous: in `from expires to x`, the parser would read `expires to` as the expiry
-  // of the key `to`. This cannot happen with `after`, `limit` or `ttl` (`clauseWords`), because the parser never treats
+  // of the key `to`. There is no ambiguity if `next` is `after`, `limit` or `ttl`, because the parser never treats
   // those words as the operand of `expires`.
   if (operand.type === 'variable') return operand.name === 'expires' && !clauseWords.has(next)
   return operand.type === 'scan' && (operand.limit === null || capturesNextClause(operand.limit, next))

@@ -409,8 +409,8 @@ describe('a session', () => {
     await until(() => expect(stream.frames).toHaveLength(1))
     stream.call.pause()
     for (let number = 2; number <= 100; number++) stream.call.write(frame([program(number, '')], { session: 1 }))
-    // The client has sent all its requests. Wait until the server has stopped reading them for many consecutive event
-    // loop turns.
+    // Wait until the server stops reading requests. We assume that it has stopped once 50 consecutive polls find no new
+    // request.
     let [before, turns] = [0, 0]
     await until(() => {
       turns = handler.asked.length === before ? turns + 1 : 0

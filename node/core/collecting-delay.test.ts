@@ -23,7 +23,10 @@ const FOLLOWER: Follower = {
   resendAt: 0,
 }
 
-/** Builds the state of leader A, which has merged all slots up to 500, with the given follower states. */
+/**
+ * Builds the state of leader A, which has merged all slots up to 500. `followers` overrides what A knows about each
+ * follower.
+ */
 function leading(followers: Record<NodeId, Partial<Follower>>, more: Partial<State> = {}): State {
   const { state } = new Core(A, EMPTY)
   const phase: Leading = {
@@ -89,8 +92,8 @@ describe('collectingDelay', () => {
   it('reports an outdated member in preference to a lagging one', () => {
     const state = leading({ [C]: { complete: 200, lag: 300 } }, { collectable: 0, collectors: new Set([C]) })
     expect(delay(state)).toMatchObject({ member: B, why: 'outdated', slots: 0 })
-    // Once tombstone removal has begun (`collectable` > 0), all members are known to support it. B is therefore no
-    // longer reported as outdated.
+    // `outdated` means that a member's version is too old to remove tombstones. If removal has already begun
+    // (`collectable` > 0), every member must support it, so B cannot be outdated.
     expect(delay({ ...state, collectable: 1 })).toMatchObject({ member: C, why: 'behind' })
   })
 

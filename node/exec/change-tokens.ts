@@ -12,19 +12,19 @@ import type { Term } from './term.ts'
 type Context = Omit<ChangeContext, 'shortage'>
 
 /**
- * Maximum total size of all tokens. The whole set is read whenever a token is used for the first time, and is rewritten
- * on every change.
+ * The maximum total size of all tokens, in bytes. The list of tokens must stay small, because it is rewritten on every
+ * change, and is read in full whenever a token is used for the first time.
  */
 const TOKENS_BYTES_MAX = 256 * 1024
-/** Retry delay for a request that does not fit into the batch. */
+/** How long the client should wait before retrying if the updated token list does not fit into the next decree. */
 const RETRY_DELAY_MS = 50
 
 /**
- * Lists, adds or revokes tokens. The change applies to all requests executed after it. The response is a committed
- * result whose value is the current set of tokens, as encoded by `Tokens.encode`.
+ * Lists, adds or revokes tokens. An addition or revocation applies to all requests executed afterwards. The response is
+ * a committed result whose value is the current set of tokens, as encoded by `Tokens.encode`.
  *
- * Repeating a request changes nothing. Adding a token again with the same name and hash succeeds. Revoking a token
- * again fails with `invalid_argument`.
+ * Requests are safe to repeat. Adding an existing token (same name and hash) succeeds and has no effect. Revoking an
+ * already revoked token fails with `invalid_argument`.
  */
 export function changeTokens(
   term: Term,

@@ -18,7 +18,10 @@ const committed = (revision: number, value: Value) => ({
   complete: true,
 })
 
-/** Generates keys from characters of different UTF-8 lengths, including some that sort differently in UTF-16. */
+/**
+ * Generates keys that mix single-byte and multi-byte characters. Some of the keys sort in one order in UTF-8 and in
+ * another order in UTF-16.
+ */
 const key = fc
   .array(fc.constantFrom('a', 'b', '\ue000', '😀', '\u{10ffff}'), { maxLength: 3 })
   .map((parts) => parts.join(''))

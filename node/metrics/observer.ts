@@ -3,7 +3,9 @@ import type { Response } from '../exec/requests.ts'
 import type { PeerMessage } from '../peer/index.ts'
 import type { Measurements } from './exporter.ts'
 
-/** Longer round trips are ignored, because they come from pings that were sent before this process started. */
+/**
+ * If a ping appears to take longer than this, it was sent before this process started, so the measurement is discarded.
+ */
 const ROUND_TRIP_MS_MAX = 60_000
 
 /**
@@ -31,7 +33,10 @@ export class Observer {
     this.#measurements.transaction(outcomeOf(response), ms)
   }
 
-  /** Called for each message from a peer. `config` is the cluster's membership, or null if it is not known yet. */
+  /**
+   * Inspects a message from a peer to detect handoffs and measure ping round trips. `config` is the cluster's
+   * membership, or null if the membership is not known yet.
+   */
   recordMessage(message: PeerMessage, config: Config | null): void {
     if (message.type === 'core' && message.message.body.type === 'handoff') this.#predecessor = message.message.from
     if (message.type !== 'ping' || message.ping.answer === null) return
@@ -41,12 +46,15 @@ export class Observer {
     if (peer !== undefined && ms >= 0 && ms < ROUND_TRIP_MS_MAX) this.#measurements.roundTrip(peer.address, ms)
   }
 
-  /** Must be called after each event that may have changed the core's state. */
+  /**
+   * Records the elections that this node wins, and how long its proposals take to be chosen. Must be called after each
+   * event that may have changed the core's state.
+   */
   observe(core: Core | null): void {
     const { phase, leader = null } = core?.state ?? {}
     if (phase?.type !== 'leading') {
       this.#proposed = null
-      // Forget the pending handoff if some other node has taken over from the leader that requested it.
+      // If this node was asked to take over but a different node became the leader, forget the handoff request.
       if (leader !== null && leader !== this.#predecessor) this.#predecessor = null
       return
     }

@@ -1,6 +1,6 @@
 import { createHash, randomBytes } from 'node:crypto'
 
-/** Every secret starts with this prefix, so that people and secret scanners can recognize it. */
+/** A fixed prefix that makes Decree's secrets easy for people and secret scanners to recognize. */
 const PREFIX = 'decree_'
 
 /** A new secret for an access token, with 256 random bits. */

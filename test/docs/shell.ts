@@ -18,8 +18,7 @@ export const SCRIPTS = (
 
 /**
  * Commands that this test does not run, mostly because they would take minutes or start the test suite recursively.
- * They are exercised elsewhere, either on every change or in separate runs. Here we only check that the commands and
- * their options exist.
+ * They are tested separately, so here we only check that the commands and their options exist.
  */
 const RUN_ELSEWHERE = [
   /^npm (start|test|run check)\b/,
@@ -35,11 +34,11 @@ const RUN_ELSEWHERE = [
   /^npm run (sim|explore) -- --mutants\b/,
   // Skipped because membership changes need a fourth node. test/cluster/members.test.ts covers them.
   /^npm run client .*\bmember (add|remove|replace)\b/,
-  // test/cluster/access.test.ts runs the token commands. Adding a token here would turn on access control, and the
-  // remaining examples could no longer use the shared cluster.
+  // Skipped because adding a token would turn on access control and lock the remaining examples out of the shared
+  // cluster. test/cluster/access.test.ts covers the token commands.
   /^npm run (--silent )?client .*\btoken (add|list|revoke)\b/,
   /^npm run server .*(--join|10\.0\.0\.4)\b/,
-  // test/cluster/tls.test.ts runs nodes and clients with certificates.
+  // Skipped because these commands need certificates. test/cluster/tls.test.ts covers TLS.
   /--(tls-ca|ca) /,
   // The benchmark tools start separate clusters, and run only with `npm run test:all`.
   ...(IS_SHORT ? [/^npm run (bench|perseus|wan)\b/] : []),
@@ -107,8 +106,8 @@ async function startServer(command: string, cwd: string): Promise<void> {
       writeFileSync(file, withAddresses(readFileSync(join(cwd, name), 'utf8'), addresses))
       return `--config '${file}'`
     })
-  // Force the log level to `info`, because the test waits for a log message. `exec` replaces the shell with the server,
-  // so that the shutdown signal reaches the server.
+  // Force the log level to `info`, because the test waits for a log message. Also start the server with `exec`, so that
+  // SIGTERM goes to the server rather than to the shell.
   const commandLine = withCompiledScripts(onFreeAddresses).replace(/DECREE_LOG_LEVEL=\w+/, 'DECREE_LOG_LEVEL=info')
   const server = spawn('sh', ['-c', `exec env ${commandLine}`], { cwd })
   let said = ''

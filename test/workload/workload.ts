@@ -23,10 +23,14 @@ export interface WorkloadCall {
    * records the call without its program text and parameters.
    */
   readonly isByChance?: boolean
-  /** The operations that the program attempts. Null if only a replay can check the call. */
+  /**
+   * The operations that the program attempts. Null if the call is checked in another way, such as by replaying the
+   * program.
+   */
   readonly ops: readonly MicroOperation[] | null
   /**
-   * Returns the call's operations, with the values that it read filled in. Throws an Error if the result is impossible.
+   * Returns the call's completed operations, in which each read includes the value that was observed. Throws an Error
+   * if a correct database could not have returned `seen`.
    */
   done(seen: ObservedResult): readonly MicroOperation[] | null
 }
@@ -37,7 +41,7 @@ export interface WorkloadCall {
  */
 export interface Workload {
   readonly name: string
-  /** Calls to run sequentially before all others. */
+  /** Calls that prepare the workload. They run one at a time, before any other call starts. */
   readonly setup: readonly WorkloadCall[]
   next(random: Random): WorkloadCall
   /** Reads of all keys, to be made after fault injection has ended. */

@@ -5,7 +5,10 @@ import { CELL_LENGTH, COLUMNS_MAX, type TableRow } from './cells.ts'
 import type { Steps } from './live-query.ts'
 
 export const PAGE_ROWS = 50
-/** The maximum number of values to filter per request. Filtering this many takes a few milliseconds on the leader. */
+/**
+ * The maximum number of values that one request checks against the user's filter. A request of this size occupies the
+ * leader for a few milliseconds.
+ */
 const READS_MAX = 250
 
 export interface TablePage {
@@ -16,8 +19,8 @@ export interface TablePage {
 }
 
 /**
- * The program that reads table rows. It filters and truncates the values on the leader. It avoids recent language
- * features, which an older leader would reject.
+ * A program that scans a folder and returns the rows to display. Values are filtered and truncated on the leader. The
+ * program avoids recent language features, because a leader running an older version would reject them.
  */
 const ROWS = String.raw`
 rows = []; reads = 0; last = null;

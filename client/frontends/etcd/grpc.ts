@@ -19,9 +19,9 @@ export async function serveGrpc(grpc: GrpcCall, port: Port, disconnected: AbortS
     const isLong = method.answer === undefined || method.waits
     // Short calls share the connection's abort signal, because creating one per call would add noticeable overhead.
     const signal = isLong ? grpc.signal : disconnected
-    // Exempt the reads of long-running calls from the connection's memory limit. `reserve` fails a call whenever the
-    // connection is over that limit, even if other calls are to blame. A client that is waiting for a lock would then
-    // lose its place in the queue.
+    // Data that a long-running call reads does not count towards the connection's memory limit. If it did, `reserve`
+    // would fail the call whenever other calls pushed the connection over the limit. For example, a client waiting for
+    // a lock would lose its place in the queue.
     const reserve = isLong ? undefined : grpc.reserve
     const call = { token, timeoutMs: timeoutOf(headers['grpc-timeout']), signal, sessions, reserve }
     const send = (response: unknown) => grpc.send(method.responseType.encode(response).finish())

@@ -3,7 +3,7 @@ import type { TreeNode } from '../../walk.ts'
 import { abbreviate } from '../abbreviate.ts'
 import type { Check, Context } from './rule.ts'
 
-/** Finds strings that were meant as templates, and templates with JavaScript's `${…}`. */
+/** Finds two mistakes: a template that lacks its leading `$`, and a template that uses JavaScript's `${…}` syntax. */
 export function placeholders(nodes: readonly TreeNode[], { variables, scope }: Context): readonly Check[] {
   const keys = new Set<TreeNode>()
   const names = new Set(variables.keys())
@@ -50,9 +50,9 @@ function strayDollar({ texts, at }: Template, isKey: boolean): Check {
 }
 
 /**
- * Returns the template that a plain string was probably meant to be, such as `user/{id}` for `user/${id}`. Returns
- * undefined if the string has no placeholders. Also returns undefined if a placeholder uses an unknown name, because
- * the string may then be a template for other software.
+ * Guesses which template the author of a plain string meant to write. For example, given `user/${id}`, it returns
+ * `user/{id}`. Returns undefined if the string has no placeholders. Also returns undefined if a placeholder uses an
+ * unknown name, because the string may then be a template for other software.
  */
 function intendedTemplate(text: string, names: ReadonlySet<string>, isKey: boolean, sigil: string): string | undefined {
   let count = 0

@@ -14,8 +14,8 @@ export class NamespaceNetwork extends Network {
   readonly #rules = new Map<string, { readonly preference: number; readonly kind: string }>()
   #nextPreference = 100
   /**
-   * Maps each receiver to the senders that should have a slow path to it. Throttling works per receiver, so one slow
-   * path slows down the traffic from all senders.
+   * Maps each receiver to the senders whose paths to it are marked as slow. This network cannot throttle a single path,
+   * so it throttles all traffic to a receiver as long as that receiver's set is not empty.
    */
   readonly #slowFrom = new Map<Party, Set<Party>>()
 
