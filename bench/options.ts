@@ -95,8 +95,8 @@ const DEFAULTS = {
 }
 const QUICK = { warmUp: 1, seconds: 3, rounds: 1 }
 /**
- * Defaults for `--overload`. `callers` is the number of callers used to measure peak throughput. The overload phase
- * uses far more callers than one process can run, so it needs two load processes.
+ * Defaults for `--overload`. The benchmark first measures peak throughput with 256 callers. It then overloads the
+ * cluster with far more callers, so two processes are needed to generate the load.
  */
 const OVERLOAD = { callers: [256], loadProcesses: 2, seconds: 20 }
 const WATCH = { callers: [256], compare: ['etcd'] as const }

@@ -29,7 +29,9 @@ export async function openLocalData(directory: string) {
       if (answer?.why === '') return answer.restored
       throw invalid(answer?.why ?? 'the store was closed')
     },
-    /** Opens a session that runs programs on the data. Close the session before calling `close`. */
+    /**
+     * Opens a session that runs programs on the data. The session must be closed before the data directory is closed.
+     */
     connect: () => connectSession({ servers: SINGLE_NODE_ADDRESS }, undefined, cluster.dial),
     close: () => cluster.close(),
   }

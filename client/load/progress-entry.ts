@@ -8,12 +8,12 @@ import { type Puts, type Range, RETURN_EXPIRED } from './part.ts'
 const OPEN = 'if !exists $at { put $at []; } return get $at;'
 
 /**
- * Builds the program that writes a batch and records its index range under the load's progress key, `$at`. All entries
- * before index `$below` are already done, so the program records them as a single range. This keeps the list short.
+ * Builds the program that writes one batch of a bulk load. The progress key, `$at`, lists the index ranges of the input
+ * that are done, and the program adds the batch's range. All entries before index `$below` are done, so the program
+ * merges their ranges into one to keep the list short.
  *
- * If the batch overlaps a recorded range, the program aborts and returns the recorded ranges. This can happen when a
- * load is resumed: a delayed transaction from the interrupted load may execute after the new load has read the progress
- * key.
+ * If the batch overlaps a listed range, the program aborts and returns the list. This can happen when a load is
+ * resumed: a delayed transaction from the interrupted load may execute after the new load has read the progress key.
  */
 const write = ({ text, usesTtl }: Puts) => `
 done = get $at;
@@ -27,8 +27,8 @@ ${usesTtl ? RETURN_EXPIRED : ''}
 `
 
 /**
- * Opens a load's progress entry, which lists the source ranges that have been stored. The entry may already exist from
- * an interrupted load.
+ * Opens the entry that tracks a bulk load's progress. The entry lists the index ranges of the input that have been
+ * stored. It is created empty, unless an interrupted load has left one behind.
  */
 export async function openProgress(request: Request, key: string) {
   const at = encodeValue(key, 'progressKey')
@@ -42,9 +42,10 @@ export async function openProgress(request: Request, key: string) {
       return stored
     },
     /**
-     * Writes a batch of entries and updates the progress entry in the same transaction. The caller guarantees that all
-     * entries before index `below` have been stored or rejected. If any of the batch was already stored, this method
-     * writes nothing, updates `stored` and returns null.
+     * Writes a batch and updates the progress entry in the same transaction. If part or all of the batch was already
+     * stored, this method writes nothing, refreshes `stored` and returns null.
+     *
+     * `below` is an index into the input. The caller guarantees that every earlier entry has been stored or rejected.
      */
     async write([from, to]: Range, puts: Puts, below: number): Promise<ProgramResult | null> {
       const numbers = { from: encodeValue(from, 'from'), to: encodeValue(to, 'to'), below: encodeValue(below, 'below') }

@@ -50,7 +50,7 @@ test('an election has one leader at a time, and observers see each change', asyn
   expect(await withClockRunning(db.get('leader/e'))).toEqual({ value: { at: 'a' }, token: Number(first.token) })
   await withClockRunning(first.release())
   const second = await withClockRunning(waiting)
-  // Deleting the leader's queue entry also stops the renewal of its published value, which then expires.
+  // Delete the leader's queue entry. The leader then stops renewing the value that it published, so the value expires.
   await withClockRunning(db.delete(second.place))
   await until(() => late.seen.length === 4)
   expect(second.signal.aborted).toBe(true)

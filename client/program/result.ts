@@ -19,7 +19,7 @@ export type Result<Returned extends Value = Value, Aborted extends Value = Retur
        * value are left out.
        */
       readonly reads: ReadonlyMap<string, Value>
-      /** The value of `return`. Null if the program returned nothing or `complete` is false. */
+      /** The value that the program returned. Null if the program returned nothing, or if `complete` is false. */
       readonly value: Returned
       /**
        * False if the transaction committed but its result was lost, in which case `reads` is empty. The cluster may
@@ -31,7 +31,7 @@ export type Result<Returned extends Value = Value, Aborted extends Value = Retur
     }
   | {
       readonly status: 'aborted'
-      /** The value of `abort`. */
+      /** The value that the program passed to `abort`. */
       readonly value: Aborted
       readonly reads: ReadonlyMap<string, Value>
       readonly notes?: readonly Note[]
@@ -69,7 +69,7 @@ export function decodeAnswer(answer: ProgramResult): Result {
   return withJson({ status: 'committed', revision: BigInt(revision), reads, value, complete, ...notes })
 }
 
-/** Removes `reads` from a response. Older servers send them even if the request sets `omitReads`. */
+/** Empties a response's `reads` list. This is needed because older servers ignore the request's `omitReads` flag. */
 export function withoutReads<Answer extends ProgramResult>(answer: Answer): Answer {
   return answer.value.reads.length === 0 ? answer : { ...answer, value: { ...answer.value, reads: [] } }
 }

@@ -34,7 +34,7 @@ export class FrameReader {
   readonly #acked: number = 0
   readonly #lane: string
   readonly #caller: Caller | undefined
-  /** The node's time when the frame arrived. Deadlines are relative to it. */
+  /** When the frame arrived, according to the node's clock. Each request's timeout is measured from that moment. */
   readonly #nowMs: number
   readonly #reader: WireReader
   /** The start and end offsets of each request in the frame, as consecutive pairs. */
@@ -43,9 +43,11 @@ export class FrameReader {
   #next = 0
 
   /**
-   * `lane` is the placeholder session name for programs that are sent without a session. `caller` identifies the sender
-   * of the requests. Throws an Error if the frame is malformed or has more than `clientFrameRequestsMax` requests. The
-   * contents of the requests are not validated yet.
+   * If the frame has no session, its requests use `lane` as their session name. `caller` identifies the sender of the
+   * requests.
+   *
+   * Throws an Error if the frame is malformed or has more than `clientFrameRequestsMax` requests. The requests
+   * themselves are validated later, when they are decoded.
    */
   constructor(frame: Buffer, lane: string, caller: Caller | undefined, nowMs: number) {
     const reader = readerOf(frame)
@@ -81,8 +83,8 @@ export class FrameReader {
   }
 
   /**
-   * Reads the header of the next request, which must exist. Pass the result to `request` to decode the body. Throws an
-   * Error if the header is malformed.
+   * Reads the header of the next request. Pass the result to `request` to decode the body. Throws an Error if no
+   * requests remain or the header is malformed.
    */
   head(): RequestHead {
     const [start, end] = [this.#offsets[this.#next], this.#offsets[this.#next + 1]]
@@ -108,7 +110,7 @@ export class FrameReader {
   }
 
   /**
-   * Decodes the request body and returns the complete request for the executor. Throws a BadRequest if it is invalid.
+   * Decodes the request body and builds a `Request` for the executor. Throws a BadRequest if the request is invalid.
    */
   request(head: RequestHead): Request {
     const session = this.#session
@@ -161,7 +163,7 @@ export function readerOf(message: Buffer): WireReader {
   return new WireReader(new Uint8Array(message.buffer, message.byteOffset, message.byteLength))
 }
 
-/** Reads a message with a single numeric field, using `read` to decode it. */
+/** Reads a message that has a single numeric field, and returns the field's value. `read` decodes that value. */
 function readSoleField(reader: WireReader, end: number, fieldTag: number, read: () => number): number {
   let number = 0
   reader.message(end, (tag) => {

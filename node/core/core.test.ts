@@ -14,7 +14,7 @@ function tick(core: Core, times: number): Effects[] {
   return Array.from({ length: times }, () => core.step({ type: 'tick' }))
 }
 
-/** Makes `core` miss some slots, and returns its sync request. */
+/** Tells `core` that slots it has never seen are chosen, and returns the sync request that it sends to catch up. */
 function triggerSyncRequest(core: Core): Extract<MessageBody, { type: 'syncRequest' }> {
   for (let n = 0; n < 20; n += 1) {
     core.step(
@@ -80,8 +80,8 @@ describe('Core', () => {
     const core = new Core(A, { ...EMPTY, config, recent: [{ slot: 3, decree }] })
     const credentials = { acceptedSlot: 1, acceptedBallot: NO_BALLOT, complete: 1 }
     const preVote: MessageBody = { type: 'preVote', nonce: 1, credentials }
-    // A removed node normally sends a pre-vote. If it knows that its removal has started, it sends its configuration
-    // instead. Test both messages.
+    // A node that is unaware of its removal sends pre-votes. A node that saw its removal start, but not finish, sends
+    // its configuration instead. Test both messages.
     const older: MessageBody = { type: 'config', config: { ...CONFIG, version: 4 } }
     for (const question of [preVote, older]) {
       expect(core.step(from(gone, '8'.padStart(16, '0'), question)).send).toMatchObject([
@@ -199,7 +199,7 @@ function electedCore(config = CONFIG): Core {
       }),
     )
   }
-  // Acknowledge the first heartbeat round, which the leader starts as soon as it wins the ballot.
+  // A new leader immediately starts its first heartbeat round. Let B acknowledge that round.
   core.step(
     from(B, A, {
       type: 'heartbeatAck',

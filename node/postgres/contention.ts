@@ -12,7 +12,7 @@ const LOCKED_BATCHES_MAX = 512
  */
 export class Contention {
   #span = LOCKED_BATCHES_MIN / 2
-  /** The number of upcoming batches that must still take the exclusive lock. */
+  /** How many more batches will take the exclusive lock before one tries to run without it. */
   #left = 0
 
   get isHigh(): boolean {

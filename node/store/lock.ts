@@ -39,7 +39,7 @@ export function isLockFile(name: string): boolean {
 
 /** A locked directory. */
 export interface Lock {
-  /** Whether the lock's file is still there. Without it, another process can lock the directory, too. */
+  /** Whether the lock file still exists. If someone deletes the file, the lock no longer keeps other processes out. */
   isHeld(): boolean
   /** Releases the lock. Idempotent. */
   unlock(): Promise<void>
@@ -116,8 +116,9 @@ export async function lockBySocket(
 }
 
 /**
- * Checks whether the process that owns a lock socket is alive. Only a refused connection or a missing file proves that
- * it is dead. Other errors, such as a full connection queue, can also occur while it is running.
+ * Checks whether a lock socket's owner is alive by connecting to the socket. The owner counts as dead only if the
+ * connection is refused or the file is missing. Other errors prove nothing: a live process may have a full connection
+ * queue, for example.
  */
 function isAlive(path: string): Promise<boolean> {
   return new Promise((resolve) => {

@@ -2,7 +2,7 @@ import { WatchBatchTag, WatchResponseTag } from '../../proto/gen/decree/v1/store
 import { encodedBy } from '../../proto/wire/encode.ts'
 import { WireReader } from '../../proto/wire/reader.ts'
 
-/** A `WatchBatch` without the id of its watch. */
+/** The contents of a `WatchBatch` message, except for the watch id, which `EncodedBatches.encodeFor` adds later. */
 export interface Batch {
   readonly revision: number
   /** Encoded `KeyChange` messages. */
@@ -28,7 +28,7 @@ export class EncodedBatches {
   readonly count: number
   /** The revision of the last batch. */
   readonly revision: number
-  /** Whether the last batch is incomplete, so that more parts of it will follow. */
+  /** Whether the last batch is incomplete. If so, its remaining parts will follow. */
   readonly more: boolean
   /** The encoded batches, each prefixed with its length. */
   readonly #encoded: Uint8Array
@@ -38,7 +38,10 @@ export class EncodedBatches {
    */
   #latest: { readonly ids: string; readonly encoded: Uint8Array } | null = null
 
-  /** Encodes the batches. The changes are copied, so that this object does not keep their decrees in memory. */
+  /**
+   * Encodes the batches into a new buffer. The changes are copied, because holding a reference to a change would keep
+   * its entire decree in memory.
+   */
   constructor(batches: readonly Batch[]) {
     this.count = batches.length
     this.revision = batches.at(-1)?.revision ?? 0

@@ -4,7 +4,7 @@ import type { MessageTable } from './message-table.ts'
 import type { NodeState } from './nodes.ts'
 import type { Spent } from './spent.ts'
 
-/** An action on the cluster, packed into an integer: the node, the kind and a parameter. */
+/** An action on the cluster. The action's node, kind and parameter are packed into a single integer. */
 export type Action = number
 
 const KINDS = ['deliver', 'persist', 'crash', 'stand', 'propose', 'tick', 'read', 'catchUp', 'collect'] as const

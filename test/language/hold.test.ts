@@ -6,15 +6,18 @@ import { Memory } from '../../lang/testing/memory.ts'
 import { fillToByteLimit, largestPrograms, nests } from './extremes.ts'
 
 /**
- * No call may block the main thread for longer than it takes to parse a list with this many tokens. That took about 30
- * ms on the machine where the limits were measured.
+ * To derive a time limit that suits this machine, the test parses a list with this many tokens. No call may block the
+ * main thread for longer than that parse takes. On the machine used for calibration, the parse took about 30 ms.
  */
 const REFERENCE_TOKENS = 1_000
 
 /** The maximum length of an error message. A message longer than one screen is not useful. */
 const MESSAGE_UNITS_MAX = 600
 
-/** The longest programs that are still parsed synchronously, built from constructs that are expensive to parse. */
+/**
+ * Worst cases for synchronous parsing. Each program repeats a construct that is expensive to parse, and is just short
+ * enough to be parsed on the main thread.
+ */
 const parsedSynchronously: readonly (readonly [string, string])[] = [
   ['statements', 'a=1;'.repeat(24)],
   ['a truncated sum', `a=${'1+'.repeat(48)}`],
@@ -39,7 +42,10 @@ const texts: readonly (readonly [string, string])[] = [
   ['a large string in a small program', fillToByteLimit('put "a" "', 'é', '"; put "b" 1;')],
 ]
 
-/** Returns the call's result, or undefined if it throws a language error. The error message must be short. */
+/**
+ * Returns the result of `call`. If `call` throws a LanguageError, asserts that the message is short and returns
+ * undefined.
+ */
 function tolerateLanguageError<T>(call: () => T): T | undefined {
   try {
     return call()
@@ -62,7 +68,10 @@ describe('no program text blocks the main thread for long', () => {
     boundMs = leastCpuMs(() => parseShape({ type: 'parse', shape }))
   })
 
-  /** Asserts that `call` stays within the CPU time limit on an empty program cache, and returns its result. */
+  /**
+   * Runs `call` with an empty program cache, and returns the result. Fails the test if the call exceeds the CPU time
+   * limit.
+   */
   function expectFast<T>(call: (cache: ProgramCache) => T): T | undefined {
     const act = () => tolerateLanguageError(() => call(new ProgramCache(8_000_000)))
     const result = act()

@@ -23,12 +23,12 @@ export interface Swarm {
   readonly manners: SimClientOptions
   /** Clients that watch for changes. */
   readonly watchers: readonly WatcherOptions[]
-  /** Whether any node keeps a history. */
+  /** Whether any node keeps a history of past values. */
   readonly hasHistory: boolean
   readonly faults: readonly { readonly fault: Fault; readonly everyMs: number }[]
   /**
-   * Whether the injected faults include adding and removing members. If so, the run also removes the leader once the
-   * cluster is idle.
+   * Whether the injected faults include adding and removing members. If so, the run also waits until the cluster is
+   * idle and then removes the leader from the membership.
    */
   readonly changesMembers: boolean
   /** Whether a minority stays down after fault injection ends, until the majority has finished all pending work. */
@@ -54,8 +54,8 @@ export function drawSwarm(random: Random, hasModules: boolean): Swarm {
 }
 
 /**
- * Returns settings for a busy cluster without faults. Targeted scenarios start from these settings, because random
- * faults would usually interrupt them.
+ * Returns settings for a busy cluster without faults. Targeted scenarios build on these settings, because random faults
+ * would usually disrupt the sequence of events that a scenario needs.
  */
 function withoutFaults(swarm: Swarm): Swarm {
   return {
@@ -91,8 +91,9 @@ function withReturningMember(swarm: Swarm): Swarm {
 }
 
 /**
- * A scenario in which lagging members receive whole snapshots from each other. Sessions expire quickly and leave
- * tombstones behind. Checkpoints would remove those tombstones, so the checkpoint thresholds are set very high.
+ * A scenario in which lagging members receive whole snapshots from each other while session tombstones are present. A
+ * short idle timeout makes sessions expire and leave tombstones. Very high checkpoint thresholds keep checkpoints from
+ * removing those tombstones.
  */
 function withAbsentMinority(swarm: Swarm): Swarm {
   const returns = withReturningMember(swarm)
@@ -184,8 +185,8 @@ function drawAny(random: Random, hasModules: boolean): Swarm {
   const syncBytesMax = random.pick([200, 4 * 1024 * 1024])
   const hasOutage = random.stream('outage').chance(0.2)
   const sessionIdleMs = random.pick([3_600_000, 3_600_000, 1_500])
-  // Some runs use a tiny batch size limit. Runs with modules need a slightly higher one, because an entire module must
-  // fit in one batch, as must the full list of tokens and grants.
+  // Some runs use a tiny batch size limit. Runs with modules need a slightly higher limit, because neither a module nor
+  // the list of tokens and grants can be split across batches.
   const batchBytesMax = random.pick([3.75 * 1024 * 1024, hasModules ? 1_200 : 700])
   const workStepMs = random.pick([0, random.stream('steps').pick([5, 5, 25])])
   const turnMs = workStepMs === 0 ? 0 : random.stream('turns').pick([0, 0, 0.5])

@@ -1,7 +1,9 @@
 import { type HighlightStyle, highlight } from '../../../lang/tools/highlight.ts'
 import type { OutputStream } from '../shared-options.ts'
 
-/** Whether the stream is a terminal with colours. Node also checks NO_COLOR, TERM=dumb and similar variables. */
+/**
+ * Whether the stream is a terminal that supports colours. Respects environment settings such as NO_COLOR and TERM=dumb.
+ */
 export function showsColours(output: OutputStream): boolean {
   return output.hasColors?.() ?? false
 }
@@ -17,7 +19,7 @@ export function colourProgram(text: string): string {
   return shown + text.slice(at)
 }
 
-/** Adds syntax highlighting to JSON. The input may be truncated, and may be much larger than any program. */
+/** Adds syntax highlighting to JSON. Also works on text that is truncated or very large. */
 export function colourJson(json: string): string {
   return json.replace(/"[^"\\]*(?:\\.[^"\\]*)*"?|[-+.\w]+/g, (token, at: number) => {
     if (!token.startsWith('"')) return paint(token, 'constant')

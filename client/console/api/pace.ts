@@ -1,7 +1,7 @@
 /**
  * The maximum pause between the requests of a long scan, in ms. To limit the load on the cluster, each pause normally
- * lasts as long as the previous request took. But a very slow request usually indicates network latency rather than
- * load, so a longer pause would not help.
+ * lasts as long as the previous request took. The pause is capped because a very slow request usually means that the
+ * network is slow, not that the cluster is busy.
  */
 const PAUSE_MS_MAX = 50
 

@@ -11,7 +11,7 @@ interface Change {
   readonly done: string
   /** The entry before the change. Null if the key did not exist, and undefined if the change cannot be undone. */
   readonly before: WholeEntry | null | undefined
-  /** The key's revision after the change, or null if it was deleted. */
+  /** The key's revision after the change, or null if the change deleted the key. */
   readonly revision: string | null
 }
 
@@ -23,8 +23,11 @@ export function recordChange(key: string, change: Change): void {
 }
 
 /**
- * Restores a key's previous value and expiry. The undo can itself be undone. `now` is the current entry. Returns false
- * without writing if the key has been modified since `revision`.
+ * Undoes a change by restoring the value and expiry from `before`. Remembers the current entry, `now`, so that the undo
+ * can itself be undone.
+ *
+ * `revision` is the key's revision just after the change. If the key has been modified since then, this function writes
+ * nothing and returns false.
  */
 async function undo(
   key: string,

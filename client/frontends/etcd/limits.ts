@@ -1,17 +1,19 @@
 /** Limits on etcd requests. Sizes are in bytes, times in ms. */
 export const LIMITS = {
   /**
-   * The maximum request size. It leaves room for the largest parameters that a Decree program accepts. etcd's own limit
-   * is 1.5 MiB.
+   * The maximum request size. It is higher than etcd's limit of 1.5 MiB, so that a request can carry as much data as a
+   * Decree program accepts in its parameters.
    */
   requestBytesMax: 3 * 1024 * 1024,
   /**
-   * The memory limit for a connection's requests and unread responses, in MB. New requests are rejected while it is
-   * exceeded. The limit is high because one range may contain many large values.
+   * How much memory a connection may use for requests and for responses that the client has not read yet, in MB. A
+   * connection that is over the limit has its new requests rejected. The limit is high because a single range request
+   * may return many large values.
    */
   connectionMbMax: 256,
   /**
-   * The maximum number of concurrent gRPC calls on one connection. Each client that waits for a lock keeps a call open.
+   * The maximum number of concurrent gRPC calls on one connection. The limit is high because every client that is
+   * waiting for a lock keeps a call open.
    */
   callsMax: 10_000,
   /**
