@@ -9,7 +9,7 @@ import { unary } from '../session/unary.ts'
 
 /** The addresses and credentials with which admin operations connect to a cluster. */
 export interface ClusterAccess {
-  /** `host:port` of the seed nodes, from which the remaining nodes are discovered. */
+  /** The `host:port` addresses of the nodes to contact first. These seed nodes report the addresses of the others. */
   readonly servers: readonly string[]
   readonly credentials: ChannelCredentials
   /** When this signal fires, all requests fail immediately, as if no server were reachable. */

@@ -114,7 +114,7 @@ test.each([undefined, 600_000])(
   'deleting an owner in a batch of changes deletes its keys (ttlMs %s)',
   async (ttlMs) => {
     await fill()
-    // The first call is written alone, and the other two are batched into the next write.
+    // The client sends the first change on its own, and then sends the other two as one batch.
     await Promise.all([db.change('o', () => 1), db.change('o', () => null), db.change('o', () => 2, { ttlMs })])
     expect(await db.getMany(['o', 'a', 'b'])).toEqual(new Map([['o', 2]]))
   },

@@ -5,8 +5,8 @@ import type { Watches } from './watches.ts'
 import type { Watching } from './watching.ts'
 
 /**
- * Starts a watch. The first iterator consumes it, and each additional iterator starts a new watch at the same revision.
- * Errors for invalid arguments are thrown during iteration.
+ * Starts a watch, and returns an iterable of its batches. Iterating again starts a new watch from the original starting
+ * revision. If an argument is invalid, the error is thrown by the iterator rather than by this function.
  */
 export function iterate(watches: Watches, prefix: string, options: WatchOptions): AsyncIterable<WatchBatch> {
   try {

@@ -20,8 +20,8 @@ export function writeValue(write: (writer: ValueWriter) => void): WireValue {
 let idle: ValueWriter | undefined
 
 /**
- * Encodes a well-formed string. The encoded size is known in advance, so the string is written directly to the result
- * buffer, bypassing `ValueWriter`.
+ * Encodes a string, which must not contain lone surrogates. The encoded size is known in advance, so this function
+ * skips `ValueWriter` and writes directly to the result buffer.
  */
 export function stringValue(text: string): WireValue {
   const length = Buffer.byteLength(text)
@@ -134,7 +134,9 @@ export class ValueWriter extends Output {
   }
 }
 
-/** Writes a non-negative safe integer at `from` and returns the position after it. */
+/**
+ * Writes `value` as a varint at offset `from`, and returns the end offset. `value` must be a non-negative safe integer.
+ */
 function putVarint(bytes: Buffer, from: number, value: number): number {
   let at = from
   let rest = value
@@ -150,7 +152,7 @@ function varintBytes(length: number): number {
 /** The maximum size of a one-byte tag followed by a 53-bit varint. */
 const TAGGED_BYTES_MAX = 9
 /**
- * The maximum length, in code units, of a string that is encoded in a JavaScript loop. For such short strings, the loop
- * is faster than Node's native encoder, and the UTF-8 length always fits in a one-byte varint.
+ * Strings of up to this many UTF-16 code units are encoded in JavaScript, which is faster for short strings than
+ * calling the native encoder. The limit also guarantees that the UTF-8 length fits in a one-byte varint.
  */
 const LOOP_UNITS_MAX = 42

@@ -27,7 +27,10 @@ export interface ExportedProgram extends Signature {
   readonly doc: string
   /** Whether the program or any of its callees contains a write. */
   readonly canWrite: boolean
-  /** The source of a module that contains only this program and its helpers. Every token keeps its line and column. */
+  /**
+   * The module's source, stripped down to this program and its helpers. Each remaining token has the same line and
+   * column as in the original source.
+   */
   readonly text: string
 }
 
@@ -75,8 +78,9 @@ function extract(entry: CheckedProgram, source: ModuleSource): ExportedProgram {
 const HEADER: TokenRange = [0, 2]
 
 /**
- * Returns a declaration's token range. Only the entry point keeps its `export` keyword. For any other exported program,
- * the range starts after that keyword.
+ * Returns the range of a declaration's tokens to copy when one program is extracted from a module. `isEntry` is true
+ * for the program being extracted. That program must be the only export, so the ranges of the other programs omit the
+ * `export` keyword.
  */
 function rangeOf({ at, end, isExported }: Declaration, isEntry: boolean): TokenRange {
   return [isExported && !isEntry ? at + 1 : at, end]

@@ -1,14 +1,17 @@
 import { limits } from '../limits.ts'
 import type { Value } from '../value.ts'
 
-/** Collects the warnings of one execution. They report probable mistakes that can be detected only at run time. */
+/** Collects warnings while a program runs. The warnings point out probable mistakes that the compiler cannot detect. */
 export class RunNotes {
-  /** The messages, keyed by token number. They never contain user data. Undefined if there are no notes. */
+  /**
+   * Maps a source position (a token index) to its warning. Undefined until the first warning is added. Warnings never
+   * contain user data.
+   */
   found: Map<number, string> | undefined = undefined
   /**
-   * The results of concatenations with null, such as `"user/" + null`. An unrelated string with the same text also
-   * matches, which is acceptable for a warning. Unlike the `NullJoins` tracker, this set adds no overhead to programs
-   * that never concatenate null.
+   * The strings that were built with a null operand, such as `"user/" + null`. Strings are looked up by content, so an
+   * unrelated string with the same content can trigger a false warning. We accept that because this set, unlike the
+   * `NullJoins` tracker, costs nothing until a program actually concatenates a string with null.
    */
   #builtFromNull: Set<Value> | undefined = undefined
 
@@ -18,8 +21,8 @@ export class RunNotes {
   }
 
   /**
-   * Call this after computing `sum = left + right`. Remembers a string result if either operand is null or was itself
-   * built by adding null.
+   * Tracks strings that have a null part, so that `usedAsKey` can warn about them. Call this after computing `sum =
+   * left + right`. The sum is tracked if either operand is null or is itself a tracked string.
    */
   recordAddition(left: Value, right: Value, sum: Value): void {
     if (typeof sum !== 'string' || sum === '' || sum.length > limits.keyBytesMax) return
@@ -30,8 +33,8 @@ export class RunNotes {
   }
 
   /**
-   * Call this when a computed string is used as a key or prefix. Adds a warning if the string was built by
-   * concatenating null. Returns `key` unchanged.
+   * Adds a warning if a part of `key` was null, as in `"user/" + null`. Call this whenever a computed string is used as
+   * a key or prefix. Returns `key` unchanged.
    */
   usedAsKey(key: string, at: number): string {
     if (this.#builtFromNull?.has(key)) {

@@ -4,7 +4,7 @@ import { Intake, requestUnits } from './intake.ts'
 
 const until = (condition: () => void) => vi.waitFor(condition, { timeout: 50_000, interval: 2 })
 
-/** Counts turns of the event loop until it is stopped. */
+/** Counts event loop turns until `stop` is called. */
 function countTurns(): { readonly now: () => number; readonly stop: () => void } {
   let turns = 0
   let isStopped = false

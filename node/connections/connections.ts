@@ -15,7 +15,7 @@ import { detectProtocol } from './opening.ts'
 import { type ListenerTlsOptions, SecureListener, type Serve } from './secure-listener.ts'
 import { TaskQueue } from './task-queue.ts'
 
-/** Interval in ms at which connections are checked for incoming data. */
+/** The interval in ms at which the server checks whether each connection needs a keepalive and is still trusted. */
 const ACTIVITY_CHECK_MS = 500
 
 /**
@@ -33,9 +33,12 @@ const CLIENT_METHODS: ReadonlySet<string> = new Set([
 ])
 
 /**
- * Takes over connection management for `server`, replacing the Node.js defaults that grpc-js would use. Limits the
- * number of connections, how many are handled per event loop turn, how long they may be idle, and how much data may be
- * in flight. Must be called before the server listens.
+ * Takes over connection management for `server`, replacing the Node.js defaults that grpc-js would use. Must be called
+ * before the server listens. Enforces limits on:
+ * - the number of open connections
+ * - the number of connections handled per event loop turn
+ * - idle time
+ * - the amount of data in flight
  *
  * `onFull` is called when `clientsMax` is reached and new clients are rejected. `protection` is null if TLS is
  * disabled. Returns a function that reports the current number of clients.
@@ -98,8 +101,8 @@ interface IncomingCall {
   serve(): void
   refuse(why: Status): void
   /**
-   * Registers a callback that runs when the service starts to respond. It does not run if the service rejects the call
-   * by sending only a status.
+   * Calls `accepted` when the service starts to respond. A rejection that consists only of a gRPC status does not count
+   * as a response.
    */
   onAccepted(accepted: () => void): void
 }
@@ -165,8 +168,8 @@ function watchSession(session: ServerHttp2Session, tcpSocket: Socket, open: Set<
 }
 
 /**
- * Returns a grpc-js interceptor that passes each call to `route`, which serves or rejects it. A handler starts only
- * when it receives the call's metadata, so the interceptor delays a call by holding back the metadata.
+ * Returns a grpc-js interceptor that lets `route` decide whether and when each call is served. grpc-js starts a handler
+ * only once the call's metadata is delivered, so the interceptor holds the metadata back until the call may proceed.
  */
 function routingInterceptor(tcpSockets: ReadonlyMap<string, Socket>, limits: Limits): ServerInterceptor {
   return ({ path }, call) => {

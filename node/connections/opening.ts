@@ -1,7 +1,7 @@
 import type { Socket } from 'node:net'
 import { OPENINGS } from '../../proto/transport/http2/frames.ts'
 
-/** How long a new connection may take to send its first bytes, in ms. */
+/** A new connection is closed unless it sends enough data to identify its protocol within this many ms. */
 const OPENING_MS_MAX = 10_000
 
 /** The first byte of a TLS handshake record. No plain HTTP/2 connection starts with it. */

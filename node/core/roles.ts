@@ -4,7 +4,7 @@ import type { NodeId } from './types.ts'
 
 /** Number of failed elections after which the timeouts start to back off exponentially. */
 const ELECTIONS_BEFORE_BACKOFF = 3
-/** Maximum number of times that the timeouts double. */
+/** During backoff, each failed election doubles the timeouts. They stop growing after this many doublings. */
 const DOUBLINGS_MAX = 4
 
 /**
@@ -16,8 +16,8 @@ export function backoffFactor({ state }: Step): number {
 }
 
 /**
- * Records contact from a leader, or from a candidate that this node has promised to support. The caller has checked
- * that no higher ballot is known.
+ * Records contact from a leader, or from a candidate that this node has promised to support. Call this only if the node
+ * knows of no ballot higher than the sender's.
  */
 export function recordLeaderContact(step: Step, leader: NodeId): void {
   const { state } = step

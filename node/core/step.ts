@@ -29,16 +29,16 @@ export class Step {
   }
 
   /**
-   * Sends a message without waiting for the disk. The message must not depend on any write from this or an earlier
-   * step.
+   * Sends a message without waiting for the disk. If the message depends on a write that may not be durable yet, even a
+   * write from an earlier step, use `sendWhenDurable` instead.
    */
   send(to: NodeId, body: MessageBody): void {
     this.#post(this.#send, to, body)
   }
 
   /**
-   * Sends a message once all writes so far, including this step's, are durable. The recipient may be this node itself,
-   * for example for its own vote.
+   * Sends a message once the writes of this step and all earlier steps are durable. A node may send a message to
+   * itself. For example, that is how a leader votes for its own proposal.
    */
   sendWhenDurable(to: NodeId, body: MessageBody): void {
     this.#post(this.#afterDurable, to, body)

@@ -101,7 +101,10 @@ function linkTo(
   return {
     /** Sends a message on the stream for its traffic class. Throws if the message is too large; see `encodeFrame`. */
     send: (message: PeerMessage): void => streams[trafficOf(message)].send(encodeFrame(message)),
-    /** Called when the peer connects to this node. Streams that are waiting to reconnect retry immediately. */
+    /**
+     * Reconnects any broken stream without waiting for its retry delay. Called when the peer connects to this node,
+     * which shows that the peer is up.
+     */
     retry: (): void => {
       streams.liveness.retry()
       streams.bulk.retry()

@@ -2,8 +2,9 @@ import type { Connection } from './connection.ts'
 import type { Connector } from './connector.ts'
 
 /**
- * Manages a database connection that is opened on demand and reopened when it becomes unusable. Each instance serves
- * one component of an engine. Pass `connection` to start with an existing connection.
+ * Manages a database connection that is opened on demand and reopened when it becomes unusable. Instances are not
+ * shared: each component that queries the database creates its own. Pass `connection` to start with an existing
+ * connection.
  */
 export function lazyConnection(connector: Connector, mayWrite: boolean, connection: Connection | null = null) {
   let held = connection

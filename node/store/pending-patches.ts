@@ -90,7 +90,7 @@ export class PendingPatches {
     }
   }
 
-  /** Merges the patch's next row. Returns false if no rows were left. */
+  /** Merges the patch's next row and returns true, or returns false if the patch is already fully merged. */
   #mergeNext(pending: Pending): boolean {
     const entry = pending.entries.next()
     if (entry.done !== true) {

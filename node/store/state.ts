@@ -11,31 +11,31 @@ import type { LogPosition } from './wal/log.ts'
 /** The base format version of the store. It covers the tables, their records and the log. */
 export const STORE_FORMAT = 4
 /**
- * The format of a store that has ever held an expiring entry. Older releases must not open it, because they would keep
- * such entries forever.
+ * Storing an expiring entry permanently upgrades a store to this format. The upgrade locks out older releases, which
+ * would keep the entry forever.
  */
 const EXPIRING_FORMAT = 5
 /**
- * The format of a store that has ever held an access token. Older releases must not open it, because they would serve
- * unauthenticated clients.
+ * Storing an access token permanently upgrades a store to this format. The upgrade locks out older releases, which
+ * would serve unauthenticated clients.
  */
 const SECURED_FORMAT = 6
 /**
- * The format of a store that has ever held an entry with `created` or `owner`. Older releases must not open it, because
- * they would lose these fields.
+ * Storing an entry with a `created` or `owner` field permanently upgrades a store to this format. The upgrade locks out
+ * older releases, which would lose these fields.
  */
 const TRACKED_FORMAT = 7
 /**
- * The format of a store that has ever held a module or a grant to call a stored program. Older releases must not open
- * it, because they would drop the grants.
+ * Storing a module, or a grant to call one of its programs, permanently upgrades a store to this format. The upgrade
+ * locks out older releases, which would drop the grants.
  */
 const MODULES_FORMAT = 8
 /** The newest store format that this release can read. */
 export const LATEST_STORE_FORMAT = MODULES_FORMAT
 
 /**
- * All persistent state other than the entries, sessions and decrees. It is stored as a single record, which each
- * checkpoint writes last.
+ * The record that holds all persistent state other than entries, sessions and decrees. Writing this record is the final
+ * step of each checkpoint.
  */
 export interface NodeState
   extends Omit<Restored, 'accepted' | 'recent'>,
@@ -105,7 +105,8 @@ function formatOf({ expires, isSecured, isTracked, hasModules }: NodeState): num
 /**
  * Reads the node's state record from a snapshot. Returns the empty state if there is no record.
  *
- * Throws a StoreError `newer_format` if a newer release wrote the record, or an Error if it is unreadable.
+ * If the record's format is too new, throws a StoreError with the code `newer_format`. If the record is malformed,
+ * throws a plain Error.
  */
 export function readState(
   snapshot: Snapshot,

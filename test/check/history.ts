@@ -208,8 +208,8 @@ class Pairing {
   }
 
   /**
-   * Checks two conditions that the checkers rely on: no key is used as both a list and a register, and each element
-   * uniquely identifies its append.
+   * Enforces two rules that the checkers rely on: no key is used as both a list and a register, and no value is
+   * appended to the same list twice.
    */
   #register(op: MicroOperation, line: number): void {
     const [kind, key] = op

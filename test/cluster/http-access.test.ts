@@ -6,7 +6,7 @@ import { caller, eventsOf, type HttpCluster, startHttpCluster } from '../support
 import { statusOf } from '../support/status.ts'
 import { waitFor } from '../support/wait.ts'
 
-/** A valid request for every route. */
+/** One valid request per route. */
 const REQUESTS: readonly (readonly [string, string, object?])[] = [
   ['GET', '/v1/kv/shop%2Fa'],
   ['PUT', '/v1/kv/shop%2Fa', { a: 1 }],

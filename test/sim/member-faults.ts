@@ -60,9 +60,9 @@ export function removeLeader(world: World): Machine | null {
 }
 
 /**
- * Crashes a new node before it learns that it has become a member, and removes it from the cluster. While it is down,
- * every other member is wiped and rejoins under a new id, so the node finds only unknown peers when it restarts. This
- * fault is injected only once.
+ * Makes a node restart into a cluster in which it knows nobody. A joining node crashes before learning that it has
+ * become a member, and is then removed from the cluster. Before that node restarts, all the original members are wiped
+ * and rejoin under new ids. This fault is injected only once.
  */
 export const LOST_ON_JOINING: Fault = {
   name: 'member lost on joining',

@@ -3,7 +3,7 @@ import type { Random } from '../support/random.ts'
 import { CallSequencer } from './call-sequencer.ts'
 import type { Workload, WorkloadCall } from './workload.ts'
 
-/** The number of active callers. Only the callers that requested the lock most recently keep making calls. */
+/** The maximum number of active callers. When a new caller exceeds the limit, the oldest caller stops making calls. */
 const RECENT = 6
 
 /** A caller that has joined the lock's wait queue. */
@@ -16,14 +16,16 @@ interface Caller {
 /** A caller that was seen to hold the lock. */
 interface Holder {
   readonly token: number
-  /** The event sequence number at which the caller was seen holding the lock. */
+  /** When the caller was seen holding the lock, on the logical clock `CallSequencer.now`. */
   readonly seenAt: number
 }
 
 /**
  * Tests callers that compete for one lock. Each caller waits for the lock, renews it and writes while holding it. The
  * caller then either releases the lock or dies. Callers keep going after they lose the lock, as a paused process would.
- * Once a caller has held the lock or written, no caller with a lower fencing token may do so.
+ *
+ * The workload checks that fencing tokens never decrease from one lock holder to the next, or from one write to the
+ * next.
  */
 export function locksWorkload(): Workload {
   const recent: Caller[] = []

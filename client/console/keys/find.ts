@@ -18,14 +18,14 @@ export interface Search {
   readonly prefix: string
   /** The substring to search for in keys, ignoring case. If empty, all keys with the prefix match. */
   readonly text: string
-  /** The character that terminates a folder name. Empty disables folders. */
+  /** The character that ends a folder name. If this is the empty string, keys are not grouped into folders. */
   readonly separator: string
   readonly foldersOnly?: boolean
 }
 
 /**
- * The position at which a search resumes. `after` is a full key (exclusive). `from` is relative to the search prefix
- * (inclusive).
+ * The position at which a search resumes. The search continues with the keys that satisfy `key > after` and `key >=
+ * prefix + from`. A null bound is ignored.
  */
 export interface SearchCursor {
   readonly after: string | null

@@ -18,7 +18,8 @@ export function lostChanges(body: Block, { scope, variables, suspect }: Context)
     const { name, steps, at } = change.assignment
     if (reported.has(name)) continue
     const uses = flow.uses.get(name) ?? []
-    // Do not warn about a local counter that is used elsewhere, even if its last increment is never read.
+    // It is normal for the last update of a local counter (`n = 0; … n += 1`) to go unread. Warn only if the program
+    // never reads the counter at all.
     if (steps.length === 0 && uses.length > 0 && sourceOf(change)?.type === 'literal') continue
     const observes = ({ from, to }: Use) => from < at && at <= to
     if (!uses.some(observes)) {
@@ -63,8 +64,8 @@ function sourceOf({ origin }: Change): Expression | undefined {
 }
 
 /**
- * Whether the assignment adjusts a field of a value read from the store, as in `u = get k; u.n += 1`. Returns false if
- * it simply overwrites the field or accumulates a total in a loop, because both are normal ways to build a result.
+ * Whether the assignment adjusts a field of a value read from the store, as in `u = get k; u.n += 1`. Plain overwrites
+ * (`u.n = 1`) and updates repeated in a loop do not count, because programs often use them to build a result.
  */
 function isUpdateOfStoredField(change: Change): boolean {
   const { name, steps, operator, value } = change.assignment
