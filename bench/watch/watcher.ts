@@ -72,7 +72,7 @@ function formatEntry(entry: Entry | undefined): string {
   return entry === undefined ? 'absent' : `${entry.value} (version ${entry.version}, revision ${entry.revision})`
 }
 
-/** Watches and copies the keys under a prefix until `lastKey` appears. */
+/** Uses a watch to maintain a local copy of the keys under a prefix. Stops once the copy contains `lastKey`. */
 export class Watcher {
   readonly prefix: string
   /** The local copy of the watched keys. Its batch counts exclude the initial batch, which contains all entries. */
@@ -97,8 +97,8 @@ export class Watcher {
   }
 
   /**
-   * Returns the longest wait for a batch so far in ms, including the current wait. Returns 0 if this watcher interrupts
-   * its watch on purpose.
+   * Returns the longest time, in ms, that this watcher has waited for a batch. The current wait counts too. Returns 0
+   * if this watcher interrupts its watch on purpose.
    */
   silenceMs(): number {
     return this.#pauseRandom === null ? Math.max(this.#silenceMs, performance.now() - this.#lastBatchMs) : 0

@@ -7,7 +7,9 @@ import { fetchStatusAwaitingLeader } from './leader-client.ts'
 import { changeOf, changeText } from './member-list.ts'
 import { listText } from './words.ts'
 
-/** Delay between the two status samples, in ms. It gives a node that is only briefly lagging time to catch up. */
+/**
+ * `readyToStop` fetches the cluster's status twice, this many ms apart, so that a slightly lagging node can catch up.
+ */
 const SAMPLE_INTERVAL_MS = 1_000
 
 /** Whether the cluster would stay available if a given member stopped now. */
@@ -48,8 +50,8 @@ export function describeStopRisk(view: View, address: string): string | null {
 
   const others = runningMembers(view).filter((node) => node.address !== address)
   const current = others.filter(({ complete }) => complete >= highestApplied(before))
-  // The remaining nodes can elect a leader only if one of them reaches a majority. For each up-to-date node, count the
-  // up-to-date nodes it is in contact with, including itself.
+  // The remaining nodes can elect a leader only if one of them is in contact with a majority of the members. Count each
+  // node's contacts, including the node itself. Ignore nodes that are not up to date.
   const heard = current.map((node) => current.filter((peer) => peer === node || !isSilent(node, peer)).length)
   if (2 * Math.max(0, ...heard) > members.length) return null
   const away = addresses.filter((each) => each !== address && !others.some((node) => node.address === each))

@@ -15,7 +15,10 @@ export function widthOf(line: string): number {
   return ruler.getCursorPos().cols
 }
 
-/** Truncates a line to at most `columns`, marking the cut with an ellipsis. The line must not contain colour codes. */
+/**
+ * Truncates a line to fit in the given number of terminal columns, and marks the cut with an ellipsis. The line must
+ * not contain colour codes.
+ */
 export function truncate(line: string, columns: number): string {
   let kept = ''
   let width = 0

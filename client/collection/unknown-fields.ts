@@ -1,10 +1,11 @@
 import { encodeValue, type Input, isPlain, type Value } from '../value.ts'
 
 /**
- * Returns the new value `next`, plus any fields of the old value `stored` that the schema does not define.
+ * Preserves unknown fields, meaning those that the schema does not define. Returns the new value `next`, plus the
+ * unknown fields of the old value `stored`.
  *
- * `known` is the result of decoding and re-encoding `stored` with the schema, which drops the unknown fields. If a
- * field is in `known` but not in `next`, the caller removed it on purpose, so it is not restored.
+ * `known` is `stored` after a round trip through the schema, so it has no unknown fields. If a field is in `known` but
+ * not in `next`, the caller removed it on purpose, so it is not restored.
  */
 export function withUnknownFields(stored: Value | undefined, known: Input | undefined, next: Input): Input {
   if (Array.isArray(stored) && Array.isArray(known) && Array.isArray(next)) return mergeLists(stored, known, next)

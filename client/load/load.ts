@@ -13,7 +13,9 @@ import type { Item } from './part.ts'
 import { openProgress } from './progress-entry.ts'
 import { openWriter } from './writer.ts'
 
-/** Bulk-loads entries, with a few hundred per transaction and a few transactions in flight. See `Database.load`. */
+/**
+ * Implements `Database.load`. Each transaction writes a few hundred entries, and a few transactions run concurrently.
+ */
 export async function load(
   ask: SendProgram,
   entries: LoadEntries,
@@ -78,8 +80,8 @@ export async function load(
     await progress?.close()
     return writer.progress
   } catch (error) {
-    // Close the source without waiting, so that a blocked generator cannot delay throwing `error`. Ignore any failure
-    // to close, because it would arrive too late to report.
+    // Do not wait for the source to close, because a blocked generator would keep us from throwing `error`. If closing
+    // fails, we may already have thrown, so ignore that failure.
     source.close().catch(() => undefined)
     await writer.drain()
     throw error
@@ -93,9 +95,10 @@ function cancelled(signal: AbortSignal): DecreeError {
 }
 
 /**
- * Wraps the entries in an iterator. `next` returns a promise only if the source is asynchronous, because awaiting each
- * element of a plain list would cost more than reading it. When `stop` fires, a pending `next` rejects with the abort
- * reason. `close` notifies a generator that no more entries are needed.
+ * Returns an iterator over `entries`, with two methods:
+ * - `next` reads one entry. It returns a promise only if `entries` is asynchronous, because awaiting an array element
+ *   would cost more than reading it. If `stop` is aborted, the promise rejects with the abort reason.
+ * - `close` ends the iteration early, so that `entries` can release its resources.
  */
 function sourceOf(entries: LoadEntries, stop: AbortSignal) {
   const source = Object(entries) as Partial<AsyncIterable<LoadEntry> & Iterable<LoadEntry>>

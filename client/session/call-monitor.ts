@@ -25,7 +25,7 @@ export function createCallMonitor(
    * recovered.
    */
   let homeAtMs = Number.NEGATIVE_INFINITY
-  /** The sequence number of the call that was last used to probe the preferred server. */
+  /** The sequence number of the last probe to the preferred server. It identifies the response to that probe. */
   let homeNumber = 0
   let isClosed = false
 
@@ -137,8 +137,8 @@ export function isSilent(call: SessionCall, now: number): boolean {
 }
 
 /**
- * Returns how much to extend the silence timeout for a large request. The extension is needed because a server reports
- * its progress only twice a second during an upload.
+ * Returns the extra time that a server may stay silent if the request is large. While receiving such a request, even a
+ * healthy server is mostly silent, because it sends only two progress reports a second.
  */
 function uploadGraceMs({ bytes }: SessionCall): number {
   return bytes < LIMITS.largeBytes ? 0 : LIMITS.takingInMs

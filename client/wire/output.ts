@@ -20,7 +20,7 @@ export class Output {
     this.length += source.length
   }
 
-  /** Copies a range within the buffer. `to` must not be inside the range. */
+  /** Copies the bytes in the range [`start`, `end`) to offset `to`. That offset must be outside the range. */
   move(start: number, end: number, to: number): void {
     if (end - start > LOOP_BYTES_MAX) {
       this.bytes.copyWithin(to, start, end)
@@ -33,7 +33,9 @@ export class Output {
     for (; at < end; at++) bytes[at - start + to] = bytes[at] ?? 0
   }
 
-  /** Returns a copy of the contents. A short copy comes from Node's shared buffer pool, as with `Buffer.from`. */
+  /**
+   * Returns a copy of the contents. Like `Buffer.from`, this method allocates small buffers from Node's shared pool.
+   */
   copy(): Buffer {
     const { bytes, length } = this
     const copy = Buffer.allocUnsafe(length)

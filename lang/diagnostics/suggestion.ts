@@ -24,8 +24,8 @@ export function nearestName(name: string, known: Iterable<string>, editsMax = DI
 }
 
 /**
- * Returns the number of insertions, deletions, substitutions and adjacent swaps needed to turn `a` into `b`. If the
- * distance exceeds `most`, returns some number greater than `most`.
+ * Returns the minimum number of edits that turn `a` into `b`. An edit inserts, deletes or replaces a character, or
+ * swaps two adjacent characters. If more than `most` edits are needed, returns some number greater than `most`.
  */
 function editDistance(a: string, b: string, most: number): number {
   if (Math.abs(a.length - b.length) > most) return most + 1

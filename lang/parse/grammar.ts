@@ -17,7 +17,7 @@ declare module 'ohm-js' {
  * `Scanned.shape`). This grammar extends the language's grammar in two ways: it accepts the placeholders, and it treats
  * `SEPARATOR` as whitespace.
  *
- * The precompiled grammar is used if available, which saves about 170 ms of CPU time at startup.
+ * The build precompiles this grammar into `GRAMMAR_RECIPE`, to save about 170 ms of CPU time at startup.
  */
 export const shapeGrammar = GRAMMAR_RECIPE === undefined ? readGrammars() : ohm.makeRecipe(JSON.parse(GRAMMAR_RECIPE))
 

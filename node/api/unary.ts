@@ -16,9 +16,10 @@ export function limitRequestSize<M, D extends { readonly requestDeserialize: (me
 }
 
 /**
- * Decodes the message of a unary call with `read` and passes the result to `act`. A large message first waits in the
- * `intake` queue. `read` receives a reader and the message's end offset. If `read` throws an Error, the call fails with
- * INVALID_ARGUMENT and the error's message.
+ * Decodes the request of a unary call and passes it to `act`. A large request first waits in the `intake` queue.
+ *
+ * `read` does the decoding, given a reader and the offset at which the request ends. If `read` throws an Error, the
+ * call fails with INVALID_ARGUMENT and the error's text.
  */
 export function receiveMessage<M, T>(
   message: Buffer,

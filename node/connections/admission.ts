@@ -7,7 +7,7 @@ import { LIMITS } from '../shared/limits.ts'
  */
 const REJECTION_GRACE_MS = 1_000
 
-/** The fraction of the connection capacity that must become free before the `onFull` callback can fire again. */
+/** After `onFull` fires, it cannot fire again until more than this fraction of the connection capacity is free. */
 const REARM_FREE_FRACTION = 0.1
 
 /**
@@ -21,7 +21,10 @@ export class Admission {
   readonly #refused = new Set<Socket>()
   #isFull = false
 
-  /** `onFull` is called when the limit is reached and clients are rejected. */
+  /**
+   * `onFull` is called for the first connection that exceeds `clientsMax`. It is not called again until the number of
+   * clients has dropped (see `REARM_FREE_FRACTION`).
+   */
   constructor(clientsMax: number, onFull: () => void) {
     this.#clientsMax = clientsMax
     this.#onFull = onFull

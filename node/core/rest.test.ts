@@ -6,8 +6,8 @@ import { copyState } from './testing/copy-state.ts'
 import { World } from './testing/world.ts'
 
 /**
- * Creates a three-node cluster with an elected leader. `pass` ticks every node once and then delivers all messages, or
- * drops them if `isCut` is true.
+ * Creates a three-node cluster with an elected leader. The returned `pass` function advances every node by one tick and
+ * then delivers all messages. `pass(true)` drops the messages instead.
  */
 function cluster(options: Partial<CoreOptions> = {}) {
   const world = new World(3, options, 10, RULES)

@@ -1,7 +1,7 @@
 import { type Failure, failed, type Result } from './requests.ts'
 import { withoutNotes } from './results.ts'
 
-/** The details of a failure that the caller was not allowed to see. */
+/** A log entry for a failed program. It contains the details that were hidden from the caller. */
 export interface RedactedFailure extends Pick<Failure, 'code'> {
   /** The id included in the caller's error message, so that an operator can find this log entry. */
   readonly id: string
@@ -47,7 +47,7 @@ export class Redactor {
 }
 
 /**
- * After this many failures have been logged in one second, duplicates are skipped for the rest of that second. A
- * duplicate has the same program, line and error code as a logged failure. This stops a caller from flooding the log.
+ * This limit stops a caller from flooding the log. After this many failures have been logged in one second, duplicates
+ * are skipped for the rest of that second. A duplicate has the same program, line and error code as a logged failure.
  */
 const LOGGED_PER_SECOND = 20

@@ -16,8 +16,9 @@ const LEVELS: Readonly<Record<string, string>> = {
 }
 
 /**
- * Reads settings from the environment variables of DKV, another key-value store, so that its users can reuse their
- * configuration for Decree. Returns null if the variables are not set. Throws a `UsageError` if they are invalid.
+ * Reads settings from the `DKV_*` environment variables. DKV is another key-value store, and supporting its variables
+ * lets users keep their configuration when they switch to Decree. Returns null if neither `DKV_CLUSTER` nor
+ * `DKV_NODE_ID` is set. Throws a `UsageError` if the variables are invalid.
  */
 export function readDkvVariables(
   environment: Environment,

@@ -11,7 +11,10 @@ export interface Source {
   readonly texts: (name: SettingName) => readonly string[] | undefined
 }
 
-/** The value of a variable. An empty one counts as unset, because some environments cannot remove a variable. */
+/**
+ * Returns the value of an environment variable. An empty variable counts as unset, because some platforms offer no way
+ * to remove a variable.
+ */
 export function variableIn(environment: Environment, name: string): string | undefined {
   return environment[name] === '' ? undefined : environment[name]
 }

@@ -1,9 +1,9 @@
 /**
  * The real timer functions, saved so that in-process nodes keep running while a test uses fake timers.
  *
- * Messages need no delay, so they always use the real `setImmediate`. Each timeout starts both a real timer and a fake
- * timer, and the first one to fire runs the callback. A test can therefore still trigger a timeout by advancing the
- * fake clock.
+ * Work that needs no delay, such as delivering a message, always uses the real `setImmediate`. Each timeout starts both
+ * a real timer and a fake timer, and the first one to fire runs the callback. A test can therefore still trigger a
+ * timeout by advancing the fake clock.
  */
 
 const real = { setTimeout, clearTimeout, now: performance.now.bind(performance) }
@@ -13,7 +13,7 @@ const immediate = setImmediate
 
 export { immediate as setImmediate }
 
-/** Resolves in a later turn of the event loop, so that other work is done in between. */
+/** Yields to the event loop, so that other callbacks can run before the returned promise resolves. */
 export function nextTurn(): Promise<void> {
   return new Promise((resolve) => {
     immediate(resolve)

@@ -173,8 +173,8 @@ describe('a store in PostgreSQL', () => {
       await stranger.query('BEGIN ISOLATION LEVEL SERIALIZABLE')
       await stranger.query('SELECT pg_current_xact_id()')
       const { revision } = await db!.put('k', 0)
-      // Reads must report a revision later than the write, even though another database has an open transaction.
-      // Otherwise a new watch would start too early and replay old changes.
+      // The revision that reads report must advance past the revision of the `put`, even though another database has an
+      // open transaction. Otherwise a new watch would start too early and replay old changes.
       await waitFor('the revision', async () => {
         const read = await other!.run('return 1;')
         return read.status === 'committed' && read.revision > revision
@@ -203,8 +203,8 @@ describe('a store in PostgreSQL', () => {
 
   describe('transact, while an older transaction on the store is still open,', () => {
     /**
-     * Creates a store with the accounts `a` and `c`, and then leaves a SQL transaction open. Reads report the revision
-     * up to which all transactions have finished, so the open transaction keeps that revision from advancing.
+     * Creates a store with the accounts `a` and `c`, and then leaves a SQL transaction open. Each read reports the
+     * revision up to which all transactions have finished, so the reported revision stops advancing.
      */
     async function openStalledStore(): Promise<Database> {
       const [db] = await connections(1)
@@ -212,7 +212,7 @@ describe('a store in PostgreSQL', () => {
       await older.connect()
       onTestFinished(() => older.end())
       await db!.run('put "a" 100; put "c" 0;')
-      // Select from the `meta` table to lock it. Decree recognizes open transactions on the store by this lock.
+      // The SELECT takes a lock on the `meta` table. That lock tells Decree that this transaction is using the store.
       await older.query(`BEGIN; SELECT pg_current_xact_id() FROM "store ${schemas}".meta`)
       return db!
     }
@@ -356,8 +356,8 @@ test.each(['postgres', 'cockroach'] as const)('on %s, a schema name may contain 
 
 describe('with the statements for distributed databases', () => {
   /**
-   * Creates the SQL objects in `definitions`, and returns a connection URL. The URL sets the search path so that these
-   * objects override PostgreSQL's built-ins.
+   * Overrides some of PostgreSQL's built-ins. Runs the SQL in `definitions` to create the replacements in a new schema,
+   * and returns a connection URL that puts this schema first in the search path.
    */
   const imitating = (schema: string, definitions: string): string => {
     server.query(`CREATE SCHEMA ${schema}; SET search_path = ${schema}; ${definitions}`)
@@ -403,7 +403,8 @@ describe('with the statements for distributed databases', () => {
       expect(revision % 1_024n).toBeGreaterThan(514n)
       last = revision
     }
-    // Each of the two connections has cached one block of 100 sequence values, and has not discarded any.
+    // Each of the two connections has cached 100 sequence values. The total would be higher if a connection had
+    // discarded its cache and fetched more.
     expect(drawn()).toBe(before + 200)
   })
 

@@ -19,7 +19,8 @@ const EXPIRING_FORMAT = 2
  */
 const SECURED_FORMAT = 3
 /**
- * The format version for backups whose entries may have `created` or `owner` fields, which older releases would drop.
+ * The format version for backups whose entries may have `created` or `owner` fields. Older releases would drop these
+ * fields during a restore.
  */
 const TRACKED_FORMAT = 4
 /**
@@ -69,8 +70,8 @@ export function formatTrailer({ entries, sha256 }: BackupTrailer): string {
 }
 
 /**
- * Parses the header line. Returns the format number if the format is unsupported, or null if the line is not a backup
- * header.
+ * Parses the first line of a backup and returns the header. If the backup's format is unsupported, returns only the
+ * format version. If the line is not a valid header, returns null.
  */
 export function parseHead(line: string): BackupHead | number | null {
   const head = parsedObject(line)

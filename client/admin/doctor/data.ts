@@ -42,8 +42,8 @@ function divergentDataFinding(nodes: readonly string[], text: string): FindingDr
 }
 
 /**
- * Backups are reported as overdue after this many backup intervals pass without a new one. This allows for one late
- * backup.
+ * The doctor reports a problem if the latest backup is more than this many backup intervals old. The limit allows for
+ * one late backup.
  */
 const INTERVALS_MAX = 2
 
@@ -58,8 +58,8 @@ export const oldBackups: Rule = (view) => {
       ? 'no scheduled backup has been written there'
       : `one should be made every ${durationText(everyMs)}`
   const ignored = future === 0 ? '' : ` This ignores ${countText(future, 'file')} with a date in the future.`
-  // Suggest a backup command only if the directory has no backups. The command uses the default `--keep`, so it could
-  // delete existing backups if the operator normally passes a higher value.
+  // The suggested command uses the default `--keep`, so it could delete backups if the operator normally keeps more. We
+  // therefore suggest it only if the directory has no backups.
   const isEmpty = latestMs === null && future === 0
   return {
     code: 'backup-old',

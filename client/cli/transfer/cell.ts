@@ -24,11 +24,11 @@ const FORMULA = /^(?:[\t\r\n]|\s*[=+\-@\uff1d\uff0b\uff0d\uff20])/
  *
  * - Numeric text stays a string if it has leading zeros or if conversion would lose digits. Exports rely on this rule
  *   and write such strings unquoted.
- * - Exponent notation requires a sign or a decimal point, because `12E5` could be a product name.
- * - Surrounding quotation marks are removed only if an export could have added them. Exports quote strings that are
- *   unsafe or that would parse as another type.
+ * - `12E+5` and `1.2E5` are numbers, but `12E5` stays a string because it could be a product name.
+ * - Surrounding quotation marks are removed only if an export could have added them. For example, exports quote strings
+ *   that look like spreadsheet formulas or that would parse as another type.
  *
- * `onLoss` receives a warning for each number that cannot be stored exactly as a number (see `readNumber`).
+ * `onLoss` receives a warning for each number that Decree cannot represent exactly (see `readNumber`).
  */
 export function parseCell(text: string, onLoss: (what: string) => void = () => {}): Input {
   if (!MAY_BE_NON_STRING.test(text)) return text
@@ -59,8 +59,8 @@ export function formatCell(value: WireValue | undefined, isUnsafe: (text: string
 }
 
 /**
- * The inverse of `parseText`. A number such as `-1` is left unquoted even if `isUnsafe` flags it, because spreadsheets
- * do not treat it as a formula.
+ * Formats a string as a table cell that `parseText` can read back. Numeric text such as `-1` stays unquoted even if
+ * `isUnsafe` flags it, because spreadsheets do not treat numbers as formulas.
  */
 export function formatText(text: string, isUnsafe: (text: string) => boolean): string {
   const needsQuotes = breaksRoundTrip(text) || (isUnsafe(text) && typeof parseCell(text) === 'string')

@@ -7,8 +7,8 @@ export interface DiffLine {
 /** The number of unchanged lines to show before and after each change. */
 const CONTEXT_LINES = 1
 /**
- * How many lines ahead to search for a matching line, which bounds the running time. If there is no match, the rest of
- * the text is treated as replaced.
+ * To stay fast, the diff skips at most this many lines when it searches for the next line that both texts share. If it
+ * finds none, it treats all remaining lines as changed.
  */
 const DISTANCE_MAX = 1_000
 
@@ -33,7 +33,10 @@ export function diffLines(before: string, after: string): readonly DiffLine[] {
   )
 }
 
-/** Returns the indexes of the next pair of equal lines, or the lengths of both texts if none is found. */
+/**
+ * Finds the next line that both texts share, and returns its index in each text. If the search fails, returns each
+ * text's line count.
+ */
 function nearestMatch(old: readonly string[], now: readonly string[], i: number, j: number): [number, number] {
   for (let distance = 0; distance <= DISTANCE_MAX; distance++) {
     for (let removed = 0; removed <= distance && i + removed < old.length; removed++) {

@@ -4,8 +4,9 @@ import { signal } from '@preact/signals'
 const COOLDOWN_FACTOR = 10
 const COOLDOWN_MS_MIN = 500
 /**
- * A single request adds at most this many ms to a query's measured running time. Anything beyond that is mostly time
- * spent waiting, for example during an outage, and should not delay the next run.
+ * Each request counts for at most this many ms of a query's running time. A request that takes longer is mostly
+ * waiting, for example during an outage. Counting that wait would needlessly lengthen the pause before the query is
+ * repeated.
  */
 const STEP_MS_MAX = 50
 
@@ -75,7 +76,10 @@ export class LiveQuery<T> {
     this.#run()
   }
 
-  /** Runs steps until the query finishes or is no longer displayed. Returns their running time in ms. */
+  /**
+   * Runs the query until it finishes or is no longer displayed. Returns the time spent, counting at most `STEP_MS_MAX`
+   * ms per request.
+   */
   async #advance(steps: Steps<T>): Promise<number> {
     let workMs = 0
     while (this.#steps !== null && this.#viewers > 0) {

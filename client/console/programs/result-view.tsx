@@ -87,12 +87,12 @@ function Done({ program, result, tookMs }: Extract<Run, { readonly is: 'done' }>
   )
 }
 
-/** The number of entries that are added to the table at a time. */
+/** The table starts with at most this many rows. The user can then ask for more. */
 const ROWS = 100
 
 interface EntriesProps {
   readonly caption: string
-  /** Keys with their values as JSON text. */
+  /** (key, value) pairs. Each value is JSON text. */
   readonly entries: readonly (readonly [string, string])[]
 }
 
@@ -129,7 +129,7 @@ const PRETTY_MAX = 300_000
 
 interface JsonTextProps {
   readonly json: string
-  /** The number of characters that are shown at first. */
+  /** The text is truncated to this many characters until the user clicks "Show more". */
   readonly lengthMax?: number
 }
 

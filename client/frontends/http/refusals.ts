@@ -16,8 +16,8 @@ const MESSAGES: Readonly<Record<string, string>> = {
 }
 
 /**
- * Converts a Fastify client error, such as an oversized body or a schema violation, to an `HttpError`. Returns
- * undefined for any other error.
+ * Converts a Fastify error to an `HttpError` if the request was at fault, for example because its body was too large or
+ * violated the schema. Returns undefined for any other error.
  */
 export function fromFastifyError(thrown: unknown): HttpError | undefined {
   if (!(thrown instanceof Error) || !('statusCode' in thrown) || typeof thrown.statusCode !== 'number') return undefined
@@ -27,7 +27,10 @@ export function fromFastifyError(thrown: unknown): HttpError | undefined {
   return new HttpError(statusCode === 413 ? 'limit_exceeded' : 'invalid_argument', statusCode, sentence ?? message)
 }
 
-/** Describes the first schema violation in a sentence. `part` is `body`, `querystring`, `headers` or `params`. */
+/**
+ * Returns an error that describes a request's first schema violation. `part` names the invalid part of the request:
+ * `body`, `querystring`, `headers` or `params`.
+ */
 export function violationError([first]: readonly FastifySchemaValidationError[], part: string): Error {
   const { keyword = '', instancePath = '', params = {}, message = 'is not valid' } = first ?? {}
   const name = instancePath.slice(1).replaceAll('/', '.')

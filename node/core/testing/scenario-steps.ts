@@ -2,13 +2,13 @@ import { nodeOf } from './names.ts'
 import { nameOf } from './transcript-formatter.ts'
 import type { Node, World } from './world.ts'
 
-/** Limits that stop runaway scenarios. No valid scenario reaches them. */
+/** These limits stop a scenario that would otherwise run forever. A valid scenario stays below both. */
 const TICKS_MAX = 1000
 const DELIVERIES_MAX = 1000
 
 /**
- * Advances time. `howLong` is either a tick count such as `5`, or a condition such as `until heartbeat`. A condition is
- * met when an output line contains the words after `until`.
+ * Advances time. `howLong` is either a tick count such as `5`, or a condition. For example, `until heartbeat` advances
+ * time until the scenario prints a line that contains the word `heartbeat`.
  */
 export function advanceTime(world: World, howLong: string, tick: (count: number) => void): void {
   const [, wanted] = /^until (.+)$/.exec(howLong) ?? []
@@ -38,8 +38,9 @@ export function deliverUntilQuiet(world: World): void {
 }
 
 /**
- * Ticks `node` and the nodes connected to it until `node` becomes a candidate. In the meantime, only pre-votes and
- * their replies are delivered. The output shows only the event that started the new ballot.
+ * Makes `node` a candidate by advancing its clock and the clocks of the nodes connected to it. In the meantime, only
+ * pre-votes and their replies are delivered. For this step, the scenario prints only the event that started the new
+ * ballot.
  */
 export function tickUntilCandidate(world: World, node: Node): void {
   const held = world.network

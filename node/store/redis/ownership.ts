@@ -6,11 +6,11 @@ import { type Instance, keyCount, pairsOf } from './instance.ts'
 import { HEAD, KEYS, MARK_DAMAGED, REDIS_FORMAT, REPLACED, RESUME_OWNERSHIP, TAKE_OWNERSHIP } from './scripts.ts'
 
 /**
- * A node is presumed dead once its Redis connection has been idle for this many seconds, because a healthy node polls
- * Redis regularly. Another process may then take over its data.
+ * A healthy node polls Redis regularly. If a node's connection has been idle for this many seconds, another process may
+ * therefore presume that the node is dead and take over the store.
  *
- * If the old node is only frozen or disconnected, it still cannot cause stale reads. It stops confirming reads after a
- * shorter timeout (`HELD_MS_MAX` in `writer.ts`).
+ * The old node may in fact be only frozen or disconnected. Even then it cannot return stale data, because it stops
+ * serving reads after a shorter timeout (`HELD_MS_MAX` in `writer.ts`).
  */
 const IDLE_S_MAX = 20
 /** How long a starting node waits for another node's connection to close, in ms. */
@@ -48,11 +48,11 @@ export async function takeOver(connection: Connection, instance: Instance): Prom
     `${REDIS_FORMAT}`,
   )
   if (taken !== 1) throw lockedBy(place, 'another node')
-  // Check for other nodes again. The previous owner may have reconnected in the meantime, and would believe that it
-  // owns the data until its next periodic check.
+  // Check for other nodes again, because the previous owner may have reconnected in the meantime. That node will not
+  // notice the takeover until its next periodic ownership check.
   await waitForExclusiveUse(connection, TAKEOVER_WAIT_MS_MAX)
-  // Read `decree:head` again, because the previous owner may have woken from a freeze and written between our first
-  // read and the takeover.
+  // Read `decree:head` again, because our copy may be stale. If the previous owner was only frozen, it may have resumed
+  // writing just before we took over.
   return headOf(connection)
 }
 

@@ -18,8 +18,8 @@ export interface DialResult {
 }
 
 /**
- * Connects to whichever of a host's IP addresses responds first. The server must actually send data, because TCP
- * connections to a hung process still succeed. Calls `done` once, asynchronously.
+ * Connects to whichever of a host's IP addresses sends data first. A completed TCP handshake is not enough, because the
+ * handshake succeeds even if the server process is hung. Calls `done` once, asynchronously.
  *
  * Returns a function that cancels the attempt. After cancellation, `done` is not called.
  */

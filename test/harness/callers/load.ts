@@ -21,8 +21,8 @@ export interface LoadSample {
   /** The latency of each successful call. */
   readonly latenciesMs: Float64Array
   /**
-   * The revision, start time and response time of each successful call. Recorded only if `Task.keepsTimes` is set. The
-   * times are `clockMs` timestamps.
+   * A flat list with three numbers per successful call: its revision, when it started, and when it ended. The last two
+   * are `clockMs` timestamps. The list is empty unless `Task.keepsTimes` is set.
    */
   readonly times: Float64Array
   /** CPU time since the process started, in microseconds. */
@@ -63,8 +63,7 @@ export interface WatchSample {
   readonly batches: number
   readonly mergedBatches: number
   /**
-   * A flat list of (revision, time) pairs. Each time is the `clockMs` timestamp at which the slowest watch reached the
-   * revision.
+   * Records when the slowest watch reached each new revision, as a flat list of (revision, `clockMs` timestamp) pairs.
    */
   readonly arrivals: Float64Array
   /** All watches have received everything up to this revision. */
@@ -93,7 +92,7 @@ export class Load {
   #running: Promise<void> = Promise.resolve()
   /** An error thrown by a caller. */
   #thrown: { readonly error: unknown } | null = null
-  /** Each watch's progress. The watch has received all changes up to this revision. */
+  /** For each watch, the revision up to which it has received all changes. */
   #watched = new Float64Array(0)
   /** The lowest revision in `#watched`, and the number of watches at that revision. */
   #slowest = { revision: 0, count: 0 }
@@ -196,7 +195,7 @@ export class Load {
     this.#arrivals.push(clockMs())
   }
 
-  /** Makes one call. Resolves with false if the caller should stop. */
+  /** Makes one call to the system under test. Resolves with false once the load has been stopped. */
   #call(workload: Workload | CounterWorkload, stride: Stride): Promise<boolean> {
     if (this.#pacer === null) return this.#callDue(workload, stride, performance.now())
     return this.#pacer.turn().then((dueMs) => this.#isRunning && this.#callDue(workload, stride, dueMs))
@@ -224,7 +223,7 @@ export class Load {
     )
   }
 
-  /** Converts a per-process counter value to an id that is unique across all load processes. */
+  /** Returns an id that is unique across all load processes, provided that `count` is unique within this process. */
   #uniqueId(count: number): number {
     return count * this.#processIndex.of + this.#processIndex.index
   }
@@ -263,7 +262,7 @@ export class Load {
     this.#operations.push(written)
   }
 
-  /** Records a `FailedCall`. Rethrows any other error, which aborts the benchmark. */
+  /** Records `error` if it is a `FailedCall`. Otherwise rethrows it to abort the benchmark. */
   #recordFailure(operation: Operation, number: number, error: unknown): void {
     if (!(error instanceof FailedCall)) throw error
     this.#failures.set(error.code, (this.#failures.get(error.code) ?? 0) + 1)

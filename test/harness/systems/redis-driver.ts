@@ -69,8 +69,8 @@ async function open(
 
   return {
     /**
-     * Each caller needs its own keys. Redis has no revisions, so the consistency check could not order the transactions
-     * on a shared key.
+     * Each caller needs its own keys. If callers shared a key, the consistency check would need revisions to order
+     * their transactions, and Redis has no revisions.
      */
     ownKeys: true,
 
