@@ -28,7 +28,7 @@ export function endOfScan(prefix: string, to: string): string {
  */
 const AFTER_ALL_KEYS = '\u{10ffff}'.repeat(limits.keyBytesMax / 4 + 1)
 
-/** Like `keyProblem`, for the prefix and the bounds of a scan, which may be empty. */
+/** Like `keyProblem`, but allows the empty string. Used to validate a scan's prefix and bounds. */
 export function prefixProblem(value: Value): string | undefined {
   if (typeof value !== 'string') return `must be a string, not ${typeName(value)}`
   // Compute the byte length only if the key could exceed the limit. Each UTF-16 code unit takes at most three bytes in

@@ -16,8 +16,9 @@ const LOCK_RETRY_MS = 100
 let holdsLock = false
 
 /**
- * Runs `action`, unless the contents of `inputs` are the same as when it last succeeded. The file `stamp` records their
- * hash. The first step that has to run takes the build lock, and holds it until the process exits.
+ * Runs a build step if its input files have changed. After `action` succeeds, a hash of the inputs is saved in the file
+ * `stamp`, and later builds skip the step while that hash still matches. The first step that has to run takes the build
+ * lock, which is held until the process exits.
  * @param {{ stamp: string, inputs: readonly string[], force?: boolean }} options
  * @param {() => void | Promise<void>} action
  * @returns {Promise<boolean>} Whether the action ran.
@@ -37,7 +38,7 @@ export async function step({ stamp, inputs, force = false }, action) {
 }
 
 /**
- * Lists the files below `directory` that have one of the extensions, except tests.
+ * Recursively lists the files in `directory` whose names end in one of `extensions`. Test files are excluded.
  * @param {string} directory
  * @param {readonly string[]} extensions
  */

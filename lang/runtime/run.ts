@@ -14,8 +14,8 @@ export interface ViewEntry {
   /** The key that owns this one, if any. Deleting the owner also deletes this key. */
   readonly owner?: string
   /**
-   * The revision of the transaction that created the key. If this field is absent and `version` is 0, the key was
-   * created at `revision`. If it is absent for a later version, the creation revision is unknown.
+   * The revision of the transaction that created the key. If this field is absent, the creation revision equals
+   * `revision` when `version` is 0, and is unknown otherwise.
    */
   readonly created?: number
 }
@@ -39,15 +39,16 @@ export interface ProgramView {
   /** Lazily iterates over the entries in the range. The implementation must skip tombstones, and must do so cheaply. */
   scan(...range: ScanRange): Iterable<readonly [key: string, entry: ViewEntry]>
   /**
-   * Lazily yields the keys that `owner` owns. The result may include unrelated keys and duplicates. If `from` is given,
-   * iteration starts there and is in key order. A view can omit this function if no key has an owner.
+   * Lazily yields every key that `owner` owns. It may also yield duplicates and keys that `owner` does not own, so
+   * callers must filter the result. If `from` is given, the keys are yielded in order, starting at `from`. A view can
+   * omit this function if no key has an owner.
    */
   readonly owned?: ((owner: string, from?: string) => Iterable<string>) | undefined
 }
 
 /**
- * The state of a key after the transaction. A deleted key has a null value and version 0. If this transaction created
- * the key and wrote it only once, `created` is omitted.
+ * The state of a key after the transaction. A deleted key has a null value and version 0. A new key with version 0 has
+ * no `created` field, because that version already implies that this transaction created the key.
  */
 export type Written = Omit<ViewEntry, 'revision'>
 
@@ -131,7 +132,10 @@ export interface RunOptions {
   readonly uuid?: () => string
   /** Whether to leave `RunResult.reads` empty, so that reads do not count towards the result size. Default: false. */
   readonly omitsReads?: boolean
-  /** Called whenever the cost has grown by a few thousand units. */
+  /**
+   * Lets the caller do periodic work, such as sending keepalives, while a long program runs. Called every few thousand
+   * cost units.
+   */
   readonly onProgress?: () => void
   /** Called with the total cost after each execution, even if the execution aborted or failed. */
   readonly onCost?: (cost: number) => void

@@ -33,7 +33,7 @@ const RETRY_AFTER_MS = 100
  * - that reads need no session
  * - which nodes are members
  * - which nodes to report round-trip times for
- * - whether this node forwards all requests to the leader, or only when the client asks
+ * - whether this node forwards requests to the leader always, or only on demand
  */
 function responseHeaders(handler: ApiHandler): Metadata {
   const { measured = [], forwarder, membership = null } = handler
@@ -55,8 +55,9 @@ export class SessionStream implements AnswerStreamOwner {
   readonly #onEnded: () => void
   readonly #answers: AnswerStream
   /**
-   * The placeholder session name for requests sent without a session. It is random, so that the leader can distinguish
-   * this stream's requests from requests that other nodes forward.
+   * The leader queues requests by session. This name stands in for the session when this stream sends a request without
+   * one. The name is random because it must be unique across nodes: the leader also queues requests that other nodes
+   * forward.
    */
   readonly #lane = sessionName('reads', randomInt(1, PLACEHOLDER_ID_MAX))
   /** Frames with unread requests. Usually at most one, because the call is paused until they are read. */
@@ -146,8 +147,8 @@ export class SessionStream implements AnswerStreamOwner {
   }
 
   /**
-   * Schedules the remaining requests to be read. The call stays paused as long as requests are waiting to be read or
-   * the client has too many unread responses.
+   * Schedules more reading if any received requests are still unread. To apply backpressure, the stream stays paused
+   * while such requests remain, and also while too many responses are waiting for the client.
    */
   #continueReading(): void {
     if (this.#answers.isOver) return

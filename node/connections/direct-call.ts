@@ -17,7 +17,9 @@ export class DirectCall extends EventEmitter {
   readonly metadata: Metadata
   /** True once the final status has been sent or can no longer be sent. */
   hasEnded = false
-  /** Called when the handler accepts the call. */
+  /**
+   * A hook that runs when the handler accepts the call. The server uses it to recognize connections from other nodes.
+   */
   onAccepted: () => void = () => {}
   readonly #socket: Socket
   readonly #stream: Stream

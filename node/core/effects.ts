@@ -21,7 +21,7 @@ export type Event =
   | { readonly type: 'confirm' }
   /** The write batch identified by `token` is durable, as are all earlier batches. Tokens must be reported in order. */
   | { readonly type: 'persisted'; readonly token: number }
-  /** The stream to this member is broken and cannot be opened again. */
+  /** The connection to this member is down, and an attempt to reconnect has failed. */
   | { readonly type: 'unreachable'; readonly node: NodeId }
   /**
    * Requests a leadership transfer, because this node is about to stop or because `to` should lead instead. The
@@ -106,12 +106,13 @@ export interface Effects {
 }
 
 export type Notice =
-  /** The role of this node or the known leader has changed. */
+  /** This node has changed its role, or its view of who the leader is. */
   | { readonly type: 'role'; readonly role: Role; readonly leader: NodeId | null }
   /**
-   * This node has won `ballot`. `reproposed` is the decree from an earlier ballot that it must propose again. The node
-   * has merged every slot before that decree, or all slots if `reproposed` is null. Programs may now run against the
-   * store with that decree applied on top, but **no response may be sent** before the `established` notice.
+   * This node has won the election for `ballot`. If `reproposed` is not null, it is a decree from an earlier ballot,
+   * and the node must propose it again. The node has already merged all other chosen decrees. Programs may now run
+   * against the store with `reproposed` applied on top, but **no response may be sent** before the `established`
+   * notice.
    */
   | { readonly type: 'leading'; readonly ballot: Ballot; readonly slot: number; readonly reproposed: Decree | null }
   /**

@@ -5,8 +5,8 @@ import { getHeapSpaceStatistics, setFlagsFromString } from 'node:v8'
 const HEADROOM_BYTES = 64 * 1024 * 1024
 
 /**
- * Keeps V8 from running full garbage collections back to back. This sets a process-wide flag, so only the `server`
- * command calls it.
+ * Keeps V8 from running full garbage collections back to back. Only the `server` command calls this function, because
+ * the effect is process-wide.
  *
  * V8 starts a full collection when the heap and external buffers have grown by a certain percentage of the heap size. A
  * node has a small heap but allocates buffers for large values. By default, V8 would therefore collect ten times a

@@ -52,8 +52,8 @@ export class RecentDecrees {
   }
 
   /**
-   * Returns the chosen decrees that were recovered when the store was opened, in slot order. Call this method only
-   * once, because it releases the decrees from memory.
+   * Returns the chosen decrees that were recovered at startup, in slot order. This object then drops its references to
+   * them to save memory, so call this method only once.
    */
   takeRestored(): readonly ChosenDecree[] {
     const restored = this.#chosen.flatMap((slot) => {
@@ -98,9 +98,9 @@ export class RecentDecrees {
   }
 
   /**
-   * Captures the current changes for a checkpoint to write. The chosen decrees may be written at any time before the
-   * state record, since it is harmless to add or delete them early. The accepted decree must be committed atomically
-   * with the state record.
+   * Captures the rows that a checkpoint must write. The `accepted` row must be committed atomically with the state
+   * record, at the end of the checkpoint. The rows in `changes` may be committed earlier, because it is harmless for
+   * the stored chosen decrees to be ahead of the state record.
    */
   freeze(): FrozenRows & { readonly accepted: RowChange } {
     const changed = this.#changed

@@ -12,7 +12,10 @@ import { isUnreachable, shiftExpiry } from './source.ts'
 
 /** Maximum number of entries in one request. A request of this size takes the leader about 20 ms. */
 const ENTRIES_MAX = 1_000
-/** A request is sent as soon as its entries reach this size. A single entry may exceed it. */
+/**
+ * A request is sent as soon as its entries total this many bytes. This is a soft limit, because a single entry may be
+ * larger.
+ */
 const BYTES_MAX = 512 * 1024
 
 /** The default time limit for retrying a restore request while the cluster has no leader, in ms. */
@@ -118,7 +121,7 @@ export async function checkFitsPostgres(entries: AsyncIterable<readonly PatchEnt
   }
 }
 
-/** Undoes an unfinished restore. Throws a DecreeError. */
+/** Undoes an unfinished restore. Throws a DecreeError if a request fails. */
 export async function undoRestore(send: SendRestoreChunk, onProgress: (left: number) => void): Promise<void> {
   const request: RestoreRequest = { backup: '', entries: 0, from: 0, patch: Buffer.alloc(0), undo: true }
   for (let left = await send(request); left > 0; left = await send(request)) onProgress(left)

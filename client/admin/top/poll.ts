@@ -18,7 +18,10 @@ const ROUND_MS = 800
 /** A node's state as of its last response. */
 export interface NodeSample {
   readonly server: ServerStatus
-  /** The node's activity between its last two responses. Null if unknown, for example if it runs an older version. */
+  /**
+   * The node's activity between its last two responses. Null if the activity is unknown, for example because the node
+   * runs an older version.
+   */
   readonly interval: Interval | null
 }
 
@@ -91,8 +94,8 @@ export class ClusterPoller {
   }
 
   /**
-   * Returns the node's status, omitting peers that exited after the node last heard from them. Otherwise, that recent
-   * contact would make those peers appear to be still running.
+   * Returns the node's status, without the peers that are known to have exited since the node last heard from them. If
+   * such a peer stayed in the list, it would appear to be running, because it was heard from recently.
    */
   #withoutExitedPeers({ server, askedMs }: PolledNode): ServerStatus {
     if (!server.reached) return server

@@ -34,7 +34,7 @@ export function replaceRejectedToken(refused: string): Promise<boolean> {
   return new Promise((resolve) => waiting.push(resolve))
 }
 
-/** Submits the token that the user entered, or null if the user declined. */
+/** Completes the token prompt. `secret` is the token that the user entered, or null if the user declined. */
 export function answerToken(secret: string | null): void {
   isTokenWanted.value = false
   isDeclined = secret === null

@@ -24,8 +24,8 @@ export class Leadership {
   }
 
   /**
-   * Calls `listener` when the node has had no leader for longer than an election takes. The call repeats every
-   * `POLL_MS` until there is a leader again. The caller must unsubscribe by calling the returned function.
+   * Notifies `listener` once the node has had no leader for longer than an election takes, and again every `POLL_MS`
+   * until a leader appears. Returns an unsubscribe function, which must eventually be called.
    */
   onLost(listener: () => void): () => void {
     this.#listeners.add(listener)

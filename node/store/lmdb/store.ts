@@ -70,10 +70,10 @@ async function openDirectory(
   }
 }
 
-/** Apart from the callbacks, these options are for tests; the defaults suit all users. */
+/** Options for an lmdb store. Production code needs only the callbacks. The other options exist for tests. */
 export interface LmdbStoreOptions extends DurableStoreOptions, SegmentLogOptions {
   readonly onCompaction: OnCompaction
-  /** Receives the progress of the conversion from an older format, which may take a minute. */
+  /** Receives progress reports while the store is converted from an older format. A conversion may take a minute. */
   readonly onConversion: OnConversion
   readonly onSync: OnSync
   /** A disk sync counts as slow if it takes longer than this many ms. See `DiskSync`. */
@@ -91,7 +91,10 @@ function createOpenStorage(
   options: SegmentLogOptions,
 ): OpenStorage {
   const data = join(path, DATA_FILE)
-  /** This descriptor stays open until the storage closes, because a deleted file cannot be inspected by name. */
+  /**
+   * A descriptor that stays open until the storage closes. It lets us detect whether the data file has been deleted or
+   * moved, even when the file's path no longer exists.
+   */
   const dataFile = openSync(data, 'r')
   /** Whether `stat` and `fstat` report the same inode for the data file. On some network file systems they do not. */
   const hasStableInode = inodeOf(data) === fstatSync(dataFile).ino
@@ -161,8 +164,9 @@ function createOpenStorage(
     save: async (checkpoint) => {
       const closed = files.close()
       prepareDirectory(path)
-      // Create a log segment first, in case this process dies before it has saved the data. The next process would then
-      // find a segment without a data file and refuse to start, instead of forming a new, empty cluster.
+      // If this process died now, the next one would find an empty directory and form a new, empty cluster. To prevent
+      // that, create a log segment before saving the data. A node refuses to start if it finds a segment but no data
+      // file.
       closeSync(openSync(join(path, segmentFile(1)), 'a', OWNER_ONLY_FILE))
       await closed
       await lockAgain()
@@ -213,7 +217,8 @@ function isDataFile(name: string): boolean {
 }
 
 /**
- * Files allowed in an otherwise empty directory: leftovers of an interrupted start, and files created by file systems.
+ * A directory that contains only these files still counts as empty. They come from an interrupted startup or from the
+ * operating system.
  */
 const IGNORED_FILES = new Set([
   'lock.mdb',

@@ -22,8 +22,10 @@ export interface SegmentFiles {
   read(segment: number): Uint8Array
   /**
    * Writes into a segment and calls `done`, possibly synchronously, when the bytes are durable. Only one write may be
-   * in progress. After a crash, each 512-byte sector of the write may or may not be there; everything else is
-   * unchanged. `isAwaited` requests a blocking write, if possible.
+   * in progress. If `isAwaited` is true, the implementation should use a blocking write if it can.
+   *
+   * If a crash interrupts the write, any subset of its 512-byte sectors may have reached the disk. Data outside the
+   * written range is unaffected.
    */
   write(segment: number, offset: number, bytes: Uint8Array, done: () => void, isAwaited?: boolean): void
   /**
@@ -39,13 +41,16 @@ export interface SegmentFiles {
 export interface SegmentLogOptions {
   /** Size of a segment. Default 16 MiB. */
   readonly segmentBytes: number
-  /** Size of the first segment. It is smaller because a new store has to wait for its creation. Default 1 MiB. */
+  /**
+   * Size of the first segment. Default 1 MiB. A new store cannot start until this segment has been created, so the
+   * default is much smaller than `segmentBytes`.
+   */
   readonly firstSegmentBytes: number
 }
 
 export const SEGMENT_LOG_DEFAULTS: SegmentLogOptions = { segmentBytes: 16 * 2 ** 20, firstSegmentBytes: 2 ** 20 }
 
-/** Calls `run` in a later turn of the event loop, after this turn has sent its messages. */
+/** Defers `run` to a later turn of the event loop, so that the node can send its pending messages first. */
 export type Soon = (run: () => void) => void
 
 /** The dependencies of one store's log. */
@@ -114,7 +119,7 @@ function removeBefore(files: SegmentFiles, first: number): void {
 export class SegmentReading implements LogReading {
   /** Whether a crash cut the last write short. That write was never reported as durable. */
   isTorn = false
-  /** Whether obsolete segments still exist, meaning segments before the one where replay starts. */
+  /** Whether any obsolete segments still exist. A segment is obsolete if it precedes the one where replay starts. */
   readonly hasRemains: boolean
   readonly #context: LogContext
   readonly #segments: readonly number[]
