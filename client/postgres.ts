@@ -26,15 +26,16 @@ export interface PostgresOptions extends NoteWarningsOption {
 const ADDRESS = 'postgres:5432'
 
 /**
- * Opens a store in a PostgreSQL database, providing the same API as `connect` without a cluster. `url` has the form
- * `postgres://user:password@host:port/database`. Programs run in this process, each as one PostgreSQL transaction. The
- * tables are created on first use. An open store keeps the process alive, so call `close` or declare it with `await
- * using`.
+ * Opens a store in a PostgreSQL database. The store has the same API as the result of `connect`, but needs no cluster.
+ * `url` has the form `postgres://user:password@host:port/database`. Programs run in this process, each as one
+ * PostgreSQL transaction. The tables are created on first use.
+ *
+ * An open store keeps the process alive, so either call `close` or declare the store with `await using`.
  *
  * Throws `DecreeError`:
- * - `unreachable` if there is no server, or if it is a standby.
+ * - `unreachable` if there is no server, or if the server is a standby.
  * - `not_allowed` if the server rejects the user.
- * - `invalid_argument` if the address or an option is invalid, or if the `pg` package is missing.
+ * - `invalid_argument` if `url` or an option is invalid, or if the `pg` package is missing.
  * - `version_mismatch` if the data was written by a newer version of Decree, or if the server is too old.
  */
 export async function connectPostgres(url: string, options: PostgresOptions = {}): Promise<EmbeddedDatabase> {

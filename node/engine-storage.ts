@@ -40,7 +40,7 @@ export function storageOf(
       const { failure } = store
       if (failure === null) return
       // Throw to abort the engine's current step. Otherwise a leader would run further programs on data that lacks the
-      // failed writes, and would send those results to clients.
+      // failed writes, and clients would receive wrong results.
       owner.fail('the disk failed', failure)
       throw failure
     },
@@ -74,7 +74,7 @@ async function storedChunk(store: Store, cursor: string, slotMin: number, bytesM
   }
 }
 
-/** Runs `read`, then pauses in proportion to the time that it took, to leave CPU time for clients. */
+/** Runs `read`, then pauses to leave CPU time for clients. The pause is proportional to the duration of the read. */
 async function throttled<T>(loop: EventLoop, read: () => Promise<T>): Promise<T> {
   const startedMs = loop.nowMs()
   const result = await read()

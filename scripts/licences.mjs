@@ -1,4 +1,4 @@
-// Collects the licences of bundled packages. These licences require us to distribute their text with the code.
+// Collects the licence texts of bundled packages, because we must distribute each package together with its licence.
 import { existsSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join, relative } from 'node:path'
 
@@ -27,7 +27,8 @@ export function collectPackageModules(modules) {
 }
 
 /**
- * Writes the licences of the packages that contain `modules`. Packages with identical texts share one section.
+ * Writes to `file` the licence of each package that contains any of `modules`. Packages with the same licence text
+ * share one section.
  * @param {string} file
  * @param {readonly string[]} modules
  */

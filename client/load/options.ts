@@ -26,8 +26,8 @@ export interface LoadOptions extends CallOptions {
   /** Called after each transaction. */
   readonly onProgress?: ((progress: LoadProgress) => void) | undefined
   /**
-   * Called for each entry that cannot be stored, such as one with a value that is too large. The load then continues
-   * without it. Default: the load fails at the first such entry.
+   * Called for each entry that cannot be stored, for example because its value is too large. The load skips that entry
+   * and continues. Without this callback, the load fails at the first such entry.
    */
   readonly onRejected?: ((error: DecreeError, entry: LoadEntry) => void) | undefined
   /**
@@ -35,14 +35,16 @@ export interface LoadOptions extends CallOptions {
    * with the same key and the same entries in the same order. No entry is written twice.
    */
   readonly progressKey?: string | undefined
-  /** Milliseconds until each entry expires, counted from the transaction that writes it. Default: it does not expire. */
+  /** Makes each entry expire this many milliseconds after it is written. By default, entries do not expire. */
   readonly ttlMs?: number | undefined
 }
 
 /** Options for loading entries with individual expiry times. Used by `client import`. */
 export interface ExpiryOptions {
-  /** Returns when an entry expires, in ms since 1970, or null for never. By default, entries do not expire. */
+  /**
+   * Returns an entry's expiry time in ms since 1970, or null if the entry never expires. By default, no entry expires.
+   */
   readonly expiresMs?: (entry: LoadEntry) => number | null
-  /** Called with the number of entries that had expired and were left out. */
+  /** Called after each transaction that skips already expired entries. `count` is the number that it skipped. */
   readonly onExpired?: (count: number) => void
 }

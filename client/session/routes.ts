@@ -4,11 +4,12 @@ import type { Dial } from './channel.ts'
 import { Stream, type StreamOwner } from './stream.ts'
 
 /**
- * Tracks the known servers and the presumed leader. The servers form a ring, which the client tries in order.
+ * Tracks the known servers and the presumed leader. The servers form a ring: the client tries them in order, and wraps
+ * around after the last one.
  *
  * Servers announce the cluster's members when a stream opens and after each membership change. New members join the
- * ring, and former members leave it. An address configured by the application may never appear in a member list. Such
- * an address stays in the ring, because it may be a proxy or an alias for a member.
+ * ring, and former members leave it. If the application configured an address that has never appeared in a member list,
+ * that address stays in the ring, because it may be a proxy or an alias for a member.
  */
 export class Routes {
   /** All known servers: first those that the application configured, then those learned from other servers. */
@@ -16,8 +17,8 @@ export class Routes {
   /** The server to which calls are sent first. */
   leader: Stream
   /**
-   * Whether the presumed leader is confirmed. A redirect to that server or a response from it sets this flag. Any sign
-   * that the server is no longer the leader clears the flag.
+   * Whether the presumed leader is confirmed. The flag is set when that server responds, or when another server
+   * redirects the client to it. The flag is cleared at any sign that the leader has changed.
    */
   isLeaderKnown = false
   readonly #streamTo: (address: string) => Stream
@@ -60,7 +61,7 @@ export class Routes {
 
   /**
    * Stops treating a server as the leader, because it is unreachable or turned out to be a follower. The next server in
-   * the ring becomes the presumed leader. Servers whose connection failed in the last 200 ms are skipped.
+   * `all` becomes the presumed leader. If possible, servers whose connection failed in the last 200 ms are skipped.
    */
   failOverFrom(stream: Stream): void {
     if (stream !== this.leader) return
@@ -81,8 +82,8 @@ export class Routes {
   /** Applies a member list announced by a server. */
   updateMembers({ address, passesOn }: Stream, members: Membership): void {
     const { version, addresses } = members
-    // Ignore the member list if it comes from a non-member that forwards requests. The client may be using that server
-    // as a gateway because it cannot reach the members directly.
+    // Ignore a member list from a gateway, that is, a non-member that forwards requests. A client that uses a gateway
+    // may be unable to reach the members directly.
     const isOutside = passesOn && !addresses.includes(address) && !this.#listed.has(address)
     if (version <= this.#members.version || addresses.length === 0 || isOutside) return
     this.#members = members
@@ -122,7 +123,7 @@ export class Routes {
       const mayStay = this.#configured.has(address) && !this.#listed.has(address)
       if (mayStay || stream.isOpen || this.#members.addresses.includes(address)) continue
       this.failOverFrom(stream)
-      // Keep the last server, because calls need a destination.
+      // Keep this server if it is the only one left, because calls need a destination.
       if (this.leader === stream) continue
       this.all.splice(this.all.indexOf(stream), 1)
       stream.close()

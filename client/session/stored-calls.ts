@@ -9,9 +9,9 @@ type Send = (program: Program, mayWrite: boolean, options: CallOptions) => Promi
 
 /**
  * Calls stored programs. The client cannot see a stored program's text, so it does not know whether the program writes.
- * Treating every call as a write would slow down read-only programs, because the cluster records each write. The client
- * therefore tries a program in read-only mode first. If the server replies that the program can write, the client calls
- * it as a write from then on.
+ * A call that is sent as a write is slower, because the cluster has to record the call. The client therefore tries each
+ * program in read-only mode first. If the server replies that the program can write, the client sends calls to that
+ * program as writes from then on.
  */
 export class StoredCalls {
   readonly #send: Send

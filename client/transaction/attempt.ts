@@ -42,12 +42,12 @@ export class Attempt implements Transaction {
   readonly #gets = new Map<string, Promise<FoundEntry>>()
   /**
    * Caches the entries that this attempt has read. A missing key is cached with a null value. `put` also uses the cache
-   * to preserve types: if the old value was a float, the new number is stored as a float.
+   * to preserve types: a number that overwrites a float is stored as a float.
    */
   readonly #readCache = new Map<string, FoundEntry>()
   /**
-   * Caches each key's owner, or undefined if it has none. Deleting an owner also deletes the keys that it owns. Once
-   * the transaction has deleted a key, later reads must therefore look up owners to tell which keys still exist.
+   * Maps each key to its owner, or to undefined if the key has no owner. Deleting an owner also deletes the keys that
+   * it owns, so reads that follow a delete need this map to tell which keys still exist.
    */
   readonly #owners = new Map<string, string | undefined>()
   readonly #writes = new WriteSet()
@@ -64,8 +64,8 @@ export class Attempt implements Transaction {
 
   get(key: string, options?: unknown): Promise<Value> {
     const value: Promise<Value> = withCallerStack(this.#get(key, options)).catch((error: unknown) => {
-      // Prevent an unhandled rejection if the caller ignores the promise. We attach this handler after the read has
-      // failed. Attaching it up front would remove the caller from the async stack trace.
+      // Prevent an unhandled rejection if the caller ignores the promise. Attach this handler only after the read has
+      // failed, because attaching it up front would remove the caller from the async stack trace.
       value.catch(() => undefined)
       throw error
     })
@@ -155,8 +155,8 @@ export class Attempt implements Transaction {
     const earlier = { own: new Map(written && [[key, written]]), deleteCount: this.#writes.deleteCount }
     if (written !== undefined && !mayHaveLostOwner(key, earlier)) return decodeValue(written.value)
     const stored = await this.#readCached(key).catch((error: unknown) => {
-      // Ignore a permission error if this transaction wrote the key, so that a write-only token can read back its own
-      // write.
+      // A transaction may read back its own write even if its token is write-only, so ignore a permission error for a
+      // key that the transaction wrote.
       if (written === undefined || DecreeError.from(error).code !== 'not_allowed') throw error
       return { key, value: NULL_VALUE, revision: 0n }
     })
@@ -177,7 +177,8 @@ export class Attempt implements Transaction {
     const stored = await this.reads.addKey(key, () => readKey(this.#request, encodeValue(key, '$key')))
     if (stored === null) throw this.#conflict()
     const { value = NULL_VALUE, revision } = stored
-    // Copy the value. A view would keep the whole response frame in memory for as long as the transaction runs.
+    // The value may share its buffer with the whole response frame. Cache a copy, so that the frame does not stay in
+    // memory until the transaction ends.
     const entry = { key, value: unshared(value), revision }
     this.#readCache.set(key, entry)
     return entry
@@ -186,8 +187,8 @@ export class Attempt implements Transaction {
   /**
    * Yields the stored entries page by page, after validating each page against earlier reads.
    *
-   * `range.limit` only sets the size of the first fetch. The caller may need more entries than that: if this
-   * transaction has deleted an owner key, the caller skips the keys that it owned.
+   * `range.limit` only sets the size of the first fetch. The caller may need more entries than that, because it skips
+   * those marked `isDeleted`.
    */
   async *#scanStored(
     prefix: string,
@@ -228,7 +229,8 @@ export class Attempt implements Transaction {
     const isDeleted = (key: string): boolean => {
       const owner = this.#owners.get(key)
       const index = owner === undefined ? undefined : this.#writes.deleteIndex(owner)
-      // The key is gone if its owner was deleted before this read began, unless a later put recreated the key.
+      // The key is gone if its owner was deleted before this read began, unless a put recreated the key between the
+      // delete and the read.
       return index !== undefined && index >= (earlier.own.get(key)?.deletesBefore ?? 0) && index < earlier.deleteCount
     }
     return new Set(candidates.map(({ key }) => key).filter(isDeleted))
@@ -256,8 +258,8 @@ function mayHaveLostOwner(key: string, { own, deleteCount }: EarlierWrites): boo
 }
 
 /**
- * Whether `key`, which must start with `prefix`, is within the scan range. As on the server, an empty `to` matches no
- * keys.
+ * Whether `key`, which must start with `prefix`, is within the scan range. If `to` is the empty string, the range is
+ * empty, as it is on the server.
  */
 function isWithin(key: string, prefix: string, { from, to, after, reverse }: ScanRange | KeysRange): boolean {
   const rest = key.slice(prefix.length)
@@ -267,8 +269,8 @@ function isWithin(key: string, prefix: string, { from, to, after, reverse }: Sca
 }
 
 /**
- * A stored entry found by a scan. `isDeleted` is true if this transaction has deleted the key by deleting its owner.
- * The scan then skips the key, even if there is a buffered write for it.
+ * A stored entry found by a scan. `isDeleted` is true if the entry is owned by another key, and this transaction has
+ * removed the entry by deleting that owner. The scan skips such an entry even if there is a buffered write for it.
  */
 interface Found {
   readonly entry: FoundEntry
@@ -305,15 +307,15 @@ function entryOf({ key, value }: Write): readonly ScanEntry[] {
  */
 export interface Transaction {
   /**
-   * Returns the value of a key, or null if the key does not exist. Each key is read from the store once.
-   * `get<User>(key)` types the value as `User` without checking it. Rejects with `DecreeError`.
+   * Returns the value of a key, or null if the key does not exist. Repeated reads of a key are served from a cache.
+   * `get<User>(key)` casts the value to `User` without a runtime check. Rejects with `DecreeError` if the read fails.
    */
   get(key: string): Promise<Value>
   get<T extends Value>(key: string): Promise<T | null>
   /**
-   * Sets the value of a key when the transaction commits. Null deletes the key. If this transaction read a float from
-   * the key, a number that replaces it is also stored as a float. The key keeps its expiry time unless `ttlMs` is
-   * given. Throws `invalid_argument` for an invalid value or option. Keys are validated at commit.
+   * Sets the value of a key when the transaction commits. A null value deletes the key. If this transaction read a
+   * float from the key and `value` is a number, `value` is also stored as a float. The key keeps its expiry time unless
+   * `ttlMs` is given. Throws `invalid_argument` for an invalid value or option. Keys are validated at commit.
    */
   put<T>(key: string, value: Storable<T>, options?: TtlOption): void
   put(key: string, value: Input, options?: TtlOption): void
@@ -330,7 +332,10 @@ export interface Transaction {
   scan(prefix: string, range?: ScanRange): AsyncIterable<ScanEntry>
   scan(prefix: string, range: KeysRange): AsyncIterable<ScanKey>
   scan<T extends Value>(prefix: string, range?: ScanRange): AsyncIterable<ScanEntry<T>>
-  /** Returns a collection whose reads and writes are part of this transaction. Throws `invalid_argument`. */
+  /**
+   * Returns a collection whose reads and writes are part of this transaction. Throws `invalid_argument` if the prefix
+   * or the schema is invalid.
+   */
   collection<T>(collection: Collection<T>): TransactionCollection<T>
   collection<T>(prefix: string, schema: Schema<T>): TransactionCollection<T>
 }

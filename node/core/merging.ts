@@ -7,8 +7,8 @@ import type { Decree, Marks } from './types.ts'
 export function merge(step: Step, slot: number, decree: Decree): void {
   const { state, rules, options } = step
   if (rules.isMerged(state.marks, slot)) {
-    // If the latest slot arrived in a snapshot, this node has its data but has never seen its decree. Cache the decree
-    // now, because watches need it.
+    // Watches need the decree of the latest slot, so cache that decree now. It may be missing from the cache, because
+    // this node may have received the slot's data in a snapshot.
     if (slot === state.marks.complete && options.recentSlotsMax > 0) cacheDecree(step, slot, decree)
     return
   }
@@ -46,8 +46,8 @@ export function raiseFloor(step: Step): void {
 }
 
 /**
- * Persists the marks if they have changed. Also raises the tombstone floor if possible, so that a busy node needs no
- * separate write for that.
+ * Persists the node's slot watermarks (see `Marks`) if they have changed. If the tombstone floor can be raised, the
+ * same write raises it, which saves a busy node a separate write.
  */
 function setMarks(step: Step, merged: Marks): void {
   const { state, rules } = step
@@ -69,8 +69,8 @@ function cacheDecree(step: Step, slot: number, decree: Decree): void {
   if (state.recent.has(slot)) return
   state.recent.set(slot, decree)
   state.recentBytes += decree.body.length
-  // When the cache of recent decrees exceeds a limit, trim it to half the limit. Each trim costs a `forget` write, so
-  // it should not happen for every decree.
+  // When the cache of recent decrees exceeds a limit, trim the cache to half that limit. This keeps trims infrequent,
+  // which matters because each one requires a write to the store.
   if (state.recent.size <= options.recentSlotsMax && state.recentBytes <= options.recentBytesMax) return
   let through = 0
   for (const old of [...state.recent.keys()].sort((a, b) => a - b)) {

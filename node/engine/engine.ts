@@ -61,7 +61,7 @@ export class Engine {
   readonly forwarded: ForwardedRequests
   /** Tracks disk usage, and warns when space runs low. */
   readonly capacity: Capacity
-  /** Compares the data with that of other members. */
+  /** Compares this node's data with that of the other members. */
   readonly comparison: Comparison
   readonly time: ClusterTime
   readonly #options: EngineOptions
@@ -102,8 +102,8 @@ export class Engine {
       }),
     )
     const ping = (message: PingMessage): void => {
-      // Report the consensus state only if this node still has exclusive access to its storage. Otherwise the state may
-      // be stale, because another process may have taken over the storage and accepted more slots.
+      // Omit the consensus state if this node has lost exclusive access to its storage. The state may then be stale,
+      // because another process may have taken over the storage and accepted more slots.
       const state = host.holdsStorage() ? (this.#core?.state ?? null) : null
       const ping = message.answer === null ? message : Object.assign(this.#peerStatus.localStatus(state), message)
       this.#post(message.to, { type: 'ping', ping })
@@ -144,9 +144,8 @@ export class Engine {
     this.#executor = new Executor(
       options.view,
       {
-        // This node's own clock is a last resort, allowed only if there is no decree to take the time from. An accepted
-        // decree counts even if it is not chosen yet, because the leader will propose it again and continue from its
-        // timestamp.
+        // Fall back on this node's own clock only if no earlier decree provides a timestamp to continue from. Even a
+        // decree that is accepted but not yet chosen provides one, because the leader will propose that decree again.
         clockMs: () => this.time.read(options.view.timeMs === 0 && this.#core?.state.accepted === null),
         memberBelow: (level) =>
           this.#config === null ? null : this.#peerStatus.findMemberBelow(level, this.#config, host.nowMs()),
@@ -174,7 +173,7 @@ export class Engine {
     })
   }
 
-  /** The consensus core. Null until the cluster is formed, and after `end` is called. */
+  /** The consensus core. It is null before the cluster has formed and after `end` has been called. */
   get core(): Core | null {
     return this.#core
   }
@@ -184,8 +183,8 @@ export class Engine {
   }
 
   /**
-   * The configuration of a cluster that this node has discovered but does not belong to. This occurs if the node is new
-   * or has lost its data.
+   * The configuration of a cluster that this node has discovered but does not belong to. A node finds itself outside
+   * the cluster if the node is new or has lost its data.
    */
   get outside(): Config | null {
     return this.#config === null ? this.#outside : null
@@ -196,12 +195,12 @@ export class Engine {
     return this.#founding?.awaited ?? []
   }
 
-  /** The leader, as far as this node knows. It may be this node. */
+  /** The node that this node believes to be the leader (possibly itself), or null if no leader is known. */
   get leader(): Leader | null {
     return this.#leader(this.#core?.state.leader ?? null)
   }
 
-  /** The clients that watch for changes on this node. */
+  /** The watches that clients have opened on this node. */
   get watches(): Watches {
     return this.#watching.watches
   }
@@ -217,7 +216,7 @@ export class Engine {
   }
 
   /**
-   * This node's id and promised ballot. The node attaches both to each forwarded request, to show that it has not moved
+   * This node's id and promised ballot. Each forwarded request carries both, as evidence that this node has not moved
    * on to a newer leader. Null if this node is not running in a cluster, or has lost exclusive access to its storage.
    */
   get backing(): Backing | null {
@@ -225,7 +224,10 @@ export class Engine {
     return state === undefined ? null : { node: state.id, promised: state.promised }
   }
 
-  /** How far decree timestamps are ahead of most members' clocks, in ms. Up to one second is reported as 0. */
+  /**
+   * How far decree timestamps are ahead of most members' clocks, in ms. The value is 0 unless they are more than one
+   * second ahead.
+   */
   get timeAheadMs(): number {
     return this.#executor.timeAheadMs(this.time.read(false), this.#host.nowMs())
   }
@@ -295,7 +297,7 @@ export class Engine {
     if (this.time.aheadMs !== 0 && this.#core?.role === 'leader') this.handOff()
   }
 
-  /** Accepts a client's request. `respond` is called once, possibly before this call returns. */
+  /** Submits a client's request for execution. `respond` is called once, possibly before this call returns. */
   submit(request: Request, respond: Respond): void {
     this.#wake()
     const answer = this.#distances.timing.isOn
@@ -358,8 +360,8 @@ export class Engine {
     if (this.#config !== null && cluster !== this.#config.cluster) return this.#log.onForeignNode(from, cluster)
     this.#log.recordContact(this.#addresses.of(from))
     this.#log.onMessage(message)
-    // A heartbeat alone does not prove that the cluster is available. A new leader cannot serve clients until a slot is
-    // chosen in its ballot, so wait for a heartbeat that reports a chosen slot.
+    // Only a heartbeat that reports a chosen slot proves that the cluster is available, because a new leader cannot
+    // serve clients until one of its own proposals has been chosen.
     if (body.type === 'heartbeat' && body.chosen > 0) this.time.recordAvailable()
     if (this.#core !== null && this.comparison.receive(message, this.#core.state)) return
     this.#step({ type: 'message', message })
@@ -396,8 +398,8 @@ export class Engine {
   /** Called when the connection to a peer is broken and cannot currently be reopened. */
   unreachable(address: string): void {
     this.#wake()
-    // The loop does nothing for an address outside the cluster. Losing such a connection is harmless, because this node
-    // uses it only to send replies.
+    // If the peer is outside the cluster, the loop does nothing. This node only sends replies to such a peer, so losing
+    // the connection is harmless.
     for (const id of this.#addresses.at(address)) {
       if (this.#core !== null) this.#log.onPeerLost(address)
       this.#step({ type: 'unreachable', node: id })
@@ -444,8 +446,10 @@ export class Engine {
   }
 
   /**
-   * Asks the host to deliver the ticks that it skipped while the node was idle (see `restTicks`). Does nothing in the
-   * middle of a step, when ticks must not be delivered. That case arises if a response callback submits a request.
+   * Asks the host to deliver the ticks that it skipped while the node was idle (see `restTicks`).
+   *
+   * A response callback can submit a request, so this method can be called while `#step` is running. In that case the
+   * method does nothing, because ticks must not be delivered during a step.
    */
   #wake(): void {
     if (!this.#isStepping) this.#host.wake?.()
@@ -481,7 +485,7 @@ export class Engine {
       formed: (config) => this.#join(config),
       outside: (config, member) => {
         this.#outside = config
-        // Redirect clients to the member that responded, because it knows the leader.
+        // Redirect clients to the member that sent the configuration, because that member knows the leader.
         this.#executor.deposed(member)
       },
     })
@@ -501,7 +505,7 @@ export class Engine {
 
   // --- Stepping the core ---
 
-  /** Handles events one at a time, in order. Events that occur in the meantime are queued. */
+  /** Passes an event to the consensus core. If another event is still being handled, the new one waits in a queue. */
   #step(event: Event): void {
     this.#events.push(event)
     if (this.#isStepping) return

@@ -11,7 +11,7 @@ export interface Leader {
   readonly address: string
 }
 
-/** Returns a failure if the request must be rejected regardless of state, otherwise null. */
+/** Runs the checks that depend only on the request itself. Returns a failure, or null if the request is valid. */
 export function validateRequest(work: Work): Failure | null {
   const { request, program } = work
   const { session, number, kind } = request
@@ -43,8 +43,8 @@ const RETRY_MS_MIN = 50
 const RETRY_MS_MAX = 1_000
 
 /**
- * A request's estimated wait may use up at most this fraction of its remaining time. Otherwise the request is rejected.
- * The margin is needed because the estimate is an average, and actual waits can be longer.
+ * A request is rejected if its estimated wait exceeds this fraction of the time left until its deadline. The fraction
+ * is below 1 because the estimate is an average, and actual waits can be longer.
  */
 const DEADLINE_FRACTION_MAX = 0.5
 

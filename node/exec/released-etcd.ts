@@ -5,9 +5,9 @@ const LEGACY_PREFIX = '\nholds = true;\nfor c in $compare {\n  e = entry(c.key);
 const LOOP = 'for piece in o.range {'
 
 /**
- * Rewrites the programs that the etcd port sent before 0.2.0, which can reach a newer leader during a rolling upgrade.
- * Those programs use an empty upper bound (`to`) to mean an unbounded range. An empty bound now selects no keys, so
- * this function replaces it with null.
+ * Rewrites programs from the etcd frontend of nodes older than 0.2.0. A newer leader can receive these programs during
+ * a rolling upgrade. They use an empty string as the upper bound (`to`) of an unbounded range. Such a range now
+ * contains no keys, so this function replaces the empty string with null.
  */
 export function upgradeLegacyEtcdRequest(request: Request): Request {
   const { kind } = request

@@ -12,7 +12,8 @@ export interface SourcedValue<T> {
   /** The setting's name in its source, for error messages: `--rotate`, `DECREE_ROTATE`, `"rotate" in decree.json`. */
   readonly from: string
   /**
-   * Precedence of the source. From highest to lowest: flags, the environment, the file, DKV's variables, the default.
+   * The precedence of the value's source; the higher rank wins. The sources, from highest to lowest, are flags,
+   * Decree's environment variables, the settings file, DKV's environment variables, and the default.
    */
   readonly rank: number
 }

@@ -3,10 +3,13 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterAll, afterEach, beforeEach, describe, expect, it, vi } from 'vitest'
 
-/** State of the `fsyncSync` mock. `inodes` records what was synced. Set `refusal` to an error code to make it fail. */
+/**
+ * State of the `fsyncSync` mock. `inodes` records what was synced. To make `fsyncSync` fail, set `refusal` to an error
+ * code.
+ */
 const sync = vi.hoisted(() => ({ inodes: [] as number[], refusal: '' }))
 
-/** The mocked free space of every file system in KiB, or null to use the real value. */
+/** Set `freeKiB` to make every file system report that much free space. If it is null, the real value is reported. */
 const disk = vi.hoisted(() => ({ freeKiB: null as number | null }))
 
 /**
@@ -34,8 +37,8 @@ vi.mock('node:fs', async (importOriginal) => {
   return { ...fs, fsyncSync, accessSync, statfsSync }
 })
 
-// Test files share a module cache. Reload these modules to pick up the mock, then evict them so that the mock does not
-// leak.
+// Test files share a module cache. Clear the cache now, so that the imports below use the mock. Clear it again after
+// the tests, so that the mock does not leak into other test files.
 vi.resetModules()
 const {
   diskFullHint: lackOfRoom,

@@ -14,8 +14,8 @@ import { randomCase } from './random-tree.ts'
 const MESSAGE_UNITS_MAX = 600
 
 /**
- * Checks that a program either succeeds or fails with a short language error, and returns true. Rethrows any other
- * error. `stack` is the number of stack frames to use up first.
+ * Compiles and runs a program. Returns true if the program succeeds, or if it fails with a `LanguageError` that has a
+ * short message. Otherwise throws. `stack` is the number of stack frames to use up before compiling.
  */
 function runsWithoutCrash(text: string, stack = 0): boolean {
   if (stack > 0) return runsWithoutCrash(text, stack - 1)

@@ -5,8 +5,10 @@ import { kindOf, type List, type Mapping, mapOf } from './naive-values.ts'
 
 /**
  * Checks `value` against `type`, and throws `type_error` on a mismatch. Returns the value, with ints converted wherever
- * the type expects a float. `at` is the token index for errors, or null for an argument sent by the client. Records
- * sent by the client must not contain unknown fields.
+ * the type expects a float.
+ *
+ * `at` is the index of the token at which to report an error. It is null if `value` is an argument sent by the client.
+ * Records in such an argument must not contain unknown fields.
  */
 export function asType(value: Value, type: Type, at: number | null): Value {
   if (type.kind === 'any') return value

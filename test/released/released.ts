@@ -12,8 +12,8 @@ export const RELEASED = ['0.1.0', '0.2.0-dev'] as const
 export function unpackServer(version: (typeof RELEASED)[number], directory: string): string {
   const script = join(directory, 'server.mjs')
   writeFileSync(script, brotliDecompressSync(readFileSync(new URL(`${version}.mjs.br`, import.meta.url))))
-  // Symlink `node_modules` and `proto` into the script's directory. The server looks for them in that directory and its
-  // ancestors.
+  // The server looks for `node_modules` and `proto` in the script's directory and its ancestors, so create symlinks
+  // next to the script.
   for (const name of ['node_modules', 'proto']) symlinkSync(join(ROOT, name), join(directory, name))
   return script
 }

@@ -91,7 +91,7 @@ test('restores a prefix with its expiry times, and leaves other keys unchanged',
   expect((await entries()).at(-1)).toEqual(['v', 'changed', null])
 })
 
-/** The owner of each key with the prefix. */
+/** Returns the owner of each key that starts with `prefix`. */
 async function owners(prefix: string): Promise<unknown> {
   await using db = await openLocal({ directory })
   const text = 'found = {}; for key, value in scan $prefix { found[key] = entry(key).owner; } return found;'

@@ -1,6 +1,6 @@
 import type { LoadStatus, ProgramLoad } from '../../../proto/gen/decree/v1/store.ts'
 
-/** Activity of one or more nodes between two status responses. Counts are per second. */
+/** The activity of one or more nodes between two status responses. Each counter is converted to a rate per second. */
 export interface Interval extends Readonly<Omit<LoadStatus, 'upMs' | 'waiting' | 'programs'>> {
   /**
    * The activity per program, most expensive first. Programs that differ only in their literals are counted together.
@@ -10,7 +10,7 @@ export interface Interval extends Readonly<Omit<LoadStatus, 'upMs' | 'waiting' |
 
 export type ProgramRate = Readonly<Omit<ProgramLoad, 'id'>>
 
-/** Returns a node's activity between two responses, or null if it restarted in between. */
+/** Returns a node's activity between two status responses, or null if the node restarted in between. */
 export function activityBetween(before: LoadStatus, now: LoadStatus): Interval | null {
   const seconds = (now.upMs - before.upMs) / 1_000
   if (seconds <= 0) return null
@@ -47,7 +47,10 @@ export function sumIntervals(intervals: readonly Interval[]): Interval {
   }
 }
 
-/** Returns a latency percentile in ms, or null if no programs ran. `share` is between 0 and 1. */
+/**
+ * Returns a latency percentile in ms, or null if no programs ran. For example, a `share` of 0.99 selects the 99th
+ * percentile.
+ */
 export function percentile({ durations }: Interval, share: number): number | null {
   const all = durations.reduce((total, { count }) => total + count, 0)
   let left = all * share
@@ -59,7 +62,8 @@ export function percentile({ durations }: Interval, share: number): number | nul
 }
 
 /**
- * Merges the rates of programs with the same text and sorts them by descending cost. Omits programs that did not run.
+ * Combines programs that have the same text by adding up their rates. The result lists the most expensive program
+ * first, and omits programs that did not run.
  */
 function mergeAndSortByCost(programs: readonly ProgramRate[]): readonly ProgramRate[] {
   const byText = new Map<string, ProgramRate>()

@@ -6,14 +6,15 @@ import { withDecodeErrors } from '../text-input.ts'
 const MARK_BYTES = 4
 const LINE_FEED = 10
 /**
- * The ASCII code of "0". In every encoding, a byte below this value is a complete character, so the input can safely be
- * split after it. (In UTF-16, this applies to code units instead of bytes.)
+ * The ASCII code of "0". In every supported encoding, a code unit below this value is a complete character, so the
+ * input can safely be split after such a unit. A code unit is two bytes in UTF-16, and one byte in the other encodings.
  */
 const DIGIT_ZERO = 0x30
 
 /**
  * Decodes a file that arrives in chunks, normalizing line endings to line feeds. `name` identifies the file in error
- * messages. `encoding` (default UTF-8) applies if the file has no byte-order mark. Throws `UsageError`.
+ * messages. `encoding` (default UTF-8) applies if the file has no byte-order mark. Throws `UsageError` if the file
+ * cannot be decoded.
  */
 export async function* decodeStream(
   chunks: AsyncIterable<Uint8Array>,
@@ -33,7 +34,8 @@ export async function* decodeStream(
     return unified
   }
   /**
-   * Decodes the buffered bytes (`rest`) up to a known character boundary. At the end of the file, decodes all of them.
+   * Decodes the bytes buffered in `rest`. Unless the file has ended, some trailing bytes may stay in the buffer, so
+   * that no character is split.
    */
   const take = (isLast: boolean): string => {
     if (found === undefined) {
@@ -54,8 +56,8 @@ export async function* decodeStream(
 }
 
 /**
- * Returns how many leading bytes can be decoded without splitting a character. The range ends after the last line feed.
- * If there is no line feed, it ends at the last known character boundary.
+ * Returns an offset at which `bytes` can be cut without splitting a character. The preferred offset is just after the
+ * last line feed. The fallback is just after the last code unit below `DIGIT_ZERO`. Returns 0 if there is neither.
  */
 function decodableBytes(bytes: Uint8Array, encoding: string): number {
   const width = encoding.startsWith('utf-16') ? 2 : 1

@@ -12,7 +12,7 @@ export interface Example {
 /** Matches a heading, or a code block that contains a named program. */
 const PART = /^## (.+)$|^```decree (\S+)\n([\s\S]*?)^```$/gm
 
-/** Matches the comment on a program's first line that lists its parameter values. */
+/** Matches a program's first line if that line is a comment listing parameter values. */
 const PARAMETERS = /^\/\/ (\$.+)\n/
 
 /** Extracts the named programs from the text of docs/recipes.md. */

@@ -13,7 +13,7 @@ import { ResultView } from './result-view.tsx'
 import { run } from './run.ts'
 import './programs.css'
 
-/** The delay between the last keystroke and analysing the program, in ms. */
+/** The program is analysed once the user has stopped typing for this many milliseconds. */
 const DEBOUNCE_MS = 250
 
 /** The Programs page: the editor, parameters and result, with a sidebar of examples and history. */
@@ -26,7 +26,8 @@ export function Workbench() {
   const place = useRef<HTMLElement>(null)
   const openHere = (program: string, given?: ParameterInputs) => {
     open(program, given)
-    // Move to the editor, because on small screens the examples and the history are far below it.
+    // Move the focus to the editor panel. On a small screen, the user has had to scroll far past that panel to reach
+    // the examples or the history.
     place.current?.focus({ preventScroll: true })
     // Scroll only after the new program has rendered, because the program determines the panel's height.
     queueMicrotask(() => place.current?.scrollIntoView({ block: 'nearest' }))

@@ -15,10 +15,10 @@ import { jsonResponse, KEY, object, optionalFields, responses, TIMEOUT, VALUE } 
 const READ = 'get $key; return version $key;'
 const PUT = 'put $key $value; return version $key;'
 /**
- * The compare-and-swap program. The result should include the current value only on a conflict.
+ * The compare-and-swap program. The result should include the key's current value only on a conflict.
  *
- * If the operand of `get` is a parameter, Decree returns the key's value even when the branch does not run. That rule
- * does not apply to local variables, so the program copies `$key` to `key` first.
+ * With `get $key`, the result would always include the value, because Decree reads a key named by a parameter even if
+ * the `get` never runs. The program avoids this by copying `$key` to a local variable first.
  */
 const CAS = `
 if version $key != $expected { key = $key; get key; abort version key; }

@@ -12,7 +12,8 @@ export function checkQueries(app: FastifyInstance): void {
   app.addHook('onRequest', (request, _reply, done) => {
     const at = request.url.indexOf('?')
     if (at < 0) return done()
-    // Reject invalid percent escapes. The query parser would keep them as literal text and so select the wrong key.
+    // Reject invalid percent escapes. The query parser would keep them as literal text, so the request would refer to
+    // the wrong key.
     if (!isDecodable(request.url.slice(at))) {
       throw invalid('The query is not valid: a % must begin an escape such as %20, and the escapes must be UTF-8.')
     }

@@ -41,8 +41,8 @@ describe('a data directory', () => {
   })
 
   /**
-   * Creates a store with one key and one session, and closes it. Then deletes the digest of the data file, as if the
-   * process had been killed.
+   * Creates a store with one key and one session, and closes the store. Then simulates a crash by deleting the data
+   * file's digest, which only a clean shutdown leaves behind.
    */
   async function fill(): Promise<void> {
     await fillAndStop()

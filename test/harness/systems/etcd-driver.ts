@@ -29,8 +29,8 @@ const CREATE_WATCH = WatchCreateRequest.fromJSON({})
 const COMPARE_MOD_REVISION = { ...Compare.fromJSON({}), target: Compare_CompareTarget.MOD }
 
 /**
- * Opens a driver that calls etcd's gRPC API through a minimal client. This client stands in for the Go client, so that
- * the benchmark can run without Go installed.
+ * Opens a driver that calls etcd's gRPC API. The driver uses a minimal client instead of etcd's official Go client, so
+ * that the benchmark can run without Go installed.
  */
 export async function openEtcd({ addresses: [address = ''], keys }: DriverOptions): Promise<EtcdCallers> {
   const connections = await Promise.all(Array.from({ length: CONNECTIONS }, () => GrpcConnection.open(address)))
