@@ -97,7 +97,7 @@ function keyOf(n: number): string {
   return `key${n % KEYS}`
 }
 
-/** An in-memory stand-in for the store, which keeps storage costs out of this benchmark. */
+/** Replaces the store with an in-memory map, so that the benchmark does not measure storage costs. */
 class Entries implements ProgramView {
   readonly revision = KEYS
   readonly #entries = new Map<string, ViewEntry>(

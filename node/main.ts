@@ -2,6 +2,7 @@
 import { StopSignals } from './server/stop-signals.ts'
 
 const signals = new StopSignals()
-// Loading the server takes most of the startup time, so the signal handlers are installed first.
+// Import the server only after installing the signal handlers. The import takes most of the startup time, and a signal
+// may arrive in the meantime.
 const { serve } = await import('./server/server.ts')
 await serve(signals)

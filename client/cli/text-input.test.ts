@@ -12,7 +12,7 @@ afterEach(() => {
   for (const close of cleanups.splice(0).reverse()) close()
 })
 
-/** Runs the client against a server that commits every program. */
+/** Runs the CLI against a fake server that reports every program as committed. */
 async function runWithServer(args: readonly string[], input?: Uint8Array) {
   const server = await FakeServer.start()
   cleanups.push(() => server.stop())

@@ -14,9 +14,9 @@ const TTL_MS_MIN = 100
 /** Options of `Database.lock`, `Database.tryLock` and `Database.elect`. */
 export interface LockOptions {
   /**
-   * The lock's time to live (TTL) in milliseconds. Default 10,000. The lock expires if it is not renewed within this
-   * time, so the library renews it three times per TTL. A shorter TTL lets waiters take over sooner. However, the TTL
-   * must be long enough to outlast a leader change in the cluster.
+   * The lock's time to live (TTL) in milliseconds. Default 10,000. The lock expires if it is not renewed within the
+   * TTL, so the library renews it three times per TTL. A shorter TTL frees the lock sooner if the holder crashes.
+   * However, the TTL must be long enough to outlast a leader change in the cluster.
    */
   readonly ttlMs?: number | undefined
   /**
@@ -33,10 +33,10 @@ export interface LockOptions {
   readonly signal?: AbortSignal | undefined
 }
 
-/** The options with defaults applied. */
+/** `LockOptions` with defaults applied. */
 export type ResolvedLockOptions = ReturnType<typeof resolveLockOptions>
 
-/** Validates the lock's name and options, and returns the options with defaults applied. Throws `invalid_argument`. */
+/** Returns the options with defaults applied. Throws `invalid_argument` if the name or an option is invalid. */
 export function resolveLockOptions(name: unknown, options: LockOptions = {}) {
   checkName(name)
   validateCallOptions(options, 'the options')
@@ -51,7 +51,7 @@ export function prefixOf({ prefix = '' }: Pick<LockOptions, 'prefix'>): string {
   return checkText(prefix, 'the prefix')
 }
 
-/** Throws `invalid_argument` unless the name is a valid string. */
+/** Throws `invalid_argument` unless the name is a non-empty, well-formed Unicode string. */
 export function checkName(name: unknown): void {
   if (typeof name !== 'string' || name === '')
     throw new DecreeError('invalid_argument', 'the name must be a non-empty string')

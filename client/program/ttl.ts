@@ -7,7 +7,7 @@ import { requireFeature } from './requests.ts'
 
 /** Options of `Database.put`. */
 export interface PutOptions extends CallOptions {
-  /** Milliseconds until the key expires, unless it is overwritten first. Default: no expiry. */
+  /** Milliseconds until the key expires. A later `put` replaces or clears the expiry. Default: no expiry. */
   readonly ttlMs?: number | undefined
   /** The key that owns this one. When the owner is deleted or expires, this key is deleted in the same transaction. */
   readonly owner?: string | undefined
@@ -57,8 +57,8 @@ export function requireTtlSupport<T>(call: Promise<T>): Promise<T> {
 }
 
 /**
- * Combines the TTLs of successive writes to the same key. `last` is the effective TTL after the earlier writes, and
- * `ttlMs` is the TTL option of the new write.
+ * Returns a key's TTL after a new write. `last` is the TTL that earlier writes left in effect, and `ttlMs` is the TTL
+ * option of the new write.
  */
 export function nextTtl(last: Ttl, value: WireValue, ttlMs: Ttl): Ttl {
   // A delete clears the TTL, so that a later write recreates the key without its old expiry.
@@ -80,8 +80,10 @@ export function expiryPreservingPuts(key: string, value: string): readonly strin
 
 /**
  * Tries each expiry-preserving program in `texts` until the server accepts one. If all are rejected, runs `plain`,
- * which writes the keys without preserving their expiry. The fallback is needed because older servers do not support
- * expiry, and because some access tokens allow writing the keys but not reading them.
+ * which writes the keys without preserving their expiry.
+ *
+ * The fallback is needed for older servers, which do not support expiry. It is also needed for write-only access
+ * tokens, which cannot read a key's current expiry.
  */
 export async function writePreservingExpiry<T>(
   texts: readonly string[],

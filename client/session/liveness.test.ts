@@ -6,8 +6,8 @@ beforeEach(() => void vi.useFakeTimers())
 afterEach(() => void vi.useRealTimers())
 
 /**
- * Simulates a silent stream on a connection that receives other data at the given rate. Returns the times at which the
- * stream is probed and abandoned.
+ * Simulates a stream that receives nothing, while other data arrives on the same connection at `bytesPerMs`. Returns
+ * the time of each probe, and the time at which the client gives up on the stream.
  */
 function simulateSilentStream(bytesPerMs: number) {
   const startMs = Date.now()

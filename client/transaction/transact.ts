@@ -9,8 +9,8 @@ import type { Value } from '../value.ts'
 import { Attempt, type Transaction } from './attempt.ts'
 
 /**
- * Runs `work` until an attempt succeeds without a conflict or the deadline passes. Transactions on this connection that
- * conflicted on the same key are retried one at a time, because they would conflict again if run in parallel.
+ * Runs `work` as a transaction, and retries it after each conflict until the deadline. If several of this connection's
+ * transactions conflict on the same key, they are retried one at a time, because parallel retries would conflict again.
  */
 export async function transact<T>(
   ask: SendProgram,

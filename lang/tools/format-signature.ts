@@ -1,7 +1,7 @@
 import type { Declaration, Field, Type } from '../ast.ts'
 import { bracketed, closing, type Layout, separated } from './layout.ts'
 
-/** Lays out a declaration without its body. */
+/** Returns the layout of a program's signature, which is the part of the declaration before the body. */
 export function signatureLayout({ isExported, name, parameters, result }: Declaration): Layout {
   return [
     isExported ? 'export ' : '',

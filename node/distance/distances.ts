@@ -12,8 +12,9 @@ const PLACEMENT_TICKS = 100
 
 /**
  * Measures the round-trip time and clock offset of each peer. The round-trip times are used to choose the best leader
- * and to schedule the start of each slot. The clock offsets are used to compute the cluster time. Times are monotonic,
- * in ms.
+ * and to schedule the start of each slot. The clock offsets are used to compute the cluster time.
+ *
+ * Every `nowMs` argument must come from a monotonic clock.
  */
 export class Distances {
   readonly timing = new SlotTiming()
@@ -24,8 +25,8 @@ export class Distances {
   #ticks = 0
 
   /**
-   * `send` sends a ping to a peer. `wallClockMs` reads this node's clock. If `isPlacing` is true, leadership is moved
-   * close to the callers.
+   * `send` sends a ping to a peer. `wallClockMs` reads this node's clock. `isPlacing` enables leader placement, which
+   * moves leadership to a node near the clients.
    */
   constructor(id: NodeId, send: (ping: PingMessage) => void, wallClockMs: () => number, isPlacing: boolean) {
     this.#id = id
@@ -36,7 +37,8 @@ export class Distances {
 
   /** Must be called once per tick. Returns the member that this node should hand off leadership to, or null. */
   tick(config: Config, leads: boolean, nowMs: number): NodeId | null {
-    // Send the first ping immediately, because this node needs its peers' clock readings if it becomes the leader.
+    // Test the counter before incrementing it, so that pings start on the first tick. This node could become the leader
+    // soon, and would then need its peers' clock readings.
     if (this.#ticks % PING_TICKS === 0) {
       this.#roundTrips.ask(config, nowMs)
       this.clock.compareClocks(config, nowMs)
@@ -58,8 +60,8 @@ export class Distances {
   }
 
   /**
-   * Returns the time since a peer's last ping response (`silentMs`) and its round-trip time. Both are null if it has
-   * not responded since this node started.
+   * Returns the time since the peer last answered a ping (`silentMs`), and the round-trip time to the peer. Both are
+   * null if the peer has not answered since this node started.
    */
   peer(id: NodeId, nowMs: number) {
     return { silentMs: this.#roundTrips.silence(id, nowMs), roundTripMs: this.#roundTrips.between(this.#id, id) }

@@ -11,8 +11,8 @@ const MARKS = { complete: 10, from: 11, applied: 10, floor: 0 }
 const LEADER = { counter: 1, node: 'b' }
 
 /**
- * A test node whose store is up to date through slot 10. `tick` returns null if the node can serve watchers, and
- * otherwise the reason why it cannot.
+ * A test node whose store is up to date through slot 10. The `tick` method returns null if the node can serve watchers.
+ * If the node cannot, `tick` returns the reason.
  */
 class Node {
   readonly #core = new Core('a', {

@@ -5,7 +5,10 @@ import { createTestLeader, type TestLeader } from './testing/lead.ts'
 let leader: TestLeader
 afterEach(() => leader.close())
 
-/** Starts a leader and writes the key `session`, which owns the keys `k/100`, `k/101` and so on. */
+/**
+ * Starts a leader and writes the key `session`, which owns `k/100`, `k/101` and so on. `keys` is the number of owned
+ * keys.
+ */
 async function withOwner(
   keys: number,
   options: Partial<ExecutorOptions> = { ownedMax: 3, programOwnedMax: 3 },

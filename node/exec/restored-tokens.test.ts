@@ -21,7 +21,7 @@ const admin = ({ hash }: Caller): Token => ({
   createdMs: 1,
 })
 
-/** The entries of the test backup. They must be in key order, so the access tokens come first. */
+/** The entries of the test backup. They must be in key order, and `ACCESS_KEY` sorts first. */
 const ENTRIES: readonly (readonly [string, Value])[] = [
   [ACCESS_KEY, new Tokens([admin(OLD)]).encode()],
   ['a', 'A'],

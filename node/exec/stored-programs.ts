@@ -7,20 +7,20 @@ import type { NamedCall } from './named-call.ts'
 import { Redactor } from './redaction.ts'
 import { type Failure, failed } from './requests.ts'
 
-/** The summary of a module, and the revision that deployed it. */
+/** The summary of a module, and the revision at which the module was deployed. */
 export interface Deployment extends StoredModule {
   readonly revision: number
 }
 
-/** The parts of a `Term` that determine which version of a program is current. */
+/** The fields of a `Term` that are needed to look up the current version of a stored program. */
 interface State {
   readonly layers: Layers
   readonly modules: Map<string, Deployment>
 }
 
 /**
- * Thrown when a stored program must be parsed first. The call has had no effect, and must be executed again after the
- * parser thread finishes `job`.
+ * Thrown when a call needs a stored program that has not been parsed yet. The call has had no effect, and must be
+ * executed again after the parser thread finishes `job`.
  */
 export class NotParsed extends Error {
   readonly text: string
@@ -42,7 +42,7 @@ export class StoredPrograms {
   readonly #compiler: Compiler
   readonly #cache: Lru<{ readonly revision: number; readonly hash: string; readonly program: Program }>
 
-  /** `bytesMax` limits the estimated memory of the cache. */
+  /** `bytesMax` limits the cache's estimated memory use. */
   constructor(compiler: Compiler, bytesMax: number) {
     this.#compiler = compiler
     this.#cache = new Lru(bytesMax)

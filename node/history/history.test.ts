@@ -6,7 +6,10 @@ import { TestNode } from '../watch/testing/fixture.ts'
 
 type Query = Partial<RowsQuery> & { readonly prefix?: string; readonly revisionMin?: number }
 
-/** Starts a read. The result is an error code, or `revision: key=value … [more] [count]`. */
+/**
+ * Starts a read, and returns an object whose `result` is set when the read finishes. `result` is either an error code
+ * or text of the form `revision: key=value … [more] [count]`.
+ */
 function begin(node: TestNode, { prefix = '', revisionMin = 0, ...query }: Query): { result?: string } {
   const read: { result?: string } = {}
   const defaults = { revision: 0, limit: 100, reverse: false, keysOnly: false, count: false, local: false }

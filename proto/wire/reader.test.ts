@@ -4,8 +4,9 @@ import { expect, test } from 'vitest'
 import { WireReader } from './reader.ts'
 
 /**
- * Returns the result of `read` and the number of bytes consumed. The input is embedded in a larger buffer and truncated
- * by `cut` bytes.
+ * Drops the last `cut` bytes of the input, and runs `read` on the rest. Returns the result and the number of bytes
+ * consumed, or 'refused' if `read` throws. The reader is given a view into a larger buffer, to expose out-of-bounds
+ * reads.
  */
 function outcome<R extends BinaryReader>(
   Reader: new (bytes: Uint8Array) => R,

@@ -20,8 +20,8 @@ export class WireReader extends BinaryReader {
   }
 
   /**
-   * Reads the length prefix of a nested message and returns its end offset. `end` is the end offset of the enclosing
-   * message.
+   * Reads the length prefix of a nested message, and returns the offset at which that message ends. `end` is the end
+   * offset of the enclosing message.
    */
   partEnd(end: number): number {
     const length = this.uint32()
@@ -66,7 +66,10 @@ export class WireReader extends BinaryReader {
     }
   }
 
-  /** Reads a whole message. `read` gets each tag and reads the field, or returns false to skip it. */
+  /**
+   * Reads a whole message by calling `read` with each field's tag. `read` must either consume the field and return
+   * true, or return false to have the field skipped.
+   */
   message(end: number, read: (tag: number) => boolean): void {
     while (this.pos < end) {
       const tag = this.uint32()
@@ -97,7 +100,7 @@ export class WireReader extends BinaryReader {
     return value
   }
 
-  /** Overridden for speed: the base class takes twice as long, except for short strings. */
+  /** Reads a string. For all but short strings, this override is twice as fast as the inherited method. */
   override string(strict?: boolean): string {
     const { source, pos } = this
     if (strict === true || (source[pos] ?? 0) <= SHORT_BYTES_MAX) return super.string(strict)

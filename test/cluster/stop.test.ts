@@ -64,7 +64,7 @@ describe('a server that receives SIGTERM', () => {
     const ended = once(server, 'close')
     let said = ''
     server.stdout.on('data', (data: Buffer) => {
-      // Send the signal on the server's first output, before it has opened its store.
+      // Send the signal as soon as the server prints anything. At that point, the store is not open yet.
       if (said === '') server.kill('SIGTERM')
       said += String(data)
     })

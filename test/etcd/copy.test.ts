@@ -47,7 +47,8 @@ interface RangeResult {
 }
 
 /**
- * Returns the cluster state that applications can see, ignoring the order of binary keys and the remaining lease TTLs.
+ * Returns the keys and leases that applications can see, normalized for comparison between clusters. Keys are sorted,
+ * because the clusters may order binary keys differently. Each lease's remaining TTL is reported as 0.
  */
 async function visibleState({ addresses }: { readonly addresses: readonly string[] }): Promise<object> {
   const { kvs } = (await postJson(addresses, 'kv/range', ALL)) as RangeResult

@@ -90,7 +90,7 @@ const fromLines = (text: string) =>
   )
 const httpGet = async (url: string) => (await node.http.inject(url)).json()
 
-/** Sends a request to the etcd JSON API, and extracts all key-value pairs from the response, however deeply nested. */
+/** Sends a request to the etcd JSON API, and returns the key-value pairs found anywhere in the response. */
 async function etcd(path: string, request: object) {
   const text = JSON.stringify(await node.etcd(path, request))
   const decode = (encoded = '') => Buffer.from(encoded, 'base64').toString()

@@ -109,7 +109,7 @@ describe(`the package installed from ${IS_SHORT ? 'this build' : 'an unbuilt clo
     const told = 'no node can be reached\ntrue unreachable\n'
     writeFileSync(join(project, file), use)
     expect(await runOrThrow(project, [process.execPath, file])).toBe(`false 1\n${told}`)
-    // Jest and older loaders cannot `require` ES modules, so check that the package also works without that feature.
+    // Jest and older loaders cannot `require` ES modules. Check that the package works under the same restriction.
     expect(await runOrThrow(project, [process.execPath, '--no-experimental-require-module', file])).toBe(
       `false 2\n${told}`,
     )
@@ -195,7 +195,8 @@ describe(`the package installed from ${IS_SHORT ? 'this build' : 'an unbuilt clo
     const newest = process.env.NEWEST_TSC || compiler
     const check = (tsc: string, ...args: string[]) =>
       runOrThrow(project, [process.execPath, tsc, '--noEmit', '--strict', '--target', 'es2022', ...args])
-    // In short mode, one compiler is enough, because .ci/run runs this test separately for each compiler.
+    // A short run uses only one compiler here. CI still covers both compilers, because `.ci/run` runs this test once
+    // with each.
     const compilers = new Set(IS_SHORT ? [newest] : [compiler, newest])
     for (const tsc of compilers) await check(tsc, '--module', 'node16', 'use.mts', 'use.cts')
     await check(compiler, '--module', 'commonjs', '--moduleResolution', 'node10', '--skipLibCheck', 'use.ts')

@@ -12,15 +12,18 @@ export type CrashKind = 'kill' | 'power'
 
 /** The process that uses a disk. */
 export interface DiskUser {
-  /** Runs a function in the process: now, later (if it is paused) or never (if it has exited). */
+  /**
+   * Runs a function in the process immediately. If the process is paused, the call is deferred. If the process has
+   * exited, the call is dropped.
+   */
   act(run: () => void): void
   /** Schedules a function to run in the process, as a separate simulation event. */
   soon(run: () => void): void
   /** Called when bytes are written to the log. Returns a callback, which the disk calls once the write is durable. */
   wrote(bytes: Uint8Array): () => void
   /**
-   * Called when the process has noticed that its data files were deleted, and starts a checkpoint to save its data. The
-   * returned function is called once the checkpoint has been written to new files.
+   * When a process notices that its data files were deleted, it saves its data in a checkpoint. This method is called
+   * when that checkpoint starts. The returned function is called once the checkpoint has been written to new files.
    */
   saving(): () => void
 }
@@ -56,7 +59,7 @@ export class SimFiles {
   readonly #random: Random
   /** The durable contents of each file, by segment number. */
   readonly #files = new Map<number, Uint8Array>()
-  /** Writes in the operating system's cache. Reads see them, although they are not on the disk yet. */
+  /** The writes that are in the operating system's cache. They are visible to reads, but are not on the disk yet. */
   #writes: Write[] = []
   /** Removed files, which a power cut may bring back. */
   readonly #removed = new Map<number, Uint8Array>()
@@ -67,7 +70,10 @@ export class SimFiles {
     this.#random = random
   }
 
-  /** `isHeld` returns whether the process still owns the disk. `failed` is called when a write fails. */
+  /**
+   * Opens the log files for a process. `take` schedules each disk operation. `isHeld` returns whether the process still
+   * owns the disk. `failed` is called when a write fails.
+   */
   open(take: ScheduleIo, user: DiskUser, isHeld: () => boolean, failed: (failure: DiskFailure) => void): SegmentFiles {
     return {
       place: this.#place,
@@ -102,7 +108,7 @@ export class SimFiles {
     }
   }
 
-  /** Closes the log while its process keeps running. Writes in progress do not reach the disk. */
+  /** Closes the log without stopping the simulated process. Writes in progress do not reach the disk. */
   close(): void {
     this.#isClosed = true
   }
@@ -179,7 +185,7 @@ export class SimFiles {
     else this.#files.set(segment, copyWithWrite(file, offset, bytes))
   }
 
-  /** Creates a segment file. It may recycle a removed segment, in which case stale data follows the header. */
+  /** Creates a segment file, reusing a removed file if there is one. A reused file has stale data after the header. */
   #create(segment: number, head: Uint8Array, bytes: number): void {
     this.#writes = this.#writes.filter((write) => write.segment !== segment)
     const [spare] = this.#removed

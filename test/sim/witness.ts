@@ -215,14 +215,15 @@ function hidesLiveRow(chunk: Uint8Array, view: ReadView): boolean {
 }
 
 /**
- * A member counts as silent after this many ticks without a message. The same threshold is used in every run, even
- * though heartbeat intervals may differ.
+ * A member counts as silent if the leader has not heard from it for more than this many ticks. The threshold does not
+ * depend on the run's heartbeat interval.
  */
 const SILENT_TICKS = 10
 
 /**
- * Returns the reason why a leader rotation is overdue. `returned` means that a member has recently come back, and
- * `silent` means that a member has stopped responding. Returns null if no member is delaying the rotation.
+ * Returns the reason why a leader rotation is overdue, or null if no member is delaying the rotation:
+ * - `returned`: a member has started responding again after a suspected failure.
+ * - `silent`: a member has stopped responding.
  */
 function rotationDelayReason({ phase, tick }: State, rotateTicks: number): 'returned' | 'silent' | null {
   if (phase.type !== 'leading' || phase.stage !== 'established' || phase.handoff !== null) return null

@@ -7,14 +7,14 @@ export interface HttpCluster {
   readonly cluster: ProcessCluster
   /** Each node's HTTP address, as `host:port`. */
   readonly http: readonly string[]
-  /** The hosts of all node addresses and HTTP addresses. */
+  /** The host part of every address that the nodes listen on, including the HTTP addresses. */
   readonly hosts: readonly string[]
 }
 
 /** Receives the hosts of all nodes, and returns the server options to pass to every node. */
 type OptionsFor = (hosts: readonly string[]) => Promise<readonly string[]>
 
-/** Starts nodes, specified as a count or a list of addresses, and waits until each serves HTTP. */
+/** Starts a cluster and waits until every node serves HTTP. `nodes` is a node count or a list of addresses. */
 export async function startHttpCluster(
   nodes: number | readonly string[],
   optionsFor: OptionsFor = async () => [],
@@ -63,7 +63,7 @@ export function caller(address: string, token = '') {
   return { open, ask }
 }
 
-/** Yields the text of each event until the stream closes. */
+/** Yields the text of each server-sent event that contains data, until the response ends. */
 export async function* eventsOf({ body }: Response): AsyncGenerator<string> {
   if (body === null) return
   let rest = ''

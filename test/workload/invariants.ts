@@ -48,8 +48,8 @@ const TRANSFER = 'if get $from != $none { put $from get $from + $minus; put $to 
 const SKEW_PAIRS = 3
 
 /**
- * Tests for write skew, using pairs of keys. At most one key in each pair may be set. Each call reads one key of a pair
- * before setting the other, so write skew would leave both keys set.
+ * Tests for write skew, using pairs of keys. A transaction sets a key to "on" only if the other key in the pair is not
+ * "on". If both keys end up "on", write skew has occurred.
  */
 export function skewWorkload(): Workload {
   const pairs = Array.from({ length: SKEW_PAIRS }, (_, n) => [`left${n}`, `right${n}`] as const)

@@ -81,7 +81,7 @@ async function put(key: string, argument: string | undefined, given: PutOptions,
   })
 }
 
-/** Connects to the cluster, runs `act`, and returns its exit status. Prints the error if a request fails. */
+/** Connects to the cluster and runs `act`. Returns the command's exit status. Prints the error if a request fails. */
 async function withRequests(
   given: SharedOptions,
   streams: Streams,

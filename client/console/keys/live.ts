@@ -46,7 +46,8 @@ export function useWatch(prefixes: readonly string[], onGap: () => void): void {
         for (const listener of listeners) listener.current(changes)
       })
       followKeys({ prefix, hear: (data) => received.add(data), onGap, signal }).catch(() => {
-        // Ignore the error. If the user lacks permission to watch, the tree keeps showing the keys that it has loaded.
+        // Ignore the error, because the user may lack permission to watch. The console still shows the loaded keys, but
+        // without live updates.
       })
     }
     return () => stop.abort()

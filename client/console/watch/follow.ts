@@ -2,11 +2,11 @@ import { follow } from '../api/follow.ts'
 import { read } from '../api/read.ts'
 
 /**
- * A watch is considered stale after this many ms without an event. This can happen because watches pause while the page
- * is hidden.
+ * A watch becomes stale after this many ms without an event, for example because it was paused while the page was
+ * hidden.
  *
- * Resuming a stale watch from its last revision could make the node resend all entries. If the watch has an `onGap`
- * callback, it skips to the current revision instead.
+ * Resuming a stale watch from its last revision could make the node resend all entries. To avoid that cost, a stale
+ * watch with an `onGap` callback skips to the current revision.
  */
 const SILENCE_MS_MAX = 60_000
 
@@ -24,8 +24,8 @@ interface Watch {
   /** Called when the connection is lost, before reconnecting. */
   readonly onLost?: (why: string) => void
   /**
-   * If set, the watch skips to the current revision after a long period without events, and calls this function to
-   * signal that changes may have been missed.
+   * Setting this callback allows the watch to skip to the current revision when it reconnects after a long
+   * interruption. The callback is then called to report that changes may have been missed.
    */
   readonly onGap?: () => void
   readonly signal: AbortSignal
@@ -45,8 +45,8 @@ export async function followKeys({ prefix, after, hear: onData, onOpen, onLost, 
         lastEventMs = performance.now()
         onGap()
       }
-      // If there is no start revision, get the current one by running an empty program. Otherwise the watch would miss
-      // changes if the connection broke before the first event.
+      // The watch needs a revision to resume from, or it would miss changes if the connection broke before the first
+      // event. If `at` is unset, run an empty program to get the cluster's current revision.
       at ??= Number((await read('', {}, signal)).get('revision'))
       return `v1/watch?${new URLSearchParams({ prefix, after: String(at) })}`
     },

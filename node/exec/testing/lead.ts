@@ -14,17 +14,20 @@ export interface TestLeader {
   readonly executor: Executor
   readonly view: ReadView
   wallClockMs: number
-  /** Simulates an outdated member that supports only the feature levels below this value. */
+  /** Set this to simulate an outdated member. That member supports only the feature levels below this value. */
   outdatedBelow: number
   /** The parser's pending jobs. */
   readonly jobs: ParseJob[]
-  /** The failures that were logged instead of returned. */
+  /** The log of failures whose details were hidden from the client. */
   readonly redacted: RedactedFailure[]
   /** Submits a program, in a new session unless one is given. The returned list receives the responses. */
   submit(text: string, session?: string): readonly Response[]
   /**
-   * Simulates one round of consensus, in which the pending batch is chosen and merged into the store. If there is no
-   * batch, the round confirms the waiting reads. `inFlight` is called before the batch is chosen.
+   * Simulates one round of consensus, in which the pending batch is chosen and merged into the store. `inFlight` is
+   * called after the batch is proposed and before it is chosen.
+   *
+   * If there is no batch, the round only confirms that this node is still the leader, so that waiting reads can
+   * complete.
    */
   decree(inFlight?: () => void): Promise<void>
   /** Finishes the parser's next job. */
@@ -35,8 +38,8 @@ export interface TestLeader {
 }
 
 /**
- * Creates a test leader. Each step of work takes 1 ms on its fake clock, so `turnMsMax` limits the number of steps per
- * event loop turn. By default there is no limit.
+ * Creates a test leader with a fake clock that advances by 1 ms per step of work. `turnMsMax` therefore limits the
+ * number of steps per event loop turn. By default there is no limit.
  */
 export async function createTestLeader(options: Partial<ExecutorOptions> = {}): Promise<TestLeader> {
   const store = await openMemoryStore()

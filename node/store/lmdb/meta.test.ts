@@ -16,7 +16,7 @@ describe('the meta pages of a data file', () => {
     const store = await openLmdbStore(directory)
     for (let counter = 1; counter <= 20; counter += 1) {
       await store.write([{ type: 'promised', ballot: { counter, node: '0123456789abcdef' } }])
-      // Validate the file while the store is still open, because a crash would leave the file in this state.
+      // The file must be valid even while the store is open, because a process can crash without closing the store.
       expect(look()).toBeNull()
     }
     await store.close()

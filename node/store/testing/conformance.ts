@@ -31,7 +31,7 @@ export interface PatchParts {
   readonly sessions?: Record<string, Partial<SessionUpdate>>
 }
 
-/** Creates a decree for `slot`. Its revisions default to the slot number. */
+/** Creates a decree for `slot`. By default, the patch and its entries use the slot number as their revision. */
 export function decree(slot: number, parts: PatchParts = {}, config = CONFIG): Decree {
   const { revision = slot, timeMs = slot * 10, entries = {}, sessions = {} } = parts
   const body = encodePatch({
@@ -126,8 +126,8 @@ const KINDS: readonly Kind[] = [
 ]
 
 /**
- * The store variants that are skipped in short test runs. The remaining variants still cover memory and lmdb, as well
- * as recovery from the log and from a checkpoint.
+ * The store variants that short test runs skip. The remaining variants still test the in-memory store, the lmdb store,
+ * recovery from the log, and recovery from a checkpoint.
  */
 const LONG_ONLY = ['memory, recovered from its log', 'lmdb']
 
@@ -150,7 +150,7 @@ export interface Subject {
   reopen(): Promise<void>
 }
 
-/** Calls `load` to import store tests, and registers those tests for the given kind of store only. */
+/** Registers existing tests to run against one kind of store. `load` must import the files that define the tests. */
 export async function withKind(kind: Kind, load: () => Promise<void>): Promise<void> {
   const usual = kinds
   kinds = [kind]

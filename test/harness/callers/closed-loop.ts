@@ -1,6 +1,6 @@
 /**
- * Runs concurrent callers that each repeat `call` until it resolves with false. `call` receives the caller's 0-based
- * index. If it throws, only that caller stops, but the returned promise rejects immediately.
+ * Runs `callers` loops concurrently. Each loop passes its 0-based index to `call`, and repeats until `call` resolves
+ * with false. If `call` throws, the returned promise rejects immediately, but the other loops keep running.
  */
 export async function closedLoop(callers: number, call: (caller: number) => Promise<boolean>): Promise<void> {
   await Promise.all(
