@@ -6,11 +6,11 @@ import type { Figures } from './report.ts'
 /** The CPU time per transaction may exceed the baseline by at most this fraction. */
 const COST_INCREASE_MAX = 0.1
 
-/** The CPU time per transaction that a benchmark run measured, summed over all processes. */
+/** The measured CPU time per transaction for one workload and caller count. It is the sum over all processes. */
 export interface Cost {
   readonly workload: Workload
   readonly callers: number
-  /** The median across all rounds, in microseconds. */
+  /** The CPU time per transaction, in microseconds. This is the median of the benchmark's rounds. */
   readonly processorUs: number
 }
 
@@ -35,8 +35,9 @@ export function costsOf(figures: readonly Figures[]): readonly Cost[] {
 }
 
 /**
- * Compares each current CPU cost with its baseline, if it has one. Returns two lists of messages: `all` describes every
- * comparison, and `dearer` describes only the costs that increased too much.
+ * Compares the current CPU costs with the baseline. Costs that are missing from the baseline are skipped. Returns two
+ * lists of messages: `all` describes every comparison, and `dearer` describes only the increases above
+ * `COST_INCREASE_MAX`.
  */
 export function compareCosts(
   baseline: readonly Cost[],

@@ -66,7 +66,10 @@ export function pageOf({ machine, workload, tables, notes, failures }: Report): 
   return { facts: [machine, workload], parts: tables, notes: [...notes, ...failures] }
 }
 
-/** The Markdown report. `plot` is the plot file in the report's directory, or null if there is none. */
+/**
+ * Lays out the report for a Markdown file. `plot` is the path of the plot image, or null if there is no plot. The image
+ * must be in the same directory as the Markdown file.
+ */
 export function markdownPageOf(plot: string | null, report: Report): Page {
   const { machine, workload, command, tables, notes, failures } = report
   return {
@@ -77,7 +80,7 @@ export function markdownPageOf(plot: string | null, report: Report): Page {
 }
 
 export function asJson({ tables, ...report }: Report): string {
-  // Include the tables only if `figures` is empty. Otherwise they would duplicate the same data.
+  // If the report has `figures`, omit the tables, because they contain the same data.
   const others = report.figures.length === 0 ? { tables } : {}
   return JSON.stringify({ ...report, ...others }, null, 2)
 }

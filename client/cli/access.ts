@@ -6,7 +6,10 @@ import { DecreeError } from '../errors.ts'
 import type { SharedOptions } from './shared-options.ts'
 import { UsageError } from './usage.ts'
 
-/** Loads the certificates and token specified by options and environment variables. Throws `UsageError`. */
+/**
+ * Loads the certificates and token specified by options and environment variables. Throws a `UsageError` if the options
+ * conflict or the credentials cannot be loaded.
+ */
 export async function readCredentials(given: SharedOptions): Promise<ChannelCredentials> {
   const { ca = variable('ca'), cert = variable('cert'), key = variable('key') } = given
   if (ca === undefined && (cert ?? key) !== undefined) {
@@ -22,7 +25,7 @@ export async function readCredentials(given: SharedOptions): Promise<ChannelCred
   }
 }
 
-/** Returns the option or variable that specified this file, for error messages. */
+/** Returns the name of the option or environment variable that specified `file`. Error messages use this name. */
 function nameOf(file: 'ca' | 'cert' | 'key', given: SharedOptions): string {
   return given[file] === undefined && variable(file) !== undefined ? VARIABLES[file] : `--${file}`
 }

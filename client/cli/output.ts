@@ -8,8 +8,8 @@ import { isNull } from '../wire/parts.ts'
 import type { Streams } from './shared-options.ts'
 
 /**
- * Formats a transaction result for non-terminal output. The first line, `result: {…}`, lists the reads. A second line
- * shows the `return` or `abort` value, if any.
+ * Formats a transaction result for output to a file or pipe. The first line, `result: {…}`, lists the reads. A second
+ * line shows the `return` or `abort` value, if any.
  */
 export function describeAnswer(answer: ProgramResult): readonly string[] {
   const { value, reads } = answer.value
@@ -27,7 +27,7 @@ export function describeCallResult(answer: ProgramResult): string {
   return describeAnswer(answer).find((line) => !line.startsWith('result: ')) ?? 'committed'
 }
 
-/** Formats an error and the notes about the program as text. */
+/** Formats an error, followed by any notes attached to it. `text` is the source of the program that failed. */
 export function describeError({ message, position, notes = [] }: DecreeError, text?: string): string {
   return [`error: ${withExcerpt(message, position, text)}`, ...describeNotes(notes, text)].join('\n')
 }
@@ -60,6 +60,6 @@ function withExcerpt(message: string, position: Position | undefined, text: stri
   // Omit the excerpt for a stored program call, because the position refers to the module's source, not to `text`.
   if (text === undefined || calledName(text) !== undefined) return message
   const offset = position === undefined ? undefined : offsetAt(text, position)
-  // A message with several lines already contains the excerpt.
+  // Some messages already include an excerpt. They can be recognized by their line breaks.
   return offset === undefined || message.includes('\n') ? message : `${message}\n${excerptAt(text, offset)}`
 }

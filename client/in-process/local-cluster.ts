@@ -30,7 +30,7 @@ export const START_MS = 10_000
 export const SILENT: Log = { debug: () => {}, info: () => {}, warn: () => {}, error: () => {} }
 /** The default timeout for a membership change. */
 const CHANGE_TIMEOUT_MS = 10_000
-/** The maximum time that `advance` accepts: ten years, which is also the maximum TTL of a key. */
+/** How far one call to `advance` may move the clock: ten years, which is also the maximum TTL of a key. */
 const ADVANCE_MS_MAX = 315_360_000_000
 
 interface LocalClusterOptions {
@@ -43,7 +43,7 @@ interface LocalClusterOptions {
   readonly rotateMs: number
   readonly history: boolean
   readonly log: Log
-  /** The addresses of former nodes. They must not be reused, because their data may still exist. */
+  /** The addresses of former nodes. New nodes must not use these addresses, because the old data may still exist. */
   readonly used?: readonly string[]
   /** Checks whether a former node left data at this address. Needed when the `used` list may be incomplete. */
   readonly isUsed?: (address: string) => Promise<boolean>
@@ -56,7 +56,7 @@ export class LocalCluster implements Cluster {
   readonly #databases = new Set<Database>()
   /** The highest node number used so far. */
   #lastNodeNumber: number
-  /** Serializes membership changes. */
+  /** The latest membership change. The next change waits for this promise, so that changes run one at a time. */
   #pendingChange: Promise<unknown> = Promise.resolve()
   #closing: Promise<void> | null = null
   /** How far the nodes' clocks are ahead of the system clock. */
@@ -122,7 +122,10 @@ export class LocalCluster implements Cluster {
     }
   }
 
-  /** Polls the leader until `isDone` returns true. At the deadline, throws `timeout` with `state` in the message. */
+  /**
+   * Polls the leader until `isDone` returns true. Throws a `timeout` error if the deadline passes first. `state` is the
+   * start of the error message, for example "the membership change is not complete".
+   */
   async #pollUntil(
     end: OperationDeadline,
     state: string,
@@ -268,8 +271,8 @@ export class LocalCluster implements Cluster {
   async #close(): Promise<void> {
     // Wait for any membership change in progress. It stops as soon as it notices that the cluster is closing.
     await this.#pendingChange
-    // Wait for every connection and node to close even if one fails, because the caller may delete their directories
-    // next.
+    // The caller may delete the data directories next. So wait for all connections and nodes, even if one fails to
+    // close.
     const databases = await Promise.allSettled([...this.#databases].map((database) => database.close()))
     const nodes = await Promise.allSettled(this.nodes.map((node) => node.stop()))
     const failure = [...databases, ...nodes].find((end) => end.status === 'rejected')

@@ -146,8 +146,8 @@ export function statusToEnding(address: string, cause: Status | undefined, isTak
 }
 
 /**
- * HTTP statuses that are not worth retrying. They concern the client's identity or headers, so the proxy would return
- * them for every stream.
+ * The HTTP statuses after which a retry is pointless. Each means that a proxy rejected the client's identity or
+ * headers, so a new stream would fail in the same way.
  */
 const PERMANENT_HTTP_ERRORS: ReadonlyMap<number | undefined, ErrorCode> = new Map([
   [401, 'not_allowed'],

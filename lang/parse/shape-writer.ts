@@ -21,13 +21,15 @@ export const MARKS = {
 export const LITERAL_MARKS: ReadonlySet<string> = new Set(Object.values(MARKS))
 
 /**
- * Builds a shape in a byte buffer, because a string built by concatenation is slow to use as a map key. All characters
- * of a shape are ASCII. The buffer is shared, so only one writer can be in use at a time.
+ * Builds a program's shape: its tokens, with placeholders for the literals. A shape contains only ASCII characters.
+ *
+ * The shape is assembled in a byte buffer, because a string built by concatenation is slow to use as a map key. All
+ * writers share that buffer, so only one writer can be in use at a time.
  */
 export class ShapeWriter {
   #length = 0
 
-  /** Adds a token from the text. */
+  /** Appends the token `text.slice(start, end)` to the shape. */
   copy(text: string, start: number, end: number): void {
     this.#separate()
     for (let at = start; at < end; at++) shared[this.#length++] = text.charCodeAt(at)

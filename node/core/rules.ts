@@ -2,8 +2,8 @@ import { covers } from './marks.ts'
 import { type Accepted, type Ballot, type Config, compareBallots, type Marks, majority, type NodeId } from './types.ts'
 
 /**
- * The predicates on which the protocol's safety depends. The core receives them as a value, so that tests can break one
- * at a time and check that the failure is detected. A node always uses `RULES`.
+ * The predicates on which the protocol's safety depends. They are injected into the core, so that a test can substitute
+ * a broken predicate and check that the resulting failure is detected. Production code always uses `RULES`.
  */
 export interface Rules {
   /**
@@ -24,13 +24,13 @@ export interface Rules {
   /** Whether a vote counts for this node's accepted decree. Both the ballot and the slot must match (rule D). */
   isVoteFor(accepted: Accepted, ballot: Ballot, slot: number): boolean
   /**
-   * Lets tests break rule A3 by returning true. Under that rule, a node must not accept a decree if it lacks the
-   * previous slot's patch. The node must reply with a `missing` message instead.
+   * Whether a node that lacks the previous slot's patch may accept a decree. Rule A3 forbids this: the node must reply
+   * with a `missing` message instead. Returns true only in tests that deliberately break the rule.
    */
   mayAcceptWithoutPrevious(): boolean
   /**
-   * Lets tests break rule A3 by returning true. Under that rule, a node that replies with a `missing` message must not
-   * write anything, not even the proposed decree.
+   * Whether a node stores the proposed decree before it replies with a `missing` message. Rule A3 forbids any write in
+   * that case. Returns true only in tests that deliberately break the rule.
    */
   writesBeforeMissing(): boolean
   /**
@@ -39,8 +39,8 @@ export interface Rules {
    */
   refusesPrepare(promised: Ballot, ballot: Ballot, isOwner: boolean): boolean
   /**
-   * Returns the slot up to which everything is merged. Under rule C, a leader may execute programs only once it has
-   * merged every slot that precedes its first proposal.
+   * Returns the slot up to which this node has merged all slots, with no gaps. Under rule C, a leader may execute
+   * programs only once it has merged every slot that precedes its first proposal.
    */
   completeThrough(marks: Marks): number
   /**
@@ -49,8 +49,8 @@ export interface Rules {
    */
   floorOf(marks: Marks, collectable: number): number
   /**
-   * Whether an incremental sync could miss deletions. The receiver has merged all slots up to `after`, and the source
-   * may have dropped tombstones up to slot `floor`.
+   * Whether an incremental sync could miss deletions. `after` is the slot up to which the receiver has merged all
+   * slots. `floor` is the slot up to which the source may have dropped tombstones.
    */
   isBelowFloor(after: number, floor: number): boolean
   /**
@@ -65,8 +65,8 @@ export interface Rules {
    */
   isQuorum(config: Config, has: (id: NodeId) => boolean): boolean
   /**
-   * Whether a node is sufficiently caught up for a membership change in `slot`. The node has durably merged all slots
-   * up to `complete`. A majority of the new configuration must pass this check.
+   * Whether a node is sufficiently caught up for a membership change in `slot`. `complete` is the slot up to which the
+   * node has durably merged all slots. A majority of the new configuration must pass this check.
    */
   hasEnough(complete: number, slot: number): boolean
   /** Whether one decree may both add and remove a member. Always false: replacing a member takes two decrees. */

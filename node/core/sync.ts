@@ -19,7 +19,8 @@ export function tickSync(step: Step): void {
     if (state.tick - state.sync.progressAt < SYNC_TIMEOUT_FACTOR * options.suspectTicksMax) return
     const { source, everything } = state.sync
     state.sync = null
-    // Retry with the next source. A new leader skips this retry, because `catchUpBeforeLeading` picks its sources.
+    // Retry with the next source, unless this node is a new leader. In that case, `catchUpBeforeLeading` picks the
+    // source.
     if (!everything && state.phase.type !== 'leading') startSync(step, nextSource(step, source))
     return
   }
@@ -94,8 +95,8 @@ export function onSyncRequest(step: Step, from: NodeId, request: Body<'syncReque
 }
 
 /**
- * Handles a `syncEnd` message, which means that the source has sent all its decrees. Each decree was merged when it
- * arrived.
+ * Handles a `syncEnd` message, which follows the last decree in a reply to a sync request. Nothing is left to merge,
+ * because each decree was merged when it arrived.
  */
 export function onSyncEnd(step: Step, from: NodeId, message: Body<'syncEnd'>): void {
   const { state, rules } = step
@@ -109,8 +110,8 @@ export function onSyncEnd(step: Step, from: NodeId, message: Body<'syncEnd'>): v
 }
 
 /**
- * Falls back to the leader when the last source had nothing new. Otherwise two nodes that are far behind could keep
- * asking each other and never catch up.
+ * Syncs from the leader after `source` turned out to have nothing new. Without this fallback, two nodes that are far
+ * behind could keep asking each other and never catch up.
  */
 function fallBackToLeader(step: Step, source: NodeId): void {
   const { state, rules } = step
@@ -137,7 +138,7 @@ export function onSyncChunk(step: Step, from: NodeId, message: Body<'syncChunk'>
 function restartWithWholeSnapshot(step: Step, source: NodeId): void {
   const { state } = step
   state.syncMark = null
-  // A new leader that is catching up must also repeat its syncs from the other nodes in its election quorum.
+  // A new leader may be combining data from the nodes that elected it. That process must start over too.
   if (state.phase.type === 'leading') state.phase.union = null
   sendSyncRequest(step, source, '', false)
 }
@@ -145,9 +146,9 @@ function restartWithWholeSnapshot(step: Step, source: NodeId): void {
 /** Handles a snapshot chunk on a new leader that is combining data from several nodes in its election quorum. */
 function onUnionChunk(step: Step, from: NodeId, { chunk, cursor }: Body<'syncChunk'>): void {
   const { state } = step
-  // If an earlier snapshot transfer was interrupted, discard its progress. This chunk may come from a lagging node and
-  // bring back deleted keys. A resumed transfer would skip the range that it had already copied, leaving those keys in
-  // place.
+  // This chunk may come from a lagging node, so it may bring back deleted keys. If an interrupted snapshot transfer
+  // resumed later, it would not remove those keys from the range that it had already copied. So discard the progress of
+  // any such transfer.
   state.syncMark = null
   step.persist({ type: 'chunk', after: state.marks.complete, chunk, sync: null, whole: null })
   if (cursor !== '') return sendSyncRequest(step, from, cursor, true)
@@ -174,8 +175,8 @@ function onSnapshotChunk(step: Step, from: NodeId, message: Body<'syncChunk'>, b
   const whole = behind === null ? null : { behind, through: cursor, upTo: message.upTo }
   step.persist({ type: 'chunk', after: state.marks.complete, chunk, sync: state.syncMark, whole })
   if (!isLast) return sendSyncRequest(step, from, cursor, false)
-  // Start over if a source may have dropped tombstones from slots above `upTo`, because deletions could then be
-  // missing.
+  // If a source has dropped tombstones from slots above `upTo`, the received data may lack some deletions. Start over
+  // whenever that may have happened.
   if (behind !== null && !rules.mayEnd(upTo, floor)) return restartWithWholeSnapshot(step, from)
   state.sync = null
   const hasHelped = upTo > rules.completeThrough(state.marks)
@@ -190,9 +191,9 @@ export function onChosen(step: Step, from: NodeId, message: Body<'chosen'>): voi
 }
 
 /**
- * Asks the leader for the latest slot's decree if that slot arrived in a snapshot. Snapshots contain no decrees, but
- * watches and the history need the latest decree. This matters only in an idle cluster, because a busy cluster soon
- * produces a newer decree.
+ * Asks the leader for the latest decree, which watches and the history need. A node lacks that decree if it caught up
+ * from a snapshot, because snapshots contain no decrees. This matters only in an idle cluster, since a busy cluster
+ * soon produces a newer decree.
  */
 export function requestLatestDecree(step: Step, leader: NodeId, { ballot, chosen }: Body<'heartbeat'>): void {
   const { state, options } = step

@@ -11,7 +11,8 @@ function config(...ids: string[]): Config {
 }
 
 /**
- * Returns the cluster clock of a node whose own clock is `ownMs` ahead. `peers` gives each responding peer's offset.
+ * Creates the cluster clock of node `A`, whose local clock reads `T + ownMs`. `peers` maps each responding peer to its
+ * clock's offset from `T`, or to null if the peer does not report its time.
  */
 function clockOf(ownMs: number, peers: Readonly<Record<string, number | null>>, members = [A, B, C]): ClusterClock {
   const clock = new ClusterClock(A, () => T + ownMs)

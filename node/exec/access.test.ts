@@ -26,7 +26,7 @@ async function ask(request: Partial<Request> & Pick<Request, 'kind'>): Promise<R
   numbers += 1
   const full = { session: `xrequest ${numbers}`, number: 1, acked: 0, deadlineMs: 1_000, ...request }
   leader.executor.submit(full, (response) => responses.push(response), 0)
-  // Reads and expensive programs may need several event loop turns to get a response.
+  // The leader may need several event loop turns to answer a read or to run an expensive program.
   for (let turns = 0; turns < 5 && responses.length === 0; turns += 1) {
     leader.turn()
     await leader.decree()

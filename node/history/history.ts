@@ -21,18 +21,19 @@ export interface HistoryHost {
 /** A query that a node answers from its own data. */
 export interface RowsRead {
   readonly query: RowsQuery
-  /** The read does not start until the node has merged this revision. */
+  /** The revision that the node must have merged before it runs the query. */
   readonly revisionMin: number
   readonly deadlineMs: number
-  /** Called once, possibly before `read` returns. */
+  /** Receives the query's result. It is called once, possibly before `History.read` returns. */
   respond(result: Page | Failure): void
 }
 
 /** Number of rows read per step, which is about a millisecond of work. */
 const ROWS_PER_STEP = 1_000
 /**
- * How many changes count as one row toward `ROWS_PER_STEP`. To reconstruct a past state, a read must undo the changes
- * made since then. This is cheaper than reading rows, because changes outside the queried prefix need very little work.
+ * A read reconstructs a past state by undoing later changes. Undoing this many changes counts as reading one row (see
+ * `ROWS_PER_STEP`). Changes are cheaper than rows on average, because a change outside the queried prefix needs very
+ * little work.
  */
 const CHANGES_PER_ROW = 4
 /**
@@ -41,11 +42,11 @@ const CHANGES_PER_ROW = 4
  */
 const STEP_UNITS = 128 * 1024
 const READ_UNITS = 1_024
-/** Maximum number of concurrent reads. Each can hold a page in memory. */
+/** Maximum number of reads that run concurrently. Each running read can hold a page of results in memory. */
 const ACTIVE_MAX = 64
 /**
- * The limit on the estimated memory of all pending queries. A query's estimate is `READ_BYTES`, plus `RANGE_BYTES` per
- * range, plus the length of its keys.
+ * The maximum memory that all pending queries may use together, in bytes. The size of a query is estimated as
+ * `READ_BYTES`, plus `RANGE_BYTES` per range, plus the length of each range's prefix and bounds.
  */
 const QUERIES_BYTES_MAX = 32 * 2 ** 20
 const READ_BYTES = 3_000
@@ -76,9 +77,9 @@ export class History {
   }
 
   /**
-   * Tries to start recording history after `slot` (see `HistoryWindow.open`). Recording can start only when the store
-   * has merged all pending decrees. Each call merges a limited number of rows, so the caller must keep calling until
-   * recording has started.
+   * Tries to start recording the changes that follow `slot` (see `HistoryWindow.open`). The store must first merge its
+   * pending decrees. If one call to `mergePending` cannot merge them all, recording does not start and the caller must
+   * try again later.
    */
   open(slot: number, revision: number): void {
     if (this.mergePending()) this.window.open(slot, revision)
@@ -99,7 +100,7 @@ export class History {
     this.#begin(read)
   }
 
-  /** Starts any waiting reads that can now proceed. Call this after the node merges decrees, and on every tick. */
+  /** Starts any queued reads that can now proceed. Call this on every tick and whenever the node has merged decrees. */
   wake(): void {
     for (const read of this.#waiting) this.#begin(read)
   }
@@ -117,7 +118,7 @@ export class History {
     return this.#view.mergePending?.(budget) !== false
   }
 
-  /** Fails all reads. */
+  /** Stops serving reads. All pending and future reads fail. */
   end(): void {
     this.#hasEnded = true
     this.wake()

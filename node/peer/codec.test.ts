@@ -154,8 +154,9 @@ describe('a message survives encoding and decoding', () => {
 })
 
 /**
- * Asserts that a message survives encoding and decoding. It uses `toEqual` rather than `toStrictEqual`, because the
- * generated objects have no prototype. Byte fields are plain `Uint8Array`s on both sides.
+ * Asserts that encoding and then decoding a message leaves it unchanged. `toStrictEqual` cannot be used, because the
+ * randomly generated objects have no prototype. Byte fields are plain `Uint8Array`s in both the original and the
+ * decoded message.
  */
 function expectUnchanged(message: PeerMessage): void {
   expect(overTheWire(message)).toEqual(message)

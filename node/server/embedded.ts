@@ -15,7 +15,7 @@ export type { Storage } from '../store/index.ts'
 export type { ServerEnd } from './server-run.ts'
 
 export interface EmbeddedOptions extends Extensions {
-  /** Receives log messages. By default, messages are printed in the same way as by the `server` command. */
+  /** Receives log messages. The default is the logger that the `server` command uses. */
   readonly log?: Log
 }
 
@@ -40,8 +40,8 @@ export async function startEmbedded(settings: SettingOptions, options: EmbeddedO
   let failure: ServerEnd | null = null
   let hasEnded: () => void = () => undefined
   /**
-   * Resolves once the server has stopped and released all resources. The value is the reason that forced the server to
-   * stop, or null after a normal shutdown.
+   * Resolves once the server has stopped and released all resources. The value is null after a normal shutdown.
+   * Otherwise it explains why the server had to stop.
    */
   const ended = new Promise<ServerEnd | null>((resolve) => {
     hasEnded = () => resolve(failure)

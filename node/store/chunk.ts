@@ -16,21 +16,23 @@ export interface Chunk {
 export interface ChunkRead {
   /** The encoded chunk; see `readChunk`. */
   readonly chunk: Uint8Array
-  /** Where the next chunk begins; empty after the last chunk. */
+  /** The position at which the next chunk begins, or an empty string if this is the last chunk. */
   readonly cursor: string
 }
 
 /**
- * Maximum number of rows examined for one chunk. At this limit, the chunk is sent with its cursor even if it is empty.
- * Otherwise, a requester that needs only a few rows would get no response until the whole store had been scanned.
+ * Maximum number of rows examined for one chunk. Once the limit is reached, the chunk is sent even if it contains no
+ * rows. Without this limit, a requester that needs only a few rows would get no response until the whole store had been
+ * scanned.
  */
 export const CHUNK_ROWS_SEEN_MAX = 20_000
 
 /**
- * Reads one snapshot chunk, starting after `position` and including only rows written after slot `after`. Entries come
- * first, then sessions, both in key order. A chunk holds as many rows as fit into `bytesMax`, or a single larger row.
- * An empty chunk does not mark the end of the snapshot; only an empty cursor does. Each row reflects the state at the
- * moment it is read.
+ * Reads the snapshot chunk that follows `position`. Only rows written after slot `after` are included. Entries come
+ * first, then sessions, both in key order. Each row has the value that was current when that row was read.
+ *
+ * A chunk holds as many rows as fit into `bytesMax`. A row larger than `bytesMax` gets a chunk of its own. An empty
+ * chunk does not mark the end of the snapshot; only an empty cursor does.
  *
  * Throws an Error if a row cannot be read.
  */
@@ -91,5 +93,5 @@ export function decodeChunk(bytes: Uint8Array): Chunk {
   }
 }
 
-/** Overhead of a row beyond its key and value: tags and lengths. */
+/** The estimated number of bytes that protobuf field tags and length prefixes add to each row. */
 const ROW_OVERHEAD_BYTES = 12

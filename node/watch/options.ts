@@ -23,20 +23,26 @@ export interface WatchOptions {
    */
   readonly lagTicks: number
   readonly lagRevisions: number
-  /** Memory limit, in bytes, for the backlogs that are being sent to lagging watches (see `MergedBatches`). */
+  /**
+   * The maximum memory, in bytes, used to hold the changes that lagging watches have yet to receive (see
+   * `MergedBatches`).
+   */
   readonly mergedBytesMax: number
-  /** Number of rows examined for one chunk of a batch: about a millisecond of work. */
+  /** Long-running work for watches is split into steps of this many rows. A step takes about a millisecond. */
   readonly rowsAtOnce: number
   /**
    * When a watch catches up, every change from the last `nearSlots` slots is sent. Older changes are collapsed, so that
    * each key is sent only once.
    */
   readonly nearSlots: number
-  /** Nothing more is added to a response once it reaches this many bytes. A larger transaction is sent in parts. */
+  /**
+   * Nothing more is added to a response once it reaches this many bytes. If one transaction's changes exceed this size,
+   * they are sent in parts.
+   */
   readonly responseBytes: number
   /**
-   * The approximate limit on a call's unread responses, in bytes. If a call exceeds this limit, its watches are paused
-   * and start to lag.
+   * The approximate limit on the bytes that a stream has sent but its client has not yet read. At this limit, the
+   * stream's watches are paused, so they fall behind.
    */
   readonly unreadBytesMax: number
 }

@@ -12,8 +12,10 @@ interface CommandOptions {
 
 /**
  * Runs the `check-history` command. Returns the exit status: 0 if the history is valid, 1 if it is invalid or the check
- * is inconclusive. Throws `UsageError` for invalid arguments or a malformed history file (status 2), and for `--help`
- * (status 0).
+ * is inconclusive.
+ *
+ * Invalid arguments or a malformed history file cause a `UsageError` that carries exit status 2. `--help` causes one
+ * that carries exit status 0.
  */
 export async function checkCommand(args: readonly string[], write: (text: string) => void): Promise<number> {
   let exitStatus = 0

@@ -48,7 +48,10 @@ if (options.mutants !== undefined) process.exitCode = (await huntMutants(options
 else if (options.trace !== undefined) process.exitCode = (await trace(options.trace)) ? 0 : 1
 else process.exitCode = (await runSeeds()) ? 0 : 1
 
-/** Imports `hunt.ts` lazily, because it loads the TypeScript compiler. */
+/**
+ * Runs the mutation tests and returns true if every mutant was detected. `hunt.ts` is imported lazily, so that other
+ * runs do not load the TypeScript compiler.
+ */
 async function huntMutants(which: string | true): Promise<boolean> {
   const { hunt } = await import('./hunt.ts')
   return hunt(which === true ? '' : which, options.workers, options.seeds)

@@ -8,8 +8,8 @@ import { parseCount } from '../usage.ts'
 const POLL_MS = 100
 
 /**
- * Implements the REPL commands `.kill` and `.start`. Each method takes the node number that the user typed, and returns
- * the message to print. Failures are thrown.
+ * Implements the REPL commands `.kill` and `.start`. Each method takes the node number that the user typed. It returns
+ * the message to print, or throws if the command fails.
  */
 export class NodeCommands {
   readonly #cluster: LocalServers

@@ -1,7 +1,10 @@
 import { countLines } from '../../../lang/text.ts'
 import { UsageError } from '../usage.ts'
 
-/** Matches a cell that contains only `\N`, the null marker in database text dumps. CSV uses an empty cell instead. */
+/**
+ * Matches a cell that contains only `\N`. Database dumps in text format write null this way, whereas CSV leaves the
+ * cell empty.
+ */
 const NULL_MARK = /\\N(?<=(?:^|[\t,;|])..)(?=[\t,;|\n]|$)/m
 
 /** Whether the text contains a `\N` cell, which would make an import reject the table. */
@@ -10,8 +13,10 @@ export function hasNullMark(text: string): boolean {
 }
 
 /**
- * Passes a table's text through, but throws a `UsageError` that names the file if a cell is `\N`. That null marker
- * indicates a database text dump. Such dumps use escapes that CSV does not support, so their cells would be misread.
+ * Yields a table's text unchanged, while checking that it is not a database dump in text format. Such dumps would be
+ * misread, because they use escapes that CSV does not support.
+ *
+ * Throws a `UsageError` if a cell is `\N`, which is how dumps write null. `name` is the file name to show in the error.
  */
 export async function* withoutNullMarks(texts: AsyncIterable<string>, name: string): AsyncGenerator<string> {
   let lines = 0

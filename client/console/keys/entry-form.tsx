@@ -39,7 +39,7 @@ interface EntryFormProps {
   readonly reload: () => Promise<void>
 }
 
-/** Shows and edits a value. Warns as soon as another client changes the key. */
+/** A form for viewing and editing a key's value. It warns the user as soon as another client modifies the entry. */
 export function EntryForm({ entry: latest, isDeleted, reload }: EntryFormProps) {
   // Memoize the initial fields, because the form detects changes by object identity.
   const initial = useMemo(() => fieldsOf(latest), [latest])

@@ -20,13 +20,13 @@ import './page.css'
 
 const SEPARATORS = ['/', ':', '.', '-']
 
-/** The Data page. It shows a tree of keys, a table of the selected folder, and the value of the selected key. */
+/** The Data page. It shows a tree of keys, a table of the selected folder's contents, and the selected key's value. */
 export function DataPage() {
   const { text, separator, folder, key: selected } = currentUrlState()
   const [isNew, setNew] = useState(false)
   const unsaved = unsavedKeys().filter((key) => key !== selected)
-  // If the watch misses changes, the tree may be stale. Calling `countGap` then forces the tree to be rebuilt. The
-  // selected key is not a dependency, so the same tree is reused as the user moves between keys.
+  // The tree may be stale after the watch misses changes. In that case, `countGap` increments `gaps`, which makes the
+  // `useMemo` below rebuild the tree. Selecting another key does not rebuild the tree.
   const [gaps, countGap] = useReducer((count: number) => count + 1, 0)
   const last = useRef<Tree>(undefined)
   const next = useMemo(

@@ -18,7 +18,9 @@ interface TreeViewProps {
   readonly onSelect: (item: Item) => void
 }
 
-/** Shows a tree. The arrow keys move through it, and open and close folders. */
+/**
+ * Shows a tree of keys and folders. The user can move between rows and expand or collapse folders with the arrow keys.
+ */
 export function TreeView({ tree, counts, isSelected, onSelect }: TreeViewProps) {
   const id = useId()
   const scroller = useRef<HTMLDivElement>(null)
@@ -49,8 +51,9 @@ export function TreeView({ tree, counts, isSelected, onSelect }: TreeViewProps) 
     element.scrollTop = Math.max(start + ROW_HEIGHT - element.clientHeight, Math.min(element.scrollTop, start))
   }
   /**
-   * Handles a click or key press on a row. The first click on a folder only selects it, because expanding it would push
-   * other folders out of view. The folder expands or collapses if it is already selected, or if `toggles` is set.
+   * Handles a click or key press on a row. The first click on a folder selects it without expanding it, so that other
+   * folders are not pushed out of view. Further clicks expand or collapse the folder. Set `toggles` to expand or
+   * collapse a folder even if it is not selected.
    */
   const activate = (row: Row, toggles = false) => {
     if (row.type === 'more') tree.load(row.parent, true)

@@ -77,8 +77,10 @@ interface Writes {
 }
 
 /**
- * Rejects a branch that puts a key twice, or both puts and deletes it. As in etcd, there are two exceptions: a put may
- * overlap a delete that has no upper bound, and a nested put may overlap a delete in a later nested transaction.
+ * Returns the keys that a branch may write. Throws if the branch puts the same key twice, or puts a key that it also
+ * deletes. As in etcd, there are two exceptions:
+ * - A put may overlap a deleted range that has no upper bound.
+ * - A nested transaction may put a key that a later nested transaction deletes.
  */
 function checkWrites(branch: readonly RequestOp[]): Writes {
   const writes: Writes = { puts: new Set(), deletes: [] }

@@ -5,7 +5,9 @@ export function etagOf(revision: number | bigint): string {
   return `"${revision}"`
 }
 
-/** The revisions in a header's entity tags: `*` for any revision, or null if the header is absent. */
+/**
+ * A parsed `If-Match` or `If-None-Match` header. It is a list of revisions, `*` (any revision), or null (no header).
+ */
 type TagRevisions = '*' | readonly bigint[] | null
 
 /**
@@ -51,8 +53,8 @@ function parseTags(header: string): '*' | readonly bigint[] | undefined {
   if (header.trim() === '*') return '*'
   if (!/^\s*(?:W\/)?"[^"]*"\s*(?:,\s*(?:W\/)?"[^"]*"\s*)*$/.test(header)) return undefined
   return Array.from(header.matchAll(TAG), ([, tag = '']) => tag).flatMap((tag) => {
-    // Accept weak tags and compression suffixes, which proxies add when they compress a response. This API issues only
-    // strong tags, so such a tag still identifies an exact revision and is safe even for If-Match.
+    // A proxy that compresses a response may rewrite the tag `"7"` as `W/"7"` or `"7-gzip"`. Accept these forms too.
+    // This is safe even for If-Match, because every tag that this API issues identifies an exact revision.
     const digits = /^(\d{1,18})(?:--?(?:gzip|br|zstd|deflate))?$/.exec(tag)?.[1]
     return digits === undefined ? [] : [BigInt(digits)]
   })

@@ -3,7 +3,7 @@ import { type Connection, Refused, type Reply } from './connection.ts'
 
 /** The status and configuration of the node's Redis instance. */
 export interface Instance {
-  /** The instance's name in messages. */
+  /** The name that identifies the instance in error messages. */
   readonly place: string
   /** The fields of `INFO`. */
   readonly info: ReadonlyMap<string, string>
@@ -43,11 +43,11 @@ export async function inspectInstance(connection: Connection): Promise<Instance>
 }
 
 /**
- * Throws a StoreError `unusable` if Redis could lose acknowledged writes.
+ * Throws an `unusable` StoreError if Redis could lose acknowledged writes.
  *
  * With `appendfsync always`, Redis syncs its append-only file before it replies to a command, and exits if the sync
- * fails. `no-appendfsync-on-rewrite` must be off, because it skips that sync while the file is being rewritten. See
- * `beforeSleep` and `flushAppendOnlyFile` in the Redis source.
+ * fails. `no-appendfsync-on-rewrite` must be off, because it makes Redis skip that sync while the file is being
+ * rewritten. See `beforeSleep` and `flushAppendOnlyFile` in the Redis source.
  */
 export function throwIfUnsafe({ place, info, settings }: Instance): void {
   // Check `cluster_enabled` rather than the server mode field, which has different names in Valkey and Redis.
@@ -76,7 +76,10 @@ function checkSyncSettings(settings: ReadonlyMap<string, string>, place: string)
   }
 }
 
-/** Rejects with a StoreError `unusable` unless Redis currently syncs writes before acknowledging them. */
+/**
+ * Checks that Redis is still configured to sync writes before acknowledging them. If it is not, rejects with an
+ * `unusable` StoreError.
+ */
 export async function confirmSync(connection: Connection): Promise<void> {
   checkSyncSettings(pairsOf(await connection.call('CONFIG', 'GET', ...REQUIRED_SETTINGS.keys())), connection.place)
 }

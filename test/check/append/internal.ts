@@ -4,15 +4,15 @@ import { show } from '../json.ts'
 import { type Element, elementsOf } from './lists.ts'
 
 /**
- * What an operation knows about a list. `base` is the result of its last read, if any. `own` holds the elements that it
- * has appended since then.
+ * What an operation knows about a list. `base` is the list as the operation last read it, or undefined before the first
+ * read. `own` holds the elements that the operation has appended but not yet read back.
  */
 interface Known {
   readonly base: readonly Element[] | undefined
   readonly own: readonly Element[]
 }
 
-/** Checks that an operation is consistent with itself: each read must reflect its earlier reads and appends. */
+/** Checks that each read in an operation agrees with the earlier reads and appends in the same operation. */
 export function checkInternalConsistency(operation: Operation, lists: ReadonlySet<string>, findings: Findings): void {
   const { ops, line, sees } = operation
   if (!sees || ops.length < 2) return

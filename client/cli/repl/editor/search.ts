@@ -22,8 +22,8 @@ export class Search {
   }
 
   /**
-   * Handles a key. If the result is `accepted`, the search is over and the caller must still apply the key to the
-   * draft.
+   * Handles a keystroke. A result of `accepted` means that the keystroke ended the search. The caller must then process
+   * the same keystroke as normal editor input.
    */
   press({ name, text }: Keystroke): 'searching' | 'cancelled' | 'accepted' {
     if (name === 'ctrl-r') this.#find(this.#query, this.#index + 1)

@@ -7,11 +7,11 @@ const OPENING = '([{'
 const CLOSING = ')]}'
 
 /**
- * Returns the indentation level of a line. `before` is the text that precedes the line, and `begun` is the start of the
- * line itself.
+ * Returns the indentation level of a line. `before` is all the text that precedes the line. `begun` is the text on the
+ * line so far, which matters only if it starts with closing brackets.
  */
 export function levelAfter(before: string, begun: string): number {
-  /** The line number of each open bracket. Several brackets on one line add only one level. */
+  /** The line number of each unclosed bracket. Brackets opened on the same line share one level of indentation. */
   const open: number[] = []
   let line = 0
   let previous = 0
@@ -26,7 +26,10 @@ export function levelAfter(before: string, begun: string): number {
   return new Set(open).size
 }
 
-/** Automatically indents new lines and lines that begin with a closing bracket, in the same way as the formatter. */
+/**
+ * Indents code as the user types, following the formatter's rules. A line is indented when it is created, and again
+ * when the user starts it with a closing bracket.
+ */
 export const indentation: Extension = [
   indentUnit.of(INDENT),
   indentService.of((context, offset) => {
