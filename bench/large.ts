@@ -7,8 +7,8 @@ import { mebibytes, type ResourceUsage, resourceUsageOf, restartAll } from './re
 import type { Stage } from './stage.ts'
 
 /**
- * Loads as many keys as possible within the time limit, restarts the nodes and runs the measurement. Throws an Error if
- * responses are inconsistent.
+ * Benchmarks a large store. Loads as many keys as the time limit allows, times node restarts, and then runs the
+ * workloads. Throws an Error if responses are inconsistent.
  */
 export async function large(stage: Stage, options: Options, say: ReportProgress): Promise<Findings> {
   const system = await stage.system()

@@ -23,19 +23,20 @@ import type { Stage } from './stage.ts'
 const KEYS = 10_000
 const VALUE = 'v'.repeat(1_000)
 /**
- * How long to wait for the request records to expire. The cluster keeps them for ten minutes after the last request.
+ * The timeout for the request records to expire. They should all be gone ten minutes after the benchmark's last
+ * request.
  */
 const EXPIRY_WAIT_MS_MAX = 20 * 60_000
 const REPORTS = 10
 const WARM_UP_WRITES = 200_000
 /**
- * The number of records that may remain once all one-shot requests have expired. Each of the two warm-ups opens a
- * session, and the cluster keeps a session's record for an hour.
+ * The number of records that may remain after the one-shot request records have expired. Two session records are
+ * expected, because each of the two warm-ups opens a session and the cluster keeps a session's record for an hour.
  */
 const SESSION_RECORDS = 2
 /**
- * Allowed memory growth. After many requests, any process retains compiled code and heap space that V8 does not return
- * to the operating system.
+ * Allowed memory growth. Some growth is normal even without a leak, because V8 keeps compiled code and does not return
+ * all free heap space to the operating system.
  */
 const MEMORY_GROWTH_BYTES = 32 * 1024 ** 2
 /** Allowed growth in disk usage: enough for one extra journal segment. */
@@ -47,7 +48,7 @@ const STARTUP_GROWTH_SECONDS = 0.5
 interface ResourceSample extends ResourceUsage {
   readonly when: string
   readonly records: number
-  /** Time until a leader was elected after all nodes were killed and restarted. Null if there was no restart. */
+  /** How long the cluster took to restart all nodes and elect a leader. Null if there was no restart. */
   readonly startSeconds: number | null
 }
 
@@ -72,7 +73,7 @@ export async function oneShots(stage: Stage, options: Options, say: ReportProgre
   }
   await waitFor('all records to be gone', areGone, EXPIRY_WAIT_MS_MAX)
   const after = await sampleResources(system, 'when all records are gone')
-  // Restart twice and measure only the second restart, because the first one shrinks the data file.
+  // The first restart has the extra work of shrinking the data file, so measure a second restart instead.
   await restartAndSample(system, '')
   const last = await restartAndSample(system, 'restarted')
 

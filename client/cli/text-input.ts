@@ -4,7 +4,10 @@ import { buffer as readAll } from 'node:stream/consumers'
 import { type DecodedText, decodeText } from '../../proto/util/decode-text.ts'
 import { UsageError } from './usage.ts'
 
-/** Reads a text file. `encoding` applies if the file has no byte-order mark; default UTF-8. Throws `UsageError`. */
+/**
+ * Reads a text file. `encoding` (default UTF-8) applies if the file has no byte-order mark. Throws `UsageError` if the
+ * file cannot be read or decoded.
+ */
 export function readText(file: string, encoding?: string): DecodedText {
   let bytes: Uint8Array
   try {
@@ -21,7 +24,7 @@ export async function readInput(stdin: Readable, encoding?: string): Promise<str
   return withDecodeErrors('standard input', () => decodeText(bytes, encoding)).text
 }
 
-/** Checks the name of an encoding and returns its standard name. Throws `UsageError`. */
+/** Returns the standard name of an encoding. Throws `UsageError` if the encoding is not supported. */
 export function parseEncoding(name: string): string {
   try {
     return new TextDecoder(name).encoding
@@ -33,8 +36,9 @@ export function parseEncoding(name: string): string {
 }
 
 /**
- * Throws `UsageError` if text from the command line or the prompt contains U+FFFD. Node substitutes that character for
- * invalid UTF-8, so accepting it could store corrupted text. `from` identifies the input in the error message.
+ * Throws `UsageError` if text from the command line or the prompt contains U+FFFD. Node.js replaces invalid UTF-8 with
+ * that character, so the text is probably corrupted and should not be stored. `from` identifies the input in the error
+ * message.
  */
 export function checkArgument(text: string, from: string): string {
   if (!text.includes('\ufffd')) return text

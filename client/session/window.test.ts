@@ -28,8 +28,8 @@ function simulateOverload(window: Window): void {
 }
 
 /**
- * Creates a window with a response time estimate of `answerMs`. Simulates repeated rejections, so that the window
- * admits only a few calls.
+ * Creates a window that has seen so many rejections that it admits only a few calls. The window's response time
+ * estimate is `answerMs`.
  */
 function createThrottledWindow(answerMs: number): Window {
   const window = new Window()

@@ -28,8 +28,8 @@ import { limitRequestSize } from './unary.ts'
 const TOKEN_NAME_PATTERN = /^[\w.@:+-]{1,64}$/
 const HASH_BYTES = 32
 /**
- * The maximum number of prefixes in a token's read list or write list. The lists are limited because a request may have
- * to be checked against every prefix.
+ * The maximum number of prefixes in a token's read list or write list. The limit keeps permission checks fast, because
+ * a check may have to try every prefix.
  */
 const PREFIXES_MAX = 100
 const GRANTS_MAX = 100
@@ -153,8 +153,8 @@ export function restoreResponse(response: Response): Omit<RestoreResponse, 'lead
 }
 
 /**
- * Thrown when the caller lacks permission for an admin request. This can happen even after the call has passed the
- * initial token check, because the caller's rights may have changed since.
+ * Thrown when the caller lacks permission for an admin request. Even a request that passed the initial token check can
+ * fail this way, because the caller's rights can change while the request is pending.
  */
 export class NotAllowed extends Error {
   readonly trailers: Metadata = new Metadata()

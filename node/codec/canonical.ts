@@ -3,9 +3,10 @@ import { limits } from '../../lang/limits.ts'
 import { FIELD_BYTES } from '../../lang/size.ts'
 import { ValueListTag, ValueMapTag, ValuePairTag, ValueTag } from '../../proto/gen/decree/v1/value.tags.ts'
 
-// Protocol Buffers allow many encodings of the same value. The canonical one is what `writeValue` produces: no unknown or
-// repeated fields, the shortest varints, valid UTF-8, no negative zero, and maps in key order. Nodes store only canonical
-// values, so replicas with equal values have equal rows. The functions here inspect encoded values without allocating.
+// Protocol Buffers allow many encodings of the same value. The canonical one is what `writeValue` produces: no unknown
+// or duplicate fields, the shortest varints, valid UTF-8, no negative zero, and maps in key order. Nodes store only
+// canonical values, so replicas with equal values have equal rows. The functions here inspect encoded values without
+// allocating.
 
 /**
  * Validates an encoded `decree.v1.Value`, and returns its decoded size (see `decodedBytes`). Returns NaN if the
@@ -83,8 +84,8 @@ function sizeOfMap(bytes: Uint8Array, start: number, end: number, depth: number)
 }
 
 /**
- * Whether a canonical value has more than `levels` levels of non-empty lists and maps. Elements whose encoding is too
- * short to hold that many levels are skipped, so checking a list of small records takes only one step per record.
+ * Whether a canonical value has more than `levels` levels of non-empty lists and maps. For speed, the check does not
+ * look inside an element whose encoding is too short to exceed the limit.
  */
 export function isDeeperThan(levels: number, bytes: Uint8Array, start = 0, end = bytes.length): boolean {
   const tag = bytes[start]

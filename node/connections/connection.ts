@@ -5,20 +5,22 @@ import { closeWhenSilent } from '../../proto/transport/silence.ts'
 import { LIMITS } from '../shared/limits.ts'
 
 /**
- * A connection is closed if nothing arrives for this many ms. A live client is never silent that long: Decree's own
- * client sends pings, and other gRPC clients answer the ping that the server sends every 20 s.
+ * The server closes a connection after receiving nothing on it for this many ms. A live client is never silent that
+ * long: Decree's own client sends pings, and other gRPC clients answer the ping that the server sends every 20 s.
  */
 const SILENT_MS_MAX = 60_000
 
 /**
- * The rate limit for stream resets. A client that exceeds it is asked to reconnect. Node.js itself allows a burst of
- * 1,000 resets plus 33 per second, and then closes the connection. This limit is half of that, because this code cannot
- * see resets that arrive after the response was sent.
+ * The rate limit for stream resets. A client that exceeds it is asked to reconnect.
+ *
+ * Node.js has its own limit (a burst of 1,000 resets plus 33 per second) and closes any connection that exceeds it. We
+ * allow only half as many resets because our count can be too low: we cannot see a reset that arrives after the
+ * response was sent.
  */
 const RESETS_MAX = 500
 const RESETS_PER_MS = 0.016
 
-/** The grace period for open calls after the remote certificate becomes invalid, in ms. */
+/** When the remote certificate becomes invalid, open calls get this many ms to finish before the connection closes. */
 const CLOSE_GRACE_MS = 5_000
 
 const STREAM_ID_MAX = 2 ** 31 - 1
@@ -87,8 +89,8 @@ export class Connection {
   }
 
   /**
-   * Call this when a call has finished. Node.js closes a connection that resets too many streams, which aborts all its
-   * pending calls. To prevent that, this method counts resets and sends GOAWAY before the limit is reached, so that the
+   * Counts stream resets, and must be invoked whenever a gRPC call finishes. If a client resets too many streams,
+   * Node.js closes the connection and all pending calls fail. This method sends GOAWAY before that happens, so that the
    * client moves to a new connection.
    */
   onCallFinished(stream: ServerHttp2Stream): void {

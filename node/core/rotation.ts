@@ -6,21 +6,21 @@ import type { NodeId } from './types.ts'
 /** A member that was at most this many slots behind at last contact counts as caught up. */
 export const LAG_SLOTS_MAX = 8
 /**
- * How long the leader waits for its successor to take over, as a multiple of the successor's vote latency. This allows
- * time for the handoff message to arrive and for the successor to persist its promise.
+ * How long the leader waits for its successor to take over, as a multiple of the time that the successor's latest vote
+ * took. The wait must be long enough for the handoff message to arrive and for the successor to persist its promise.
  */
 const TAKEOVER_LATENCY_FACTOR = 3
 /**
  * How long leader rotation is suspended after a member becomes unreachable or comes back, as a multiple of
  * `suspectTicksMax`.
  *
- * A member that goes down is usually restarted right away, and a restart is a bad time for a handoff. The node is slow
- * until it has caught up and warmed up the JIT compiler. It also slows down other nodes on the same machine.
+ * A member that goes down is usually restarted right away. That is a bad time for a handoff, because the member is slow
+ * until it has caught up and warmed up the JIT compiler. The restart also slows down other members on the same machine.
  */
 const ROTATION_PAUSE_FACTOR = 10
 /**
- * How long the leader waits for an explicitly requested successor to take over, as a multiple of `suspectTicksMax`. The
- * wait is longer than for a periodic rotation, because that member may be on a high-latency link.
+ * How long the leader waits for an explicitly requested successor to take over, as a multiple of `suspectTicksMax`. A
+ * requested successor may be on a high-latency link, so it gets more time than a successor in a periodic rotation.
  */
 const REQUESTED_HANDOFF_TIMEOUT_FACTOR = 3
 /** A member still counts as responsive if it has been silent for one heartbeat interval plus this many ticks. */
@@ -50,7 +50,8 @@ export function tickRotation(step: Step, phase: Leading): void {
  */
 export function abandonHandoff(step: Step, phase: Leading): void {
   if (phase.handoff === null) return
-  // Mark the member as slow, so that it is not picked as the successor again for a while. A fast vote clears the mark.
+  // Mark the member as slow, so that it is not picked as the successor again for a while. The member's next vote
+  // replaces the mark with a measured latency.
   const follower = phase.followers.get(phase.handoff.to)
   if (follower !== undefined) {
     follower.voteTicks = Number.POSITIVE_INFINITY
@@ -61,8 +62,8 @@ export function abandonHandoff(step: Step, phase: Leading): void {
 }
 
 /**
- * Starts a handoff and stops proposing, if there is a suitable successor. The slot in flight may still be chosen. If
- * `wanted` is given, only that member may take over.
+ * Starts a handoff if there is a suitable successor. If `wanted` is given, only that member may take over. During a
+ * handoff, the leader proposes nothing new, but a decree that is already in flight may still be chosen.
  */
 export function beginHandoff(step: Step, phase: Leading, wanted?: NodeId): void {
   const to = pickSuccessor(step, phase, wanted)
@@ -77,7 +78,7 @@ export function beginHandoff(step: Step, phase: Leading, wanted?: NodeId): void 
   continueHandoff(step, phase)
 }
 
-/** Notifies the successor once no slot is in flight. */
+/** Tells the successor to take over, unless a slot is still in flight. */
 export function continueHandoff(step: Step, phase: Leading): void {
   if (phase.handoff === null || phase.handoff.sentAt > 0 || phase.inFlight !== null) return
   phase.handoff.sentAt = step.state.tick
@@ -85,8 +86,9 @@ export function continueHandoff(step: Step, phase: Leading): void {
 }
 
 /**
- * Picks the next leader: the next member in round-robin order that is alive, caught up and quick to vote. If `wanted`
- * is given, only that member is considered. A member that has just come back online is picked only as a last resort.
+ * Goes through the members in round-robin order, and picks the first one that is alive, caught up and quick to vote. If
+ * `wanted` is given, only that member is considered. A member that has just come back online is picked only as a last
+ * resort.
  */
 function pickSuccessor(step: Step, phase: Leading, wanted: NodeId | undefined): NodeId | null {
   const { state, options } = step
@@ -97,8 +99,8 @@ function pickSuccessor(step: Step, phase: Leading, wanted: NodeId | undefined): 
     const follower = phase.followers.get(id)
     if (follower === undefined || (wanted !== undefined && id !== wanted)) continue
     const isLive = isResponsive(step, follower) && follower.round > 0
-    // Tolerate a higher vote latency if the successor was explicitly requested. The current leader may be far from all
-    // other members, which makes them all look slow.
+    // Tolerate a higher vote latency if the successor was explicitly requested. Otherwise, a leader that is far from
+    // all other members could never hand off, because they would all look slow.
     const ticksMax = wanted === undefined ? options.suspectTicksMin : options.suspectTicksMax
     // Ignore stale latency measurements. An idle cluster has no votes to measure, so a member that was slow once would
     // otherwise be considered slow forever.

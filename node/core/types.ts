@@ -8,7 +8,7 @@ export type NodeId = string
 
 /** Ordered by counter, then by the id of the proposing node. See `compareBallots`. */
 export interface Ballot {
-  /** A safe integer starting at 1. Only `NO_BALLOT` has counter 0. */
+  /** A positive safe integer, except in `NO_BALLOT`, where it is 0. */
   readonly counter: number
   readonly node: NodeId
 }
@@ -16,9 +16,9 @@ export interface Ballot {
 export const NO_BALLOT: Ballot = { counter: 0, node: '' }
 
 /**
- * The ballot that a node had promised when it forwarded a client's request. If this ballot is at most the leader's
- * ballot, the node had not moved on to a newer leader. For that request, the leader can then treat the node as having
- * acknowledged a heartbeat.
+ * The ballot that a node had promised at the time it forwarded a client's request. A ballot no higher than the leader's
+ * proves that the node was not following a newer leader. In that case, the leader needs no heartbeat acknowledgement
+ * from the node to serve the request.
  */
 export interface Backing {
   readonly node: NodeId
@@ -118,25 +118,28 @@ export interface Marks {
   readonly from: number
   /** The highest merged slot; at least `complete`. */
   readonly applied: number
-  /** The highest slot whose tombstones this node may have dropped. */
+  /** This node may have dropped tombstones that were written in this slot or earlier. */
   readonly floor: number
 }
 
-/** The marks of a node that has merged nothing. The range from slot 1 to slot 0 is empty. */
+/** The marks of a node that has merged nothing. `from` is greater than `applied` to represent an empty range. */
 export const NO_MARKS: Marks = { complete: 0, from: 1, applied: 0, floor: 0 }
 
-/** Progress of a snapshot sync. It is durable, so that the sync can continue after a restart or from another source. */
+/**
+ * The progress of a snapshot sync, stored durably. It lets a node resume the sync after restarting or after switching
+ * to another source.
+ */
 export interface SyncMark {
   /** Cursor of the last row received. */
   readonly cursor: string
   /**
-   * The sync will bring this node up to date through this slot. Each chunk reports the slot up to which it is complete,
-   * and this is the lowest slot reported so far.
+   * The slot through which the node will be up to date when the sync finishes. Each chunk's data is complete through
+   * some slot, and `upTo` is the lowest of those slots so far.
    */
   readonly upTo: number
   /**
-   * The nodes that supplied the chunks may have dropped tombstones up to this slot. The sync may finish only if `upTo
-   * >= floor`, because deletions could otherwise be missing.
+   * The nodes that supplied the chunks may have dropped tombstones up to this slot. The sync must not finish while
+   * `upTo` is below `floor`, because deletions could be missing.
    */
   readonly floor: number
 }

@@ -86,7 +86,9 @@ function textOf(program: number, key: number, token: string): string {
 
 const READ = 'get a; get b; get c'
 
-/** Whether a response ends the client's retries. Redirects and parser failures (`internal`) are retried. */
+/**
+ * Whether the client stops retrying after this response. It retries after a redirect or a parser failure (`internal`).
+ */
 const isFinal = (response: Response): boolean =>
   response.type !== 'redirect' && !(response.type === 'failed' && response.code === 'internal')
 
@@ -125,7 +127,7 @@ class Clients {
         return
       case 'elect':
         return nodes.elect(operation.node, operation.ghost)
-      // Another node takes over and answers a write, while the old leader still believes that it leads.
+      // Another node takes over and commits a write, while the old leader still believes that it is the leader.
       case 'usurp':
         nodes.elect(operation.node, operation.ghost)
         this.do({ type: 'commit', node: operation.node })
@@ -158,7 +160,7 @@ class Clients {
     }
   }
 
-  /** Elects one final leader and retries every request until it has a final response. */
+  /** Ends the run by electing a leader and retrying every request that has no final response yet. */
   end(): void {
     for (let index = 0; index < NODES; index++) this.nodes.depose(index)
     this.nodes.elect(0, 0)
@@ -174,7 +176,8 @@ class Clients {
     if (logical === undefined) return
     const { session, number, kind } = logical.request
     const asked = outcome ? ({ type: 'outcome', number } as const) : kind
-    // Reads are not recorded, so clients do not ask for their outcome.
+    // The cluster does not record the outcome of a read, so the client resends the read instead of asking for the
+    // outcome.
     const isRead = logical.text === READ
     logical.deliveries.push(
       this.nodes.submit(to, request(session, number, this.#acked(session), isRead ? kind : asked)),
@@ -265,7 +268,8 @@ function check(clients: Clients): void {
       const [response] = responses
       if (response === undefined || !isFinal(response)) continue
       if (response.type === 'failed' && response.code === 'settled') {
-        // The request was rejected because the client had already acknowledged an earlier response.
+        // This delivery was rejected as a duplicate: the client had already acknowledged a response to the same
+        // request.
         expect(sessions).toContain(request.session)
         expect(deliveries.some((other) => other.responses.some((one) => isFinal(one) && one !== response))).toBe(true)
         continue

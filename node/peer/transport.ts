@@ -40,7 +40,10 @@ export type PeerMessage =
 
 export interface PeerEvents {
   received(message: PeerMessage): void
-  /** The stream to `address` broke, and the first attempt to reopen it failed. Called once per break. */
+  /**
+   * Called when the stream to `address` has broken and the first attempt to reopen it has failed. Further failed
+   * attempts are not reported.
+   */
   unreachable(address: string): void
   /**
    * Called when a peer's stream is closed for a protocol violation, such as a version mismatch or undecodable data.

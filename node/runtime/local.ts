@@ -38,7 +38,7 @@ export interface LocalNodeOptions {
   /** Whether the node keeps a history of recent changes. */
   readonly history: boolean
   readonly log: Log
-  /** The wall-clock time of the cluster, ms since 1970. */
+  /** Returns the cluster's wall-clock time, in ms since 1970. */
   readonly wallClockMs: () => number
   /** Throws if starting the node is no longer allowed. */
   readonly checkStart: () => void
@@ -129,7 +129,7 @@ export class LocalNode {
       if (this.#run !== run) return null
       throw error
     })
-    // Stop waiting if the node stops. After a simulated disk crash, the `status` promise would never settle.
+    // Stop waiting if the node stops, because `status` may never settle after a simulated disk crash.
     return Promise.race([status, run.ended])
   }
 
@@ -255,7 +255,7 @@ type Run = ReturnType<typeof createRun>
 function createRun(node: Node, store: Store, peers: NetworkPeers) {
   const server = new InProcessServer(node)
   let end: () => void = () => {}
-  /** Resolves when the node has stopped responding. */
+  /** Resolves when the node has stopped or crashed. */
   const ended = new Promise<null>((resolve) => {
     end = () => resolve(null)
   })
@@ -269,7 +269,8 @@ function createRun(node: Node, store: Store, peers: NetworkPeers) {
       return true
     },
     /**
-     * Stops the node gracefully. Every pending request is answered or redirected before its client's session closes.
+     * Stops the node gracefully. Before a client's session closes, the node answers or redirects all of that client's
+     * pending requests.
      */
     stop: async (): Promise<void> => {
       server.close()

@@ -7,7 +7,9 @@ import { type Frozen, Overlay } from './overlay.ts'
 import { lifetimeOfRow } from './rows.ts'
 import { type FrozenRows, type RowChange, type Tables, textOf } from './tables.ts'
 
-/** A pending change to the expiry index: a row was added or, if `isGone` is true, removed. */
+/**
+ * A change to the expiry index that is not yet on disk. It removes a row if `isGone` is true, and adds one otherwise.
+ */
 interface IndexChange {
   readonly slot: number
   readonly isGone: boolean
@@ -90,7 +92,8 @@ export class Expiries {
     if (!this.isUsed) return
     for (const [row] of this.#rows('')) {
       const expiresMs = Number(row.slice(0, TIME_DIGITS))
-      // Owner rows sort after all expiry rows and parse as NaN, which ends the scan.
+      // This check also stops the scan after the last expiry row, because `expiresMs` is NaN for the rows of owned
+      // keys.
       if (!(expiresMs <= timeMs)) return
       yield [row.slice(TIME_DIGITS), expiresMs]
     }
@@ -159,8 +162,8 @@ export class Expiries {
   }
 
   /**
-   * The change that writes the `PRESENT` marker row, or an empty array if the index is unused. The marker must be
-   * committed together with the node's state record.
+   * The changes needed to write the `PRESENT` marker row. Empty if the index is unused. The caller must commit them
+   * together with the node's state record, which says whether the index is in use.
    */
   get mark(): readonly RowChange[] {
     return this.isUsed ? [{ table: 'expiries', key: PRESENT, value: NOTHING }] : []
@@ -176,12 +179,15 @@ function* changesOf(rows: Frozen<IndexChange>['inOrder']): FrozenRows['changes']
     yield { table: 'expiries', key: Buffer.from(key), value: value.isGone ? null : NOTHING }
 }
 
-/** Determines when a key is deleted: either an expiry time in ms since 1970, or the key of its owner. */
+/**
+ * What triggers a key's automatic deletion. A number is an expiry time, in ms since 1970. A string names an owner key:
+ * deleting the owner also deletes the owned key.
+ */
 type Lifetime = number | string
 
 /**
- * The key prefix for index rows of owned keys. It makes them sort after the expiry rows, which start with digits, and
- * after the `PRESENT` marker.
+ * The index row of every owned key starts with this prefix. The prefix sorts after the expiry rows (which start with
+ * digits) and after the `PRESENT` marker.
  */
 const OWNED_PREFIX = '~'
 

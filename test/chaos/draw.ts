@@ -5,8 +5,8 @@ import { WORKLOADS, type Workload } from '../workload/index.ts'
 import { FAULTS, type Fault } from './faults.ts'
 
 /**
- * The randomly chosen parameters of one chaos test round. Each round injects only a subset of the fault kinds, but
- * injects those often.
+ * The randomly chosen parameters of one chaos test round. A round uses only some of the fault kinds, so that each
+ * selected kind occurs often.
  */
 export interface RoundPlan {
   readonly stormMs: number
@@ -25,8 +25,8 @@ export interface RoundOptions {
 }
 
 /**
- * The time reserved for each fault kind, in ms. A shorter round selects fewer kinds, so that it can inject each kind at
- * least once.
+ * The time reserved for each fault kind, in ms. A round's duration is divided by this value to decide how many kinds to
+ * select, so that each kind can be injected at least once.
  */
 const STORM_MS_PER_KIND = 3_000
 const KINDS_MIN = 3

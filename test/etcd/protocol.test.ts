@@ -268,8 +268,8 @@ describe('Decree', () => {
 
   test('serves a queue with thousands of clients', async () => {
     const { db, etcdAddress } = decree
-    // The oldest key in the queue belongs to the leader. Give that key a name that sorts into the middle of the queue,
-    // so that the server cannot find it by reading only the first or last page of keys.
+    // The oldest key in the queue belongs to the winner of the election. Give that key a name that sorts into the
+    // middle of the queue, so that the server cannot find it by reading only the first or last page of keys.
     await db.run('put "long/waiter-3" "leader";')
     const prefixes = [1, 2, 3, 4, 5].map((n) => `long/waiter-${n}`)
     for (const prefix of prefixes) {
@@ -285,8 +285,8 @@ describe('Decree', () => {
     expect(await last.response).toMatchObject({ key: last.key, header })
   })
 
-  // Decree returns an error in these cases. etcd 3.4 reports success, even though the client has not acquired the lock
-  // or won the election.
+  // If a waiting client's key is deleted, Decree returns an error. In contrast, etcd 3.4 reports success, even though
+  // the client has not acquired the lock or won the election.
   test.each([
     ['lock/lock', 'mutex: session is expired'],
     ['election/campaign', 'election: not leader'],

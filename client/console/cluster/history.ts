@@ -3,7 +3,7 @@ import type { Rates, Top, TopNode } from './top.ts'
 /** A node's state as the console displays it. `lost` means that the node is not responding. */
 export type NodeState = 'leader' | 'follower' | 'lagging' | 'lost'
 
-/** A one-second sample. */
+/** The cluster's metrics and node states for one second. */
 export interface Sample extends Rates {
   readonly timeMs: number
   /** The largest data size that any node reported, or null if no node reported one. */
@@ -36,7 +36,7 @@ export function leaderOf({ states }: Sample): string | null {
   return [...states].find(([, state]) => state === 'leader')?.[0] ?? null
 }
 
-/** Samples more than this many ms apart are treated as having a gap between them. */
+/** If consecutive samples are at least this many ms apart, the node states between them are treated as unknown. */
 const GAP_MS_MIN = 3_500
 
 /** Splits a node's history into intervals of constant state. */

@@ -10,8 +10,8 @@ import { LiveQuery, type Steps } from './live-query.ts'
 const KEYS_MAX = 1_000
 
 /**
- * Counts one batch of keys. Unlike `GET /v1/count`, counting in batches can be throttled and paused, and can show its
- * progress.
+ * Counts one batch of keys. The console counts in batches instead of calling `GET /v1/count`, so that it can throttle
+ * the work, pause it and show progress.
  */
 const COUNT = `
 entries = scan $prefix after $after limit $limit;

@@ -6,8 +6,8 @@ import type { ModuleScope } from './rule.ts'
 export interface Change {
   readonly assignment: Assignment
   /**
-   * The nearest preceding statement that is certain to have overwritten the variable. Undefined if the value comes from
-   * a parameter or its source is unknown.
+   * The nearest preceding statement that is certain to have overwritten the variable. Undefined if there is no such
+   * statement, for example because the value comes from a parameter.
    */
   readonly origin: Assignment | For | undefined
   /**
@@ -28,8 +28,8 @@ export interface Use {
 }
 
 /**
- * Finds where variables are modified and read, so that the linter can report a modification that is never read. To
- * avoid false warnings, the analysis assumes that a read sees a modification whenever it cannot rule this out.
+ * Finds where variables are modified and read, so that the linter can report a modification that is never read. When in
+ * doubt, the analysis treats a modification as read, to avoid false warnings.
  */
 export class DataFlow {
   readonly changes: Change[] = []
@@ -80,8 +80,8 @@ export class DataFlow {
   }
 
   /**
-   * Records the node's variable reads, skipping the variable named by `ignored`. Returns whether the node reads that
-   * variable.
+   * Records a `Use` for each variable that `node` reads, except the variable `ignored`. Returns whether `node` reads
+   * `ignored`.
    */
   #recordReads(node: TreeNode, statement: Statement, ignored?: string): boolean {
     const names = freeVariables(node)
@@ -101,7 +101,7 @@ export class DataFlow {
   }
 
   /**
-   * Whether the node contains a call to a program in the same module. Such a call could write its arguments to the
+   * Whether `node` contains a call to a program in the same module. The called program could write its arguments to the
    * store.
    */
   #hasEffect(node: TreeNode | null): boolean {
@@ -111,7 +111,7 @@ export class DataFlow {
   }
 }
 
-/** Returns the variables that a node reads, excluding those declared by comprehensions inside it. */
+/** Returns the variables that `node` reads. The loop variables of comprehensions within `node` are left out. */
 function freeVariables(node: TreeNode | null, locals: readonly string[] = [], into = new Set<string>()): Set<string> {
   if (node === null) return into
   if (node.type === 'variable' && !locals.includes(node.name)) into.add(node.name)

@@ -23,7 +23,8 @@ export class Unread {
       return
     }
     if (!this.#ownsBuffer || this.end + end - start > this.bytes.length) {
-      // Doubling keeps the total time linear, however small the chunks are.
+      // Allocate at least twice the queue's length. This keeps the total copying time proportional to the number of
+      // bytes added, however small the chunks are.
       const larger = Buffer.allocUnsafe(this.length + Math.max(this.length, end - start))
       this.end = this.bytes.copy(larger, 0, this.start, this.end)
       this.start = 0

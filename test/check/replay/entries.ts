@@ -23,7 +23,7 @@ export interface Entries {
 
 /**
  * Classifies operations for replay as committed, aborted, of unknown outcome, or not replayable. Rejected operations
- * are left out, because they must have had no effect.
+ * are left out, because Decree guarantees that they have no effect.
  */
 export function entriesOf(operations: readonly Operation[], programs: Programs): Entries {
   const byRevision = new Map<number, Entry[]>()
@@ -83,8 +83,8 @@ function groupsOf(byRevision: ReadonlyMap<number, readonly Entry[]>): readonly G
       if (!entry.program.canWrite) readers.push(entry)
       else if (!isCertain(entry)) uncertain.push(entry)
       else if (writesOf(entry, viewFromReads(entry)).size > 0) writers.push(entry)
-      // Our rerun of the program wrote nothing, but the rerun sees only the keys that the program read. The real run
-      // may have deleted some other key, so we cannot be sure that it was read-only.
+      // Our rerun of the program wrote nothing, but that does not prove that the real run was read-only. The rerun sees
+      // only the keys that the program read, and the real run may have deleted some other key.
       else uncertain.push(entry)
     }
     const group = { revision, writers, uncertain, readers, firstFree, lastFree: revision - Math.min(writers.length, 1) }

@@ -3,7 +3,7 @@ import { A, B, C, healthy, idOf, settings } from './statuses.ts'
 
 const TIMED_OUT = { why: 'connection timed out' }
 const MEMBERS = [A, B, C].map((address) => ({ id: idOf(address), address }))
-/** A node with an empty disk at the address of a member. */
+/** A node that runs at a member's address but has no data. */
 const EMPTY = { id: 'another', cluster: '', role: 'forming', members: [] }
 const REFUSED = { why: 'This cluster needs a token.', isRefusal: true }
 const EXPIRED = { why: 'its certificate has expired', isRefusal: true }
