@@ -129,8 +129,8 @@ describe('npm run bench', { timeout: 120_000 }, () => {
     const { status, out } = await start(args).ended
     const rows = out.split('\n').filter((line) => /^ *\d\.\d {2}/.test(line))
     expect(rows).toHaveLength(10)
-    // On some machines, such a short soak test reports memory growth or a slowdown. That is acceptable, but failed
-    // calls are not.
+    // A three-second soak test is noisy, so it may report memory growth or a slowdown. Tolerate those reports, but not
+    // failed calls.
     expect(status).toBe(/has grown|p99 was/.test(out) ? 1 : 0)
     expect(out).not.toContain('Calls failed')
     expect(readdirSync(data)).toEqual([])

@@ -291,7 +291,8 @@ describe('parse time is bounded for any input', () => {
 
   test('maximum nesting takes at most five times as long as a flat list with the same token count', () => {
     const depth = limits.nestingMax - 1
-    // Each program is one long statement, because repeated statements would be parsed only once.
+    // Use one long statement per program. Repeating a short statement would distort the timing, because the parser
+    // would parse that statement only once.
     const parser = (item: string, count: number) => {
       const job = prepare(`x = [${`${item},`.repeat(count)}];`)
       if (!('shape' in job)) throw new Error('it was parsed immediately')
@@ -331,7 +332,7 @@ describe('the limits', () => {
       cost = units
     }
     store.run(text, {}, { onCost })
-    // The program must stay at least 10% below the cost limit.
+    // Require 10% of headroom below the cost limit.
     expect(cost).toBeLessThan(0.9 * limits.costMax)
   })
 

@@ -4,14 +4,14 @@ export interface Position {
   readonly column: number
 }
 
-/** A line ends at a line feed, a carriage return, or both, as in editors. */
+/** Matches the line breaks that text editors recognize: CRLF, CR and LF. */
 const LINE_END = /\r\n|\r|\n/g
 
 export function hasLineEnd(text: string): boolean {
   return /[\r\n]/.test(text)
 }
 
-/** The end of the line that contains `offset`. */
+/** Returns the offset of the first line break at or after `offset`, or the text's length if there is none. */
 export function lineEnd(text: string, offset: number): number {
   const next = text.slice(offset).search(/[\r\n]/)
   return next === -1 ? text.length : offset + next
@@ -40,8 +40,8 @@ export function offsetAt(text: string, { line, column }: Position): number | und
 }
 
 /**
- * Returns the source line that contains `offset`, followed by a line with a caret under that position. Long lines are
- * truncated at both ends.
+ * Returns two lines: the source line that contains `offset`, and a caret that points at that offset. If the source line
+ * is long, only the part around the caret is shown.
  */
 export function excerptAt(text: string, offset: number): string {
   const { start, end } = lineAt(text, offset)
@@ -88,7 +88,8 @@ function printable(characters: readonly string[]): string {
 const UNPRINTABLE = /[\u0000-\u0008\u000a-\u000c\u000e-\u001f\u007f-\u009f]|\p{Surrogate}/u
 
 /**
- * How many code points an excerpt may show before and after the caret. The limits keep it narrow enough for a terminal.
+ * To fit in a terminal, an excerpt shows at most `BEFORE_MAX` code points before the caret and `AFTER_MAX` code points
+ * from the caret onward.
  */
 const BEFORE_MAX = 60
 const AFTER_MAX = 40

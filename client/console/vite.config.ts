@@ -5,8 +5,8 @@ import { languageForBrowsers } from './language/plugin.ts'
 const here = fileURLToPath(new URL('.', import.meta.url))
 
 /**
- * Builds the web console, a single page that depends only on the node that serves it. During development, the
- * `DECREE_HTTP` environment variable tells the Vite server which node to use.
+ * Builds the web console. The console is a single-page application, and loads all its resources from one Decree node.
+ * During development, the `DECREE_HTTP` environment variable tells the Vite server which node to use.
  */
 export default defineConfig({
   root: here,
@@ -17,14 +17,14 @@ export default defineConfig({
   plugins: [languageForBrowsers()],
   worker: { format: 'es', plugins: () => [languageForBrowsers()] },
   oxc: { jsx: { runtime: 'automatic', importSource: 'preact' } },
-  // Compiles `light-dark()` to a form that works in canvas drawings and older browsers.
+  // Lightning CSS rewrites `light-dark()` colours, which neither the canvas API nor older browsers understand.
   css: { transformer: 'lightningcss' },
   build: {
     target: 'es2022',
     emptyOutDir: true,
     chunkSizeWarningLimit: 1_000,
-    // Bundle the code that pages share into one file, so that a page does not have to load a dozen small files. The
-    // editors stay in separate files.
+    // Bundle shared code into one file, so that a page does not have to load a dozen small files. The editor code stays
+    // in separate files.
     rolldownOptions: {
       output: {
         codeSplitting: { groups: [{ name: 'common', minShareCount: 2, test: /^(?!.*(codemirror|lezer|editor))/ }] },

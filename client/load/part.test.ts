@@ -2,7 +2,7 @@ import { expect, test } from 'vitest'
 import { encodeValue } from '../value.ts'
 import { excludeRanges, type LoadBatch, splitInHalf } from './part.ts'
 
-/** Creates a batch that covers input positions `from` to `to`, with one entry at each position in `places`. */
+/** Creates a batch that covers the input positions `[from, to)`, with one entry at each position in `places`. */
 function part(from: number, to: number, ...places: readonly number[]): LoadBatch {
   const pair = [encodeValue('k', ''), encodeValue(1, '')] as const
   return {

@@ -23,8 +23,8 @@ export function openWriter(
   /** The batches that have not been completely written, including those that failed. */
   const unwritten = new Set<LoadBatch>()
   /**
-   * The keys in the batches in flight. A later batch that contains one of these keys must wait, so that the last value
-   * in the input wins.
+   * The keys that are currently being written. A batch is not sent while any of its keys is in this set. This ensures
+   * that the last value wins if the input repeats a key.
    */
   const busyKeys = new Set<string>()
   const progress = { stored: 0, resumed: 0, rejected: 0 }
@@ -50,8 +50,8 @@ export function openWriter(
   }
 
   /**
-   * Writes a batch. Returns the number of entries skipped because they had expired. Returns null, without writing, if
-   * some of the batch was already stored.
+   * Writes a batch, skipping expired entries, and returns how many were skipped. If the load's progress entry shows
+   * that part of the batch is already stored, writes nothing and returns null.
    */
   const send = async (part: LoadBatch): Promise<number | null> => {
     hasSent = true
@@ -90,7 +90,8 @@ export function openWriter(
     if (error.code !== 'limit_exceeded' || item === undefined) throw failure(error)
     if (part.items.length > 1) for (const half of splitInHalf(part)) await write(half)
     else if (item.bytes > limits.valueBytesMax) reject(error, item.entry, item.index)
-    // The entry itself is small enough, so the cluster's data limit must have been reached.
+    // The batch has only one entry, which is within the value size limit. The error must therefore mean that the
+    // cluster has reached its data limit.
     else throw failure(withEntryContext(error, item.entry, item.index))
   }
 
@@ -130,7 +131,7 @@ export function openWriter(
   }
 }
 
-/** Adds the entry's one-based position and its key to an error. */
+/** Returns an error whose message identifies the entry by its key and its one-based position in the input. */
 function withEntryContext({ code, message }: DecreeError, [key]: LoadEntry, index: number): DecreeError {
   const name = typeof key === 'string' ? `, ${JSON.stringify(abbreviate(key))}` : ''
   return new DecreeError(code, `entry ${index + 1}${name}: ${message}`)

@@ -14,7 +14,10 @@ const WRITES: readonly (readonly [name: string, write: (db: Database) => Promise
   ['run', (db) => db.run('put "n" get "n" + 1;')],
 ]
 
-/** Runs `write` against a server that commits it but then responds that the access token is no longer valid. */
+/**
+ * Calls `write` against a fake server. The server commits the transaction, but then responds that the access token is
+ * no longer valid.
+ */
 async function writeWithExpiringToken(write: (db: Database) => Promise<unknown>, isRenewed: boolean) {
   const store = new Store()
   let secret = 'first'

@@ -23,31 +23,31 @@ export class Frame implements CallContext {
    * the only reference to it. See `compile/in-place.ts`.
    */
   owned: (Value | undefined)[]
-  /** The values of the program's literals, indexed by slot. */
+  /** The values of the program's literals. A literal's `slot` in the syntax tree is an index into this array. */
   readonly literals: readonly Value[]
   /** The parameter values, by name. Every parameter that the program uses is present. */
   readonly parameters: ReadonlyMap<string, Value>
-  /** Whether the program is part of a module. Modules have stricter rules, for example for null operands. */
+  /** Whether the program is part of a module. Modules follow stricter rules, such as those for null operands. */
   readonly isStrict: boolean
   readonly notes = new RunNotes()
   readonly nowMs: number
   readonly scanEntriesMax: number
   readonly writes = new Map<string, Written>()
   /**
-   * Detects when a `delete scan` operand was built by adding null to a string. Undefined if the program has no `delete
-   * scan`.
+   * Stops `delete scan` from deleting too many keys because of an accidental null, as in `"tenant/" + null`. Undefined
+   * if the program has no `delete scan`.
    */
   readonly nullJoins: NullJoins | undefined
   /**
-   * The owners that this execution has deleted but that still own keys. Later transactions delete those remaining keys.
-   * Undefined if this execution must delete all owned keys itself.
+   * The deleted owners whose remaining keys are left for later transactions to delete. Undefined if deferral is
+   * disabled, in which case this transaction deletes all owned keys itself.
    */
   readonly deferred: Set<string> | undefined
   /** The number of keys that this execution has tried to delete because it deleted their owners. */
   ownedDeleted = 0
   /**
-   * Avoids type-checking the same list or map on every call, for example in a loop. For each call argument, the map
-   * holds the last value passed and the result of checking that value.
+   * Caches the latest type check of each argument at each call site. If a loop passes the same list or map repeatedly,
+   * that value is checked only once.
    */
   checkedArguments: Map<object, { readonly value: Value; readonly checked: Value }> | undefined = undefined
   /** The cost so far. */
@@ -68,10 +68,7 @@ export class Frame implements CallContext {
    * removed from `writes`.
    */
   #writtenKeys: OwnKeys | undefined = undefined
-  /**
-   * The shared owners (see `Guard.isSharedOwner`) that have passed the write access check: the program may write all of
-   * their keys. Created on first use.
-   */
+  /** The shared owners (see `Guard.isSharedOwner`) that have passed `#checkOwnedWritable`. Created on first use. */
   #writableOwners: Set<string> | undefined = undefined
   readonly #costMax: number
   readonly #ownedMax: number
@@ -84,8 +81,8 @@ export class Frame implements CallContext {
   #at: number | undefined = undefined
 
   /**
-   * If `defers` is true, large cascading deletes are deferred. When the program deletes an owner that has many keys,
-   * later transactions delete those keys (see `deferred`).
+   * If `defers` is true and the program deletes an owner of many keys, some of those keys may be left for later
+   * transactions to delete. See `deferred`.
    */
   constructor(
     facts: Facts,
@@ -121,7 +118,7 @@ export class Frame implements CallContext {
     this.hasAborted = hasAborted
   }
 
-  /** Charges `units` of work (one step by default), and records the token `at` as the position for errors. */
+  /** Adds `units` to the cost. `at` is the index of the current source token, which is used to locate errors. */
   step(at: number, units: number = costs.step): void {
     this.#at = at
     this.#charge(units)
@@ -146,8 +143,8 @@ export class Frame implements CallContext {
   }
 
   /**
-   * Returns the key's value, taking this transaction's writes into account. Also adds the key to the read set, which
-   * records the value from before the transaction.
+   * Returns the key's current value, taking this transaction's writes into account. Also adds the key to the read set.
+   * The read set always holds the value that the key had before the transaction.
    */
   get(key: string, at: number): Value {
     const entry = this.#entry(key, at)
@@ -166,8 +163,8 @@ export class Frame implements CallContext {
   }
 
   /**
-   * Returns the revision of the last transaction that wrote the key, including the current transaction. Returns 0 if
-   * the key does not exist.
+   * Returns the revision at which the key was last written, or 0 if the key does not exist. If this transaction has
+   * written the key, the result is the revision at which this transaction will commit.
    */
   revision(key: string, at: number): bigint {
     const entry = this.#entry(key, at)
@@ -184,9 +181,8 @@ export class Frame implements CallContext {
   }
 
   /**
-   * Returns a key's value and metadata. Unset properties are omitted, and so is an unknown creation revision. If the
-   * program may not read the key's owner, the owner is reported as `HIDDEN_OWNER`. Omitting the owner would make the
-   * key look permanent.
+   * Returns a key's value and metadata, omitting any property that is unset or unknown. If the program may not read the
+   * key's owner, the owner is reported as `HIDDEN_OWNER`, because a key with no owner would look permanent.
    */
   entry(key: string, at: number): Value {
     const entry = this.#entry(key, at)
@@ -227,9 +223,10 @@ export class Frame implements CallContext {
   }
 
   /**
-   * Adds a key to the read set, at the cost of one `get`. The language guarantees that a `get` of a literal or
-   * parameter key is reported in the result, even if its branch never runs. This method adds those keys after the
-   * program has finished.
+   * Adds a key to the read set, at the cost of one `get`.
+   *
+   * If a program contains `get "k"` or `get $key`, the language guarantees that the key is in the read set, even if the
+   * `get` never runs. To keep that guarantee, this method is called for each such key after the program finishes.
    */
   addToReadSet(key: string): void {
     if (this.#keys.get(key)?.isRead === true) return
@@ -267,8 +264,8 @@ export class Frame implements CallContext {
   }
 
   /**
-   * Throws a TokenError unless the program may write every key that `owner` owns. Each owner is checked only once. The
-   * result stays valid, because any key that the program attaches later must also be writable.
+   * Throws a TokenError unless the program may write every key that belongs to `owner`. One check per owner is enough,
+   * because the program cannot add a key to an owner without write access to that key.
    */
   #checkOwnedWritable(owner: string, guard: Guard, at: number): void {
     this.#writableOwners ??= new Set()
@@ -323,8 +320,8 @@ export class Frame implements CallContext {
         if (isBeyondMax)
           throw new TokenError('limit_exceeded', `the deleted keys own more than ${this.#ownedMax} keys`, at)
       } else if (isBeyondMax || count > CASCADE_KEYS_PER_OWNER_MAX || this.ownedDeleted > CASCADE_KEYS_TOTAL_MAX) {
-        // If the owner existed before this transaction, let later transactions delete its remaining keys. A newly
-        // created owner has only keys that this transaction wrote, so delete those now.
+        // Leave the remaining keys for later transactions to delete, unless this transaction created the owner. In that
+        // case, it also wrote all the owned keys, so delete them now.
         if (this.#lookUp(owner).before !== undefined) return void this.deferred.add(owner)
       }
       this.#write(key, null, at, null)
@@ -363,7 +360,7 @@ export class Frame implements CallContext {
     const isNew = latest === undefined || latest.value === null
     const created = isNew ? undefined : this.#createdOf(latest)
     const version = isNew ? 0 : latest.version + 1
-    // Most entries never expire, so they omit the expiry property.
+    // Add `expiresMs` only when it is needed, because most entries never expire.
     const written = created === undefined ? { value, version } : { value, version, created }
     if (lifetime === null) return written
     if (typeof lifetime === 'number') return { ...written, expiresMs: Math.trunc(this.nowMs) + lifetime }
@@ -394,7 +391,7 @@ export class Frame implements CallContext {
     return found
   }
 
-  /** Deletes the first `most` entries in the range, or all of them if `most` is null. */
+  /** Deletes entries from the start of the range. `most` is the maximum number to delete, or null for no limit. */
   deleteAll(range: ScanRange, most: number | null, at: number): void {
     const found: string[] = []
     this.#forEachInRange(range, most ?? Number.POSITIVE_INFINITY, at, (key, _, before) => {
@@ -409,8 +406,8 @@ export class Frame implements CallContext {
   }
 
   /**
-   * Calls `take` for each entry in the range, up to a limit of `most` entries. `take` receives the key, its current
-   * value, and its entry from before the transaction, if any.
+   * Calls `take` for each key in the range, and stops after `most` calls. `take` receives the key, the current value,
+   * and the entry that was stored before the transaction, if any.
    */
   #forEachInRange(range: ScanRange, most: number, at: number, take: ScanVisitor): void {
     const [prefix, from, to = '', isReverse = false] = range
@@ -444,8 +441,8 @@ export class Frame implements CallContext {
   }
 
   /**
-   * Passes a scanned key's current value to `take`, or returns false if the key has no value. The scan pays even for
-   * keys that this transaction has deleted, because it may have to skip many of them.
+   * Passes a scanned key's current value to `take`, or returns false if the key has no value. Keys that this
+   * transaction has deleted still add to the cost, because skipping many of them takes time.
    */
   #visitKey(key: string, entry: ViewEntry | undefined, take: ScanVisitor, isOwn = true): boolean {
     this.#spendOnScan(costs.entry)
@@ -463,10 +460,10 @@ export class Frame implements CallContext {
 
   #checkWritten(value: Value, bytes: number, at: number): void {
     if (bytes === Number.POSITIVE_INFINITY) throw tooDeep('a value', at)
-    // Computing the decoded size is slow, so skip it if the value cannot possibly exceed the limit.
+    // `decodedBytes` is slow, so call it only if the value might exceed the limit.
     const size = bytes * DECODED_RATIO_MAX > limits.valueBytesMax ? decodedBytes(value, limits.valueBytesMax) : bytes
     if (size > limits.valueBytesMax) {
-      // A list or map may be larger than `size`, because counting stops at the limit.
+      // `decodedBytes` stops measuring a list or map once it passes the limit, so the true size may be larger.
       const what = `a value of ${size} bytes${typeof value === 'string' ? '' : ' or more'}`
       throw exceeded('valueBytesMax', what, size, at)
     }
@@ -475,8 +472,8 @@ export class Frame implements CallContext {
 }
 
 /**
- * The thresholds for deferring the deletion of owned keys. When deferral is enabled, a transaction deletes up to
- * `CASCADE_KEYS_PER_OWNER_MAX` keys per owner and `CASCADE_KEYS_TOTAL_MAX` keys in total, and leaves the rest to later transactions.
+ * When deferral is enabled, these constants limit how many owned keys a transaction deletes itself. The first limit
+ * applies to each owner, and the second to the whole transaction. Later transactions delete the remaining keys.
  */
 const CASCADE_KEYS_PER_OWNER_MAX = 100
 const CASCADE_KEYS_TOTAL_MAX = 1_000
@@ -497,7 +494,7 @@ type ScanVisitor = (key: string, value: Value, before: ViewEntry | undefined) =>
 const DELETED: Written = { value: null, version: 0 }
 
 interface KnownKey {
-  /** The entry from before the transaction; undefined if the key did not exist. */
+  /** The key's entry as it was before the transaction, or undefined if the key did not exist. */
   readonly before: ViewEntry | undefined
   /** Whether the key is in the read set, which is returned as `RunResult.reads`. */
   isRead: boolean

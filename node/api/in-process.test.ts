@@ -133,7 +133,8 @@ describe('an in-process call', () => {
     await until(() => expect(numbers()).toHaveLength(60))
     expect(handler.asked.map(({ request }) => request.number)).toEqual(Array.from({ length: 60 }, (_, i) => i + 1))
     const most = Math.max(...turns.map((one) => turns.filter((other) => other === one).length))
-    // Two requests are read when the frame arrives, and a few more in each turn of the event loop.
+    // Each turn of the event loop decodes up to `clientTurnBytesMax` bytes of requests. The `+ 2` allows for the
+    // requests that are decoded as soon as a frame arrives.
     expect(most).toBeLessThanOrEqual(LIMITS.clientTurnBytesMax / (LIMITS.clientAtOnceBytesMax / 2) + 2)
     expect(new Set(turns).size).toBeGreaterThan(2)
     expect(call.isPaused()).toBe(false)

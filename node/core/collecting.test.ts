@@ -39,8 +39,8 @@ class Leader {
   }
 
   /**
-   * Advances time by `ticks`. The members in `complete` acknowledge every heartbeat: with `{ B: 3 }`, B reports that it
-   * has merged all slots up to 3, and C stays silent.
+   * Advances time by `ticks`. Only the members listed in `complete` acknowledge heartbeats. For example, `{ B: 3 }`
+   * means that C stays silent while B reports that it has merged all slots up to 3.
    *
    * Returns the last heartbeat's `collectable` slot. Members may drop tombstones up to that slot.
    */
@@ -58,8 +58,8 @@ class Leader {
         [C, complete.C],
       ] as const) {
         if (slot === undefined) continue
-        // Report `applied` as 0, because no slot was chosen in this ballot. A higher value would imply that another
-        // leader exists, and this leader would step down.
+        // Report `applied` as 0, because no slot was chosen in this ballot. Given a higher value, the leader would
+        // conclude that it had been replaced, and would step down.
         this.receive(id, {
           type: 'heartbeatAck',
           ballot,

@@ -19,7 +19,7 @@ const ROUND_TRIP_MS: Readonly<Record<string, Readonly<Record<string, number>>>> 
   far: { west: 169, middle: 189.2, far: 0.3 },
 }
 
-/** The round trips that the node `self` has measured, and those that its peers have reported. */
+/** Returns the round-trip times known to the node `self`: its own measurements and those reported by its peers. */
 function roundTrips(self: string): RoundTrips {
   const trips = createRoundTrips(
     self,

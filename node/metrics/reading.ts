@@ -20,18 +20,18 @@ export interface RunningNode {
   readonly countStreams: () => number
 }
 
-/** A node's state at the time of a scrape. */
+/** A snapshot of a node's state, from which its metrics are computed. */
 export type Reading = Awaited<ReturnType<typeof readNode>>
 
 /**
- * Reads a node's state for a scrape. `dataDirectory` is null if the data is in memory. `maxBytes` is the value of
- * `--max-bytes`, or infinite if only the disk limits the data.
+ * Reads the state from which a node's metrics are computed. `dataDirectory` is null if the data is in memory.
+ * `maxBytes` is the data limit set by `--max-bytes`, or `Infinity` if there is no limit.
  */
 export async function readNode({ node, countStreams }: RunningNode, dataDirectory: string | null, maxBytes: number) {
   return {
     status: await node.status(false),
     lagSlots: node.lagSlots,
-    /** The number of programs still waiting for a response. */
+    /** The number of programs that this node has received but not yet answered. */
     underWay: node.load?.().waiting ?? 0,
     streams: countStreams(),
     maxBytes,

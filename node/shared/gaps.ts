@@ -13,8 +13,8 @@ interface Gap {
 }
 
 /**
- * The minimum number of consecutive deleted keys for recording a gap. Skipping a gap requires restarting the scan,
- * which is not worthwhile for just a few keys.
+ * A new gap is recorded only if it contains at least this many deleted keys. Smaller gaps are not worth skipping,
+ * because each skip restarts the scan.
  */
 const GAP_KEYS_MIN = 16
 /**
@@ -47,15 +47,18 @@ export class Gaps {
     if (this.#gaps.length > GAPS_MAX) this.#evictSmallest()
   }
 
-  /** The first key at or after `from` that may be live. */
+  /**
+   * Advances a forward scan past a gap. Returns the end of the gap that contains `from`, or `from` itself if no gap
+   * contains it.
+   */
   skip(from: string): string {
     const gap = this.#gaps.length === 0 ? undefined : this.#gaps[this.#indexOf(from)]
     return gap === undefined ? from : maxKey(gap.to, from)
   }
 
   /**
-   * Returns where a reverse scan should continue. If `to` lies in a gap, this is the start of the gap. Otherwise, it is
-   * `to` itself.
+   * Moves a reverse scan past a gap. `to` is the scan's exclusive upper bound. If `to` lies within a gap or at its end,
+   * returns the start of that gap. Otherwise, returns `to`.
    */
   skipBack(to: string): string {
     const gap = this.#gaps.length === 0 ? undefined : this.#gaps[this.#indexOf(to)]
@@ -91,9 +94,10 @@ export class Gaps {
 }
 
 /**
- * Yields the live entries in the range, in key order or in reverse. Uses `gaps` to skip known runs of deleted keys, and
- * adds newly found runs to it. The `open` callback scans a subrange. It must also yield deleted keys, with undefined as
- * their value.
+ * Yields the live entries in the range, in key order or in reverse. The scan skips the runs of deleted keys that are
+ * recorded in `gaps`, and records any new runs that it finds.
+ *
+ * The `open` callback must yield every key in a given subrange, using undefined as the value of a deleted key.
  */
 export function* scanLive<T>(
   gaps: Gaps,
@@ -101,7 +105,7 @@ export function* scanLive<T>(
   open: (range: ScanRange) => Iterable<Keyed<T | undefined>>,
 ): IterableIterator<Keyed<T>> {
   const skip = (key: string): string => (isReverse ? gaps.skipBack(key) : gaps.skip(key))
-  // `empty` marks the start of the current gap: there is no live key between it and the scan position.
+  // Invariant: no live key lies between the key `empty` and the current scan position.
   let empty = isReverse ? endOfScan(prefix, end) : maxKey(prefix, first)
   const add = (key: string, dead: number): void => {
     if (dead === 0) return

@@ -33,14 +33,14 @@ export interface ComparisonResult {
 }
 
 /**
- * Maximum number of local rows compared against one chunk from another node. The limit is needed because a single chunk
- * can span a huge key range if that node is new or has lost its rows.
+ * Maximum number of local rows compared against one chunk from another node. The limit matters when the other node is
+ * new or has lost its rows, because the key range of one chunk can then contain a huge number of local rows.
  */
 export const COMPARED_ROWS_MAX = 2_000
 
 /**
- * Compares the local rows with the rows in `chunk`, which is part of another node's whole snapshot. See
- * `MergedRows.compare`.
+ * Compares the local rows with one chunk of another node's snapshot. The snapshot must be a full one, not an
+ * incremental one. See `MergedRows.compare`.
  */
 export function compareRows(
   own: LocalRows,
@@ -63,7 +63,9 @@ export function compareRows(
   return { unequal, through, count: sum }
 }
 
-/** Collects the rows that differ. Returns the number of local rows compared, and the key of the last one. */
+/**
+ * Appends the rows that differ to `found`. Returns the number of local rows compared and the last local key compared.
+ */
 function compareTable(
   table: Table,
   own: LocalRows[Table],

@@ -62,7 +62,7 @@ class Harness {
     for (const { durable } of waiting) durable()
   }
 
-  /** Runs turns of the event loop until nothing is scheduled. */
+  /** Simulates the event loop by running scheduled callbacks until none remain. */
   turn(): void {
     for (let run = this.#soon.shift(); run !== undefined; run = this.#soon.shift()) run()
   }
@@ -172,8 +172,8 @@ describe('a recorder', () => {
     const [records, checkpoints] = read(() => 'hot')
     expect(records).toBeLessThan(150)
     expect(checkpoints).toBeGreaterThan(5)
-    // If each record changes a different row, a checkpoint would have to write as many rows as recovery would replay.
-    // No early checkpoint is taken in that case.
+    // If each record changes a different row, the recorder takes no early checkpoint. A checkpoint would save no work,
+    // because it would write as many rows as recovery would replay.
     expect(read((slot) => `k${slot}`)).toEqual([1_000, 0])
   })
 

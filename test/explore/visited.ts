@@ -3,9 +3,10 @@ import { mix } from './hash.ts'
 const INITIAL_SLOTS = 1 << 16
 
 /**
- * The set of visited states, stored as 64-bit hashes in an open-addressing table. It needs 8 bytes per state, or up to
- * three times that including empty buckets. With n states, the probability that a collision hides a state is about n² /
- * 2⁶⁵.
+ * The set of visited states, stored as 64-bit hashes in an open-addressing table. Each hash takes 8 bytes, but empty
+ * buckets can raise the memory use to 24 bytes per state.
+ *
+ * A hash collision makes a new state look visited. With n states, the probability of any collision is about n²/2⁶⁵.
  */
 export class Visited {
   #high = new Int32Array(INITIAL_SLOTS)

@@ -43,7 +43,7 @@ it('a restore that loses its last response reports probable success, and a retry
       outcome: 'unknown',
     })
     await cutting
-    // The one extra entry contains the access tokens.
+    // Besides the `COUNT` data entries, the backup has one entry that holds the access tokens.
     expect(await administer({ servers: to!.address, token }).restore(file)).toEqual({ entries: COUNT + 1 })
   } finally {
     await relay.close()

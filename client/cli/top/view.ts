@@ -19,7 +19,10 @@ const COLUMNS = ['node', 'role', 'tx/s', 'p50', 'p99', 'waiting', 'lag', 'disk',
 /** Placeholder for unknown values, such as the statistics of a node running an older version. */
 const UNKNOWN = '-'
 
-/** Renders the nodes, their activity and the most expensive programs as lines that fit the available space. */
+/**
+ * Returns the lines of the `top` screen, truncated to fit the viewport. The screen shows each node's activity and the
+ * most expensive programs.
+ */
 export function renderTop(nodes: readonly NodeSample[], { columns, rows, hasColours }: Viewport): readonly string[] {
   const paint = (text: string, code: string | null) => (hasColours && code ? `\x1b[${code}m${text}\x1b[0m` : text)
   const all = clusterInterval(nodes)
@@ -121,7 +124,8 @@ export function visible(text: string): string {
 const ELLIPSIS = '…'
 
 /**
- * Truncates text to a display width of `columns`. Every code point from U+1100 (Hangul) upward counts as double-width.
+ * Truncates text to a display width of `columns`. The width is an estimate: a code point below U+1100 counts as one
+ * column, and any other code point counts as two.
  */
 export function truncate(text: string, columns: number): string {
   let left = columns

@@ -9,7 +9,7 @@ import { Field } from '../ui/field.tsx'
 import { ProblemMessage } from '../ui/message.tsx'
 import { Table } from '../ui/table.tsx'
 
-/** A member removal that is awaiting the user's confirmation. */
+/** The state of the dialog that asks the user whether to remove a member. */
 interface Removal {
   readonly address: string
   /** The cluster's reason for requiring an extra confirmation. Null if the removal has not been requested yet. */

@@ -7,7 +7,7 @@ export interface Batch {
   readonly changes: readonly KeyChange[]
   /** Whether only the last change to each key is included. */
   readonly isMerged: boolean
-  /** Whether the batch contains all entries rather than changes. */
+  /** Whether the batch lists every watched entry, rather than only the entries that changed. */
   readonly isReset: boolean
 }
 

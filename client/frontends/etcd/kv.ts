@@ -24,8 +24,8 @@ import type { Found } from './txn-responses.ts'
 import { checkKey, checkPut, checkRange, checkTransaction } from './validation.ts'
 
 // The two most frequent requests, a simple get and a simple put, have dedicated programs. Any other write runs as an
-// etcd transaction with one operation. Any other read is served from the node's history of recent revisions, or by a
-// program if the server keeps no history.
+// etcd transaction with one operation. Any other read uses the node's history of recent revisions. If the node keeps no
+// history, the read runs as a program instead.
 
 const GET = 'get $key; e = entry($key); if e != null { e.value = null; } return e;'
 const PUT = 'put $key $value;'
@@ -135,7 +135,7 @@ async function rangeWithoutHistory(call: EtcdCall, request: RangeRequest): Promi
   }
 }
 
-/** Reads a range that is too large for a program. */
+/** Reads a range from a snapshot. This is the fallback when reading the range in one program would exceed a limit. */
 function readLargeRange(call: EtcdCall, request: RangeRequest): Promise<RangeResponse> {
   const keys = rangeOf(request.key, request.rangeEnd)
   const { timeoutMs, signal } = call

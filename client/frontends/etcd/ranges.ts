@@ -15,7 +15,7 @@ const LEASE_KEYS: readonly Span[] = [[LEASE_KEY_PREFIX, afterPrefix(LEASE_KEY_PR
  */
 export function rangeOf(key: Buffer, end: Buffer): KeyRange {
   if (end.length === 0) return keyOf(key)
-  // Truncate the bounds to one byte more than the longest key, because further bytes cannot affect a comparison.
+  // Truncate each bound to the maximum key length plus one byte. Later bytes cannot affect a comparison with a key.
   const shorten = (bound: Buffer) => bound.subarray(0, limits.keyBytesMax + 1)
   return subtract(spansBetween(shorten(key), shorten(end)), LEASE_KEYS)
 }
@@ -26,7 +26,7 @@ export function spansOf(range: KeyRange): readonly Span[] {
   return fitsKey(range) ? [[range, afterKey(range)]] : []
 }
 
-/** Whether the range contains the stored key. */
+/** Whether the range contains `key`, which must be a Decree key rather than a raw etcd key. */
 export function isIn(range: KeyRange, key: string): boolean {
   if (typeof range === 'string') return key === range
   return range.some(([from, to]) => compareKeys(key, from) >= 0 && compareKeys(key, to) < 0)
@@ -54,8 +54,8 @@ function spansBetween(from: Buffer, to: Buffer): readonly Span[] {
  * Whether the range can be read as a simple prefix scan. Two conditions must hold:
  *
  * - The range contains exactly the keys that start with `from`, like the range from `a/` to `a0`.
- * - `from` does not end partway through a UTF-8 character. If it did, its encoding as a Decree key would depend on the
- *   bytes that follow.
+ * - `from` does not end with an incomplete UTF-8 sequence. Such a sequence has no fixed encoding in a Decree key,
+ *   because the encoding depends on the bytes that follow.
  */
 function isPrefixRange(from: Buffer, to: Buffer): boolean {
   const last = from.length - 1

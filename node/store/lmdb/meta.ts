@@ -18,13 +18,13 @@ const VERSION = 2
 
 /** The root page number that denotes an empty tree. */
 const NO_PAGE = 2n ** 64n - 1n
-/** Number of metadata pages at the start of the file. */
+/** Number of meta pages at the start of the file. */
 const META_PAGES = 2
 
 /**
- * Checks whether lmdb can safely open the data file. Returns null if it can. Otherwise, returns a description of the
- * problem that completes the sentence "The data file ...". An empty file is valid, because a process that is killed
- * before its first write leaves the file empty.
+ * Returns null if lmdb can safely open the data file. Otherwise, returns a phrase such as "is truncated", which
+ * completes the sentence "The data file ...". An empty file is valid, because a process may be killed before its first
+ * write.
  */
 export function checkMetaPages(descriptor: number): string | null {
   const { size } = fstatSync(descriptor)

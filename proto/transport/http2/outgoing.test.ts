@@ -14,7 +14,7 @@ import { MESSAGE_BYTES_MAX } from './frames.ts'
 import type { Headers } from './hpack.ts'
 import { OutgoingConnection } from './outgoing.ts'
 
-// These tests use the Node.js HTTP/2 server, as earlier versions of Decree did.
+// These tests connect to the HTTP/2 server built into Node.js. Older Decree nodes use that server too.
 
 let cleanups: (() => unknown)[] = []
 
