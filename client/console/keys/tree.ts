@@ -53,6 +53,8 @@ export const HIGHLIGHT_MS = 1_500
  * checks at most this many folders, and leaves the rest to later calls.
  */
 const EMPTY_CHECKS_MAX = 5
+/** How long to wait before checking the next group of folders, if no further changes arrive. */
+const EMPTY_CHECKS_PAUSE_MS = 1_000
 
 /** The name of the top level. It cannot collide with a folder name. */
 const TOP = ''
@@ -76,6 +78,7 @@ export class Tree {
   readonly #changed = new Map<string, number>()
   /** Folders that may have become empty. */
   readonly #emptied = new Set<string>()
+  #emptyChecksTimer: ReturnType<typeof setTimeout> | undefined
   readonly rows: ReadonlySignal<readonly Row[]>
 
   /** If this tree replaces an earlier one, pass that tree as `last` to keep the same folders open. */
@@ -154,6 +157,10 @@ export class Tree {
     for (const [name, ms] of this.#changed) if (ms < nowMs - HIGHLIGHT_MS) this.#changed.delete(name)
     const emptied = [...this.#emptied].slice(0, EMPTY_CHECKS_MAX)
     for (const name of emptied) this.#emptied.delete(name)
+    clearTimeout(this.#emptyChecksTimer)
+    if (this.#emptied.size > 0 && !this.#stop.signal.aborted) {
+      this.#emptyChecksTimer = setTimeout(() => this.update([]), EMPTY_CHECKS_PAUSE_MS)
+    }
     for (const name of emptied) await this.#dropIfEmpty(name)
   }
 
