@@ -77,7 +77,7 @@ describe('client copy', () => {
     const begin = () =>
       withStores((source, target) => {
         const write: CopyTarget['write'] = (request) => {
-          if (request.from > 0) throw interrupted
+          if (request.from >= 2_000) throw interrupted
           return target.write(request)
         }
         return copyEntries(source, { ...target, write }, ignoreProgress)
@@ -85,9 +85,7 @@ describe('client copy', () => {
     await expect(begin()).rejects.toBe(interrupted)
     await withStores((source, target) => copyEntries(source, target, ({ entries }) => sent.push(entries)))
     // The resumed copy learns from its first request how many entries the target already has.
-    expect(sent[0]).toBe(1_000)
-    expect(sent[1]).toBe(2_000)
-    expect(sent.at(-1)).toBe(COUNT + 2)
+    expect(sent).toEqual([2_000, COUNT + 2])
 
     rmSync(to, { recursive: true })
     await expect(begin()).rejects.toBe(interrupted)

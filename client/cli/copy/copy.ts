@@ -77,16 +77,9 @@ async function run(given: CopyCommandOptions, from: string, to: string, progress
 
 /** Copies all entries and verifies the result. Throws a DecreeError if either step fails. */
 export async function copy(source: DataSource, target: CopyTarget, progress: Progress): Promise<CommandResult> {
-  // A cluster's time can be ahead of real time. Expiry times are then corrected by that lead whenever they are read.
-  // The lead shrinks during the copy, so two reads of the same expiry time can differ by up to the initial lead.
-  const driftMsMax = Math.max((await source.timeAheadMs?.()) ?? 0, (await target.timeAheadMs?.()) ?? 0)
-  const { entries, revision, timeMs } = await copyEntries(source, target, entryProgressReporter(progress, 'copied'))
-  const { changed, wrong } = await verifyCopy(
-    source,
-    target,
-    { revision, entries, driftMsMax },
-    entryProgressReporter(progress, 'compared'),
-  )
+  const copied = await copyEntries(source, target, entryProgressReporter(progress, 'copied'))
+  const { entries, revision, timeMs } = copied
+  const { changed, wrong } = await verifyCopy(source, target, copied, entryProgressReporter(progress, 'compared'))
   if (wrong !== null) {
     const remedy = `delete the data of ${target.name} and copy again`
     throw new DecreeError('internal', `verification failed: ${JSON.stringify(wrong)} differs; ${remedy}`)
@@ -123,15 +116,23 @@ async function* entriesIn(pieces: AsyncIterable<BackupPiece>): AsyncGenerator<re
  * Copies a snapshot of `from` into `to`, and returns the snapshot's metadata. The target must be empty, unless this
  * call resumes an interrupted copy of the same snapshot. Throws a DecreeError if the copy fails.
  */
-export async function copyEntries(from: DataSource, to: CopyTarget, onProgress: OnEntries): Promise<BackupState> {
+export async function copyEntries(
+  from: DataSource,
+  to: CopyTarget,
+  onProgress: OnEntries,
+): Promise<BackupState & CopiedSnapshot> {
   if (await to.isPostgres?.()) await checkFitsPostgres(entriesIn(from.read()))
+  const sourceAheadMs = (await from.timeAheadMs?.()) ?? 0
   const { state, pieces } = await openSnapshot(from)
   const read = () => entriesIn(pieces)
   // Fingerprint the snapshot, so that an interrupted copy cannot be resumed after the source has changed.
   const hash = createHash('sha256').update(JSON.stringify([state.cluster, state.revision, state.entries]))
   const backup = { head: state, trailer: { entries: state.entries, sha256: hash.digest('hex') }, read }
-  await restoreBackup(backup, to.write, onProgress, await to.timeAheadMs?.())
-  return state
+  const targetAheadMs = (await to.timeAheadMs?.()) ?? 0
+  await restoreBackup(backup, to.write, onProgress, targetAheadMs)
+  // If a cluster's clock is ahead of real time, the offset is subtracted from every expiry time that is read. The offset
+  // shrinks as real time catches up, so the verification may see slightly different expiry times.
+  return { ...state, driftMsMax: Math.max(sourceAheadMs, targetAheadMs) }
 }
 
 /**
