@@ -104,13 +104,6 @@ describe('scan', () => {
     expect(await keysOf(db.scan('large/'))).toEqual([...large, ...small])
   })
 
-  test('stops when the caller breaks out of the loop', async () => {
-    for await (const { key } of db.scan('many/')) {
-      expect(key).toBe(many[0])
-      break
-    }
-  })
-
   test('rejects an invalid prefix or invalid options', async () => {
     for (const refused of [
       db.scan(7 as never),
@@ -153,6 +146,16 @@ test('a scan fetches each page on demand in one request, and retries it if the c
   }
   expect(values).toEqual(Array.from({ length: 1_001 }, (_, n) => n))
   expect(pages).toEqual([1, 3, 4])
+})
+
+test('a scan fetches no more pages after the caller breaks out of the loop', async () => {
+  const store = new Store()
+  for (let n = 0; n < 1_001; n++) store.put(`k${n}`, 1n)
+  const server = await serve((request) => request.reply(store.execute(request)))
+  const entries = (await join(server)).scan('k')
+  for await (const _entry of entries) break
+  expect(await entries.next()).toMatchObject({ done: true })
+  expect(server.programs).toHaveLength(1)
 })
 
 test('older servers can scan, but not in reverse or between bounds', async () => {

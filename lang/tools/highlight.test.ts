@@ -169,7 +169,7 @@ describe('highlight', () => {
 
   test('limits its work on very long invalid input', () => {
     expect(highlight('#'.repeat(100_000)).length).toBeLessThan(1_000)
-    expect(highlight('('.repeat(60_000)).length).toBeLessThan(60_001)
+    expect(highlight('('.repeat(60_000)).length).toBe(highlight('('.repeat(6_000)).length)
   })
 })
 

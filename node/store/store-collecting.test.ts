@@ -22,7 +22,7 @@ async function readChunkAsWrite(
 
 describeStores('a store', (subject) => {
   describe('tombstones', () => {
-    it('survive a restart, and leave no trace in scans or the hash once the floor rises', async () => {
+    it('survive a restart, and leave no trace once the floor rises', async () => {
       const { store } = subject
       const before = await hashOf(store)
       const keys = Array.from({ length: 300 }, (_, n) => `k${n}`)
@@ -34,6 +34,8 @@ describeStores('a store', (subject) => {
       await subject.reopen()
       expect(subject.store.view.held).toEqual({ entries: 0, tombstones: 300, sessions: 0, expiredSessions: 300 })
       await subject.store.write([merge(3), marks(3, 2)])
+      await subject.reopen()
+      expect(subject.store.view.held).toEqual({ entries: 0, tombstones: 0, sessions: 0, expiredSessions: 0 })
       expect(keysOf(subject.store)).toEqual([])
       expect(await hashOf(subject.store)).toBe(before)
     })

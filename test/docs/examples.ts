@@ -63,7 +63,7 @@ export function isAsShown(shown: string, actual: string): boolean {
 }
 
 /** Matches the header of a table of examples: a column of code followed by a column of results. */
-const EXAMPLE_TABLE_HEADER = /^\| .*\b(expression|Decree) \| (gives|returns) \|/
+const EXAMPLE_TABLE_HEADER = /^\| .*\b(expression|Decree) \| returns \|/
 
 /** Whether the block is a table of examples. */
 export function isExampleTable({ language, text }: Block): boolean {
@@ -72,20 +72,20 @@ export function isExampleTable({ language, text }: Block): boolean {
 
 /**
  * Extracts the examples from a table. A column titled `expression` contains expressions, and a column titled `Decree`
- * contains whole programs. Rows with prose in place of a program are skipped. An empty cell in the result column
- * (`gives` or `returns`) means null.
+ * contains whole programs. Rows with prose in place of a program are skipped. An empty cell in the `returns`
+ * column means null.
  */
 export function examplesOf({ text, line }: Block): readonly Example[] {
   const [head = '', , ...rows] = text.split('\n')
-  const gives = cellsOf(head).findIndex((cell) => cell === 'gives' || cell === 'returns')
-  const isExpression = cellsOf(head)[gives - 1] === 'expression'
+  const resultColumn = cellsOf(head).indexOf('returns')
+  const isExpression = cellsOf(head)[resultColumn - 1] === 'expression'
   return rows.flatMap((row, index) => {
     const cells = cellsOf(row)
-    const code = codeOf(cells[gives - 1] ?? '')
+    const code = codeOf(cells[resultColumn - 1] ?? '')
     if (code === null && isExpression) throw new Error(`line ${line + 2 + index}: the row has no expression: ${row}`)
     if (code === null) return []
     const example = isExpression ? `return ${code};` : code
-    return [{ line: line + 2 + index, text: example, expected: codeOf(cells[gives] ?? '') ?? 'null' }]
+    return [{ line: line + 2 + index, text: example, expected: codeOf(cells[resultColumn] ?? '') ?? 'null' }]
   })
 }
 

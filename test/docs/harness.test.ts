@@ -55,16 +55,16 @@ describe('the documentation parser', () => {
   })
 
   it('extracts examples from tables that have a result column', () => {
-    const expressions = block('| expression | gives | |\n|---|---|---|\n| `true \\|\\| x` | `[1]` | why |', 'table')
+    const expressions = block('| expression | returns | |\n|---|---|---|\n| `true \\|\\| x` | `[1]` | why |', 'table')
     expect(isExampleTable(expressions)).toBe(true)
     expect(examplesOf(expressions)).toEqual([{ line: 3, text: 'return true || x;', expected: '[1]' }])
     const programs = block(
-      '| SQL | Decree | gives |\n|---|---|---|\n| `DO` | `put "a" 1;`<br>`get "a";` | |\n| `NO` | `a` word | |',
+      '| SQL | Decree | returns |\n|---|---|---|\n| `DO` | `put "a" 1;`<br>`get "a";` | |\n| `NO` | `a` word | |',
       'table',
     )
     expect(examplesOf(programs)).toEqual([{ line: 3, text: 'put "a" 1;\nget "a";', expected: 'null' }])
-    expect(() => examplesOf(block('| expression | gives |\n|---|---|\n| words | |', 'table'))).toThrow('line 3')
-    expect(isExampleTable(block('| what | gives |\n|---|---|', 'table'))).toBe(false)
+    expect(() => examplesOf(block('| expression | returns |\n|---|---|\n| words | |', 'table'))).toThrow('line 3')
+    expect(isExampleTable(block('| what | returns |\n|---|---|', 'table'))).toBe(false)
   })
 
   it('finds parameters in the comments above a program', () => {
