@@ -49,7 +49,7 @@ export interface Step {
   /** Number of members after the change. */
   readonly members: number
   readonly tookMs: number
-  /** The longest period in which no call completed. By contrast, `callMs` is the latency of the slowest single call. */
+  /** The longest period in which no call completed. */
   readonly pauseMs: number
   readonly callMs: number
   /**
@@ -64,7 +64,7 @@ export interface MembershipResult {
   readonly calls: number
   /** One message for each call that failed or whose outcome is unknown. */
   readonly failures: readonly string[]
-  /** Messages describing violations found by the checkers, node failures and failed membership changes. */
+  /** One message for each checker violation, node failure or failed membership change. */
   readonly problems: readonly string[]
 }
 

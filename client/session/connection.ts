@@ -5,11 +5,10 @@ import type { Session } from './session.ts'
 /** The subset of `Session` that `Database` uses. */
 export interface Connection extends Pick<Session, 'execute' | 'outcome' | 'routes' | 'close'> {
   /**
-   * Renews the access token after the servers have rejected it. `routes` identifies the connections that used the
-   * rejected token. The promise resolves once the client has reconnected with a new token. If no new token is
-   * available, the promise rejects with `refusal` or a more detailed error.
+   * Reconnects with a new access token after the servers have rejected the old one. Absent if the token is fixed.
    *
-   * This method is absent if the token is fixed.
+   * Pass the `routes` on which the rejection occurred, so that a token is not renewed twice. If no new token is
+   * available, the promise rejects with `refusal` or a more detailed error.
    */
   readonly renewed?: (routes: Routes, refusal: DecreeError) => Promise<void>
 }

@@ -6,8 +6,8 @@ import { Silence } from './silence.ts'
 const CHECK_MS = 500
 
 /**
- * The liveness probe. It has no `kind`, so nodes of every version reject it immediately without involving the leader.
- * Its response cannot be confused with a call's, because no call uses sequence number 0.
+ * The probe is a deliberately invalid request. Nodes of every version reject it immediately, without involving the
+ * leader. Real requests never use number 0, so the response is unambiguous.
  */
 const PROBE = { number: 0, timeoutMs: 0, kind: undefined } as const
 
@@ -71,8 +71,8 @@ export class Liveness {
     this.#arrivedBytes += otherBytes
     if (!isSilent) this.#silence = new Silence()
     else if (this.#silence.ms < LIMITS.proxyProbeMs) {
-      // Until the probe is sent, ignore traffic on other streams and count the whole interval as silence. That traffic
-      // can delay responses, so it is taken into account later, while we wait for the probe's response.
+      // Traffic on other streams may explain the silence, but that is no reason to delay the probe. We allow for such
+      // traffic only when we decide whether to give up on the node.
       this.#silence.add(CHECK_MS, 0)
       if (this.#silence.ms >= LIMITS.proxyProbeMs) this.#probe()
     } else {

@@ -17,8 +17,8 @@ export interface FeedConsumer {
   /** The id of the cluster that the `after` revision belongs to, if known. */
   cluster: string | undefined
   /**
-   * If true, the server sends each transaction separately for as long as its history allows, instead of combining
-   * transactions when the watch lags. See `WatchBegin` in store.proto for details.
+   * The server normally combines transactions when a watch lags. Set this to receive them one by one, provided that
+   * they are still in the server's history. See `WatchBegin` in store.proto.
    */
   readonly exact?: boolean
   readonly previous?: boolean
@@ -42,8 +42,8 @@ export interface FeedEvents {
 interface ActiveWatch {
   readonly fed: FeedConsumer
   /**
-   * The sequence number of the response that completed the watch's latest batch (see `responses`). It is Infinity
-   * before the first batch and while a batch is incomplete.
+   * The sequence number of the response that completed the watch's latest batch. Infinity while the watch is waiting
+   * for its first batch or for the rest of a batch.
    */
   idleSince: number
   /** How many times the watch has been rejected since its last batch. */
@@ -60,8 +60,8 @@ export type Feed = ReturnType<typeof openFeed>
 export function openFeed(connection: Pick<Connection, 'routes' | 'renewed'>, events?: FeedEvents) {
   const servers = createServerPicker(connection)
   /**
-   * The server connections that were current when the latest watch stream was opened. A token renewal may have replaced
-   * `connection.routes` since then.
+   * The connections that the latest stream was opened with. If the server rejects the token, they show whether the
+   * client has renewed it in the meantime.
    */
   let { routes } = connection
   /** All active watches, keyed by id. */
@@ -74,7 +74,7 @@ export function openFeed(connection: Pick<Connection, 'routes' | 'renewed'>, eve
   let isFlushDue = false
   let line: Line<WatchRequest> | undefined
   let isServed = false
-  /** Counts rejections of the whole stream, as opposed to a single watch. Reset when a server accepts the stream. */
+  /** Counts consecutive rejections of the whole stream, so that we do not renew the token forever. */
   const wholeStream = { refusals: 0 }
   /** The number of responses received, across all streams. */
   let responses = 0
@@ -144,8 +144,8 @@ export function openFeed(connection: Pick<Connection, 'routes' | 'renewed'>, eve
   const arrivedFrom = (server: Stream): number => line?.proxiedBytes?.() ?? server.arrivedBytes
 
   /**
-   * Periodically checks that the server is still sending, and fails over if it has been silent for too long. Silence is
-   * counted in timer intervals rather than elapsed time, so a stall in this process adds only one interval.
+   * Fails over if the server stays silent for too long. We count timer intervals instead of reading the clock.
+   * Otherwise a stall in this process would look like a silent server.
    */
   const monitorServer = (server: Stream, silence: Silence): void => {
     const before = { responses, ownBytes: arrivedFrom(server), allBytes: server.arrivedBytes }
@@ -195,16 +195,17 @@ export function openFeed(connection: Pick<Connection, 'routes' | 'renewed'>, eve
     credit(begun)
     begun.refusals = 0
     begun.idleSince = part.more ? Number.POSITIVE_INFINITY : responses
-    // Update the watch's cluster id only when the batch is complete. The id must match the watch's resume revision,
-    // which does not advance until then.
+    // A revision is meaningful only in the cluster that assigned it. The watch keeps its old revision until the batch
+    // is complete, so it must also keep the old cluster id.
     if (!part.more) begun.fed.cluster = latestCluster
     begun.fed.received(part)
   }
 
   /**
-   * Tells a watch that it is up to date as of the revision that the server last reported. This is valid only if the
-   * watch's latest batch was complete by the time of that report. Watches are updated on demand, to avoid visiting all
-   * of them on every response.
+   * Reports the server's latest revision to a watch. The watch may still be missing changes up to that revision, so we
+   * skip it unless its last batch was complete when the revision arrived.
+   *
+   * We do this lazily, because visiting every watch on every response would be slow.
    */
   const credit = ({ fed, idleSince }: ActiveWatch): void => {
     if (progress.response >= idleSince) fed.progressed(progress.revision)
@@ -235,8 +236,8 @@ export function openFeed(connection: Pick<Connection, 'routes' | 'renewed'>, eve
   }
 
   /**
-   * Handles a rejection from the server. If the access token was rejected and a new one is available, the watches
-   * resume with the new token. Otherwise `end` is called with the error.
+   * Tries to recover from a rejection by renewing the access token, and calls `end` if it cannot. `about` counts the
+   * attempts for the rejected watch or stream.
    */
   const refused = (refusal: DecreeError, about: { refusals: number }, end: (error: DecreeError) => void): void => {
     if (connection.renewed === undefined || refusal.code !== 'not_allowed') return end(refusal)

@@ -1,6 +1,6 @@
 /**
- * Generates `count` statements, up to 100. Each has a different structure, because statements with the same structure
- * would be parsed only once.
+ * Generates `count` statements (at most 100) for a program that is slow to parse. The parser handles a repeated
+ * structure only once, so every statement has a different one.
  */
 export function differentStatements(count: number): string {
   const signs = ['+', '-', '*', '/', '%']

@@ -19,29 +19,28 @@ export class ForwardedRequests {
   readonly #waiting = new Set<Waiting>()
   readonly #onRespondError: (error: unknown) => void
 
-  /** `view` is the merged state of this node's store. `onRespondError` is called if a response callback throws. */
+  /** Results are looked up in `view`. `onRespondError` is called if a response callback throws. */
   constructor(view: ReadView, onRespondError: (error: unknown) => void) {
     this.#view = view
     this.#onRespondError = onRespondError
   }
 
   /**
-   * Calls `respond` when the members' votes show that a decree containing the request's result has been chosen. For
-   * some requests, `respond` is never called, because decrees omit read results and truncate large results.
+   * Calls `respond` if the request's result appears in a chosen decree. That may never happen, because decrees do not
+   * record reads and they truncate large results.
    *
-   * Returns an idempotent function that cancels the wait. Call that function when the result is no longer needed.
+   * Returns an idempotent function that cancels the wait. Call it when the result is no longer needed.
    */
   expect(request: Request, respond: Respond): () => void {
-    // Track only requests from `client` sessions, which never reuse a request id. Results are looked up by id, so a
-    // reused id could match the wrong result. Other sessions can reuse the id of a write after ten minutes. They can
-    // reuse the id of a read immediately, because reads are not recorded.
+    // We look up results by request id, so a reused id could match another request's result. Only `client` sessions
+    // never reuse ids. In other sessions, an id is free again ten minutes after a write, and immediately after a read.
     if (request.kind.type !== 'program' || !isOfKind('client', request.session)) return () => undefined
     const waiting = { request: withScopedSession(request), respond }
     this.#waiting.add(waiting)
     return () => this.#waiting.delete(waiting)
   }
 
-  /** Called when a chosen decree has been merged into the view. Responds to requests whose results are now known. */
+  /** Answers the requests whose results are now in the store. Call this after applying a chosen decree. */
   learned(): void {
     for (const waiting of this.#waiting) {
       const { session, number } = waiting.request

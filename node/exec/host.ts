@@ -13,27 +13,29 @@ export interface LaggingMember {
   readonly address: string
   readonly isOutdated: boolean
   /**
-   * True if the member has been unresponsive for a long time. Clients may then use new features even though this
-   * member's version is unknown.
+   * True if we have given up waiting for the member to report its version. One offline member must not block new
+   * features forever.
    */
   readonly isAway?: boolean
 }
 
 /**
- * Checks whether the whole cluster supports a feature level, and returns null if it does. Otherwise returns the
- * obstacle: either a member whose version is too old or unknown, or a description of a storage backend that lacks
- * support.
+ * Finds what keeps the cluster from using a feature level: a lagging member, or a storage backend (returned by name).
+ * Returns null if the level can be used.
  */
 export type MemberBelow = (level: number) => LaggingMember | string | null
 
 /** The node operations that an executor uses. None of them may call back into the executor synchronously. */
 export interface ExecutorHost {
   /**
-   * The time according to the members' clocks, in ms since 1970. Null if too few members have sent clock readings.
-   * Unlike the time that programs see, this value may go backwards.
+   * The cluster's wall-clock time in ms since 1970, or null if too few members have reported their clocks. Unlike the
+   * time that programs see, it may go backwards.
    */
   clockMs(): number | null
-  /** How long, in ms, the cluster has had a leader without significant interruption, as far as this node knows. */
+  /**
+   * The time since the cluster's last outage ended, in ms, or 0 during an outage. Key expiry pauses after an outage, so
+   * that clients can renew their keys.
+   */
   servedMs(): number
   /** Checks whether all members support a feature level. The executor calls this before it allows a new feature. */
   readonly memberBelow: MemberBelow
@@ -43,19 +45,24 @@ export interface ExecutorHost {
    */
   isLocalAdmin?(caller: Caller): boolean
   /**
-   * Whether this node can serve a forwarded read without first confirming its leadership with a round of heartbeats.
+   * Whether the leader can serve a forwarded read without a heartbeat round to confirm its leadership. Default: false.
+   *
    * The follower sends its promised ballot (`backing`) with the read. If that ballot is no higher than the leader's,
-   * and the two nodes form a majority, no newer leader can have been elected before the read. Default: false.
+   * the follower has not voted for a newer leader. If the two nodes also form a majority, no newer leader can have been
+   * elected before the read.
    */
   isBackedBy?(backing: Backing): boolean
-  /** Whether reads should avoid waiting for the storage where possible. Default: false. */
+  /**
+   * Whether storage is slow. If so, a read waits only for the pending batches whose writes it saw, instead of for all
+   * of them. Default: false.
+   */
   isStorageSlow?(): boolean
   /**
-   * Whether network latency between members is high, in which case batches should be as large as possible. Default:
-   * false.
+   * Whether latency between the members is high. Each batch then costs a slow round trip, so the leader builds larger
+   * batches. Default: false.
    */
   areMembersFar?(): boolean
-  /** The clock used to measure work against time budgets. Defaults to the process clock. */
+  /** The executor uses this clock to decide when to yield to the event loop. Defaults to the process clock. */
   readonly workClock?: WorkClock | undefined
   /** Called every few milliseconds while a program runs, so that the node can show that it is alive. */
   keepAlive?(): void
@@ -70,14 +77,14 @@ export interface ExecutorHost {
   parse(job: ParseJob): void
 }
 
-/** The dependencies for executing a request. The leader's `Term` is passed separately. */
+/** What the leader needs to execute a request. */
 export interface ExecutionContext extends Pick<AccessRules, 'isLocalAdmin'>, RedactionContext {
   readonly stored: StoredPrograms
   readonly options: ExecutorOptions
   isBackedBy(backing: Backing): boolean
   isStorageSlow(): boolean
   answer(respond: Respond, response: Response): void
-  /** Responds to a read immediately, without waiting for a heartbeat round to confirm this node's leadership. */
+  /** Responds to a read immediately. The caller must already have confirmed that this node is still the leader. */
   answerRead(respond: Respond, response: Response): void
   /** Returns the timestamp for the decree being built. The result is at least `lastMs`. */
   timeMs(lastMs: number): number
@@ -93,10 +100,7 @@ export interface ExecutionContext extends Pick<AccessRules, 'isLocalAdmin'>, Red
   ran(program: Program, cost: number): void
 }
 
-/**
- * The dependencies of administrative requests: token changes, module changes and restores. The leader's `Term` is
- * passed separately.
- */
+/** What the leader needs to change tokens, change modules or restore a backup. */
 export interface ChangeContext extends AccessRules {
   readonly batchBytesMax: number
   /**

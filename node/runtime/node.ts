@@ -154,7 +154,10 @@ export class Node implements ApiHandler {
     return this.engine.leader
   }
 
-  /** This node's current Paxos promise, which is attached to forwarded requests. See `Engine.backing`. */
+  /**
+   * Evidence that this node has not moved on to a newer leader. It is sent with forwarded requests, and can save the
+   * leader a heartbeat round on a read. See `Engine.backing`.
+   */
   get backing(): Engine['backing'] {
     return this.engine.backing
   }
@@ -255,7 +258,7 @@ export class Node implements ApiHandler {
     this.#options.log.info({}, 'stopped')
   }
 
-  /** Wraps `act` so that, if metrics are enabled, they are updated from the consensus state after each call. */
+  /** Wraps `act` to update the consensus metrics after each call. */
   #observed<A extends readonly unknown[]>(act: (...args: A) => void): (...args: A) => void {
     const { observer } = this.#options
     if (observer === undefined) return act

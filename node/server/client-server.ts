@@ -96,14 +96,14 @@ export class ClientServer {
   }
 
   /**
-   * Closes each client stream once its pending requests have been answered. Immediately after calling this method, stop
-   * the handler that was passed to `serve`, so that further requests are rejected.
+   * Closes each client stream once its pending requests have been answered. The caller must stop the node or gateway
+   * right afterwards, so that new requests are rejected.
    */
   endStreams(): void {
     this.#clients?.close()
   }
 
-  /** Closes the connections, starting with those whose calls have finished. */
+  /** Gives calls in progress a short time to finish, and then closes all connections. */
   async close(): Promise<void> {
     // Limit the wait, because `tryShutdown` waits for every connection to close and could hang forever.
     const timeout = pause(SHUTDOWN_MS_MAX, undefined, { ref: false })

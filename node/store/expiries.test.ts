@@ -25,8 +25,8 @@ class Node {
   readonly tables = new MemoryTables('the test')
   entries = this.#open()
   /**
-   * The writes made since the latest checkpoint began. `#previousLog` holds the earlier writes until that checkpoint
-   * completes.
+   * The writes to replay after a crash. A checkpoint moves them to `#previousLog` when it starts, and discards them
+   * when it completes.
    */
   #log: Parameters<Entries['merge']>[] = []
   #previousLog: Parameters<Entries['merge']>[] = []
@@ -151,8 +151,7 @@ test.each([3, 600])('with %i owners, all owned keys are found after many lookups
   own(2, 'o0')
   const scan = vi.spyOn(node.tables, 'scan')
   for (let index = 0; index < 2_000; index++) expect([...node.entries.expiries.ownedBy(`k${index}`)]).toEqual([])
-  // The index caches which keys own other keys, but only if there are few owners. With 3 owners, most lookups therefore
-  // need no table scan.
+  // Three owners fit in the owner cache, so most of the 2,000 lookups need no scan. 600 owners do not fit.
   expect(scan.mock.calls.length < 600).toBe(count === 3)
   own(3, 'late')
   for (const owner of [...owners, 'late']) expect([...node.entries.expiries.ownedBy(owner)]).toEqual([`of ${owner}`])

@@ -44,15 +44,15 @@ export const LEASE_IDS = [7n, 300n, -5n]
 const KEY_PARTS = '00 00 01 2f 61 61 62 7f 80 a9 c3 c3a9 e282ac f48fbc80 ff'.split(' ')
 const VALUES = ['', '61', '6162', '62', '00', 'ff', 'c3a9', '61ff', '2235'].map((hex) => Buffer.from(hex, 'hex'))
 /**
- * The number of distinct keys in random requests. etcd's sort is stable only up to this size, so with more keys, etcd
+ * The number of distinct keys in random requests. etcd's sort is stable only up to 12 elements. With more keys, etcd
  * and Decree could order ties differently.
  */
 const KEYS = 12
 
 /**
- * Returns a generator of random requests, a few of which are invalid. Two generators with the same seed produce
- * equivalent requests, one for each server. Because the servers number their revisions differently, the caller supplies
- * the `revision` callback, which picks a random revision of the target server.
+ * Returns a generator of random requests, a few of which are invalid. Use the same seed to generate matching requests
+ * for etcd and Decree. The two number their revisions differently, so `revision` must pick one that suits the target
+ * server.
  */
 export function requestsOf(random: Random, revision: (random: Random) => bigint): () => KvRequest {
   const list = <T>(most: number, draw: () => T) => Array.from({ length: random.below(most + 1) }, draw)

@@ -23,10 +23,7 @@ export interface NaiveFacts {
   /** The literal keys that the program reads with `get`, including keys in branches that never run. */
   readonly literalReads: ReadonlySet<string>
   readonly parameters: ReadonlySet<string>
-  /**
-   * The parameters that are used as the key of a `get`. In contrast, `parameterKeys` covers the keys of all operations,
-   * and `parameterPrefixes` covers scan prefixes.
-   */
+  /** The parameters that name a key to read, as in `get $key`. */
   readonly parameterReads: ReadonlySet<string>
   readonly parameterKeys: ReadonlySet<string>
   readonly parameterPrefixes: ReadonlySet<string>

@@ -32,7 +32,7 @@ interface EditorProps {
 export function Editor({ class: look, text, onChange, features, marks }: EditorProps) {
   const place = useRef<HTMLDivElement>(null)
   const editor = useRef<EditorView | null>(null)
-  /** The text last synchronized between the editor and the page. */
+  /** The latest text, whether typed or passed in. It keeps a change from being echoed back to its source. */
   const known = useRef(text)
   const latest = useRef(onChange)
   latest.current = onChange

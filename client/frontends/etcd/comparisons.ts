@@ -7,10 +7,9 @@ import {
 import type { Input } from '../../value.ts'
 import { LEASE_KEY_PREFIX, leaseKey } from './keys.ts'
 
-// An etcd transaction runs as a Decree program, which receives each comparison operator as one of these symbols.
+// An etcd transaction runs as a Decree program. These are the program's symbols for the comparison operators.
 //
-// Invalid comparisons behave as they do in etcd. A comparison with an unknown operator is true. If a comparison tests
-// an unknown field of an entry, its two sides count as equal.
+// Like etcd, we accept invalid comparisons: an unknown operator is always true, and an unknown field equals anything.
 
 const OPERATORS: { readonly [sign: number]: string } = {
   [Sign.EQUAL]: '=',
@@ -46,7 +45,7 @@ function valueOperand({ targetUnion }: Compare): Buffer {
   return targetUnion?.$case === 'value' ? targetUnion.value : Buffer.alloc(0)
 }
 
-/** Encodes a comparison so that it can be passed to a Decree program as a parameter. The keys are not included. */
+/** Encodes a comparison as a parameter for a Decree program, leaving out the key range that it applies to. */
 export function encodeComparison(comparison: Compare): { readonly [name: string]: Input } {
   const { result, target } = comparison
   const sign = OPERATORS[result] ?? null
@@ -60,8 +59,8 @@ export function encodeComparison(comparison: Compare): { readonly [name: string]
 }
 
 /**
- * Encodes a lease id as a hexadecimal string that sorts in signed numeric order. Non-negative ids get the prefix "p",
- * so that they sort after negative ids.
+ * Encodes a lease id as a string that sorts like the signed number. In hexadecimal, negative ids would sort last. We
+ * therefore prefix the other ids with "p", which sorts after every hex digit.
  */
 function leaseText(id: bigint): string {
   return (id < 0n ? '' : 'p') + leaseKey(id).slice(LEASE_KEY_PREFIX.length)

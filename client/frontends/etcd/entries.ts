@@ -9,10 +9,7 @@ interface StoredEntry {
   readonly value: WireValue | undefined
   readonly version: number
   readonly revision: number
-  /**
-   * The revision at which the key was created, or 0 if it was not recorded. A key that has never been updated was
-   * created at `revision`.
-   */
+  /** The revision at which the key was created, or 0 if it was not recorded. */
   readonly created: number
   /** The key of this entry's owner, or an empty string if there is no owner. An etcd lease is one kind of owner. */
   readonly owner: string
@@ -21,9 +18,9 @@ interface StoredEntry {
 export function keyValue(key: string, { value, version, revision, created, owner }: StoredEntry): KeyValue {
   return {
     key: bytesOf(key),
-    // Older Decree versions did not record creation revisions. Once such a key has been updated, its creation revision
-    // is lost, so report 1. To an etcd client, 0 would mean that the key is absent, and `revision` would mean that it
-    // is new.
+    // Older Decree versions did not record when a key was created. If the key was never updated, its current revision
+    // is the answer. Otherwise we report 1 as a stand-in: etcd clients would take 0 to mean "absent", and the current
+    // revision to mean "just created".
     createRevision: BigInt(created || (version === 0 ? revision : 1)),
     modRevision: BigInt(revision),
     version: BigInt(version + 1),
@@ -33,8 +30,10 @@ export function keyValue(key: string, { value, version, revision, created, owner
 }
 
 /**
- * Decodes a result of `entry(key)`. Returns undefined if the key does not exist. If the entry's `value` field is null,
- * the value is taken from `reads`, because some programs return it only there.
+ * Decodes a result of `entry(key)`. Returns undefined if the key does not exist.
+ *
+ * Returning a deeply nested value inside the entry could exceed the nesting limit. Some programs therefore leave the
+ * value out and fetch it with `get`. Pass the results of those `get`s as `reads`.
  */
 export function foundEntry(key: string, entry: WireValue | undefined, reads?: Reads): KeyValue | undefined {
   if (isNull(entry)) return undefined

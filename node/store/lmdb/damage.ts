@@ -52,8 +52,8 @@ export async function setAside(directory: string): Promise<string | null> {
   const aside = join(place, DAMAGED_DIRECTORY)
   const lock = await lockDirectory(place)
   try {
-    // Delete the files set aside by an earlier call, but only if that call completed. The data file is moved last, so
-    // its presence in the subdirectory indicates completion.
+    // An earlier call may have crashed halfway, in which case we add to the files that it moved. If it finished, we
+    // replace them. The data file is moved last, so its presence shows that the call finished.
     if (existsSync(join(aside, DATA_FILE))) rmSync(aside, { recursive: true })
     mkdirSync(aside, { recursive: true, mode: OWNER_ONLY })
     syncDirectory(place)

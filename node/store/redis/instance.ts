@@ -67,9 +67,9 @@ function checkSyncSettings(settings: ReadonlyMap<string, string>, place: string)
   for (const [name, wanted] of REQUIRED_SETTINGS) {
     const value = settings.get(name)
     if (value === wanted) continue
-    // To enable `appendonly`, recommend a restart rather than CONFIG SET. With the setting off, Redis has loaded a
-    // snapshot that may be older than its append-only file, and CONFIG SET would overwrite the file with that stale
-    // data.
+    // If Redis was restarted with `appendonly` off, it ignored its append-only file and loaded a possibly older
+    // snapshot. Turning the setting on with CONFIG SET would overwrite the file with that stale data, so recommend a
+    // restart.
     const how = name === 'appendonly' ? 'and restart Redis' : 'or by CONFIG SET and CONFIG REWRITE'
     const remedy = `set "${name} ${wanted}" in redis.conf, ${how}`
     throw unusable(`${place} could lose writes that it has confirmed, because its ${name} is ${value}; ${remedy}`)

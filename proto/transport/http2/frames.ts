@@ -24,8 +24,8 @@ export const HEADER_TABLE_SIZE = 1
 const ENABLE_PUSH = 2
 export const INITIAL_WINDOW_SIZE = 4
 /**
- * A custom HTTP/2 setting with which a client declares that it calls only streaming methods. The id is in the
- * private-use range, so servers other than Decree ignore it.
+ * A custom HTTP/2 setting that marks a client as calling only streaming methods. A node serves such a client with its
+ * own HTTP/2 implementation instead of grpc-js. The id is in the private-use range, so other servers ignore it.
  */
 const ONLY_STREAMS = 0xf0de
 
@@ -97,8 +97,8 @@ const COMMON_SETTINGS = [
 export const PREFACE: Buffer = Buffer.from('PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n')
 
 /**
- * The first bytes that each end sends. They must never change, because nodes and clients use these bytes to recognize
- * each other.
+ * The first bytes that each end sends. Never change them: Decree distinguishes its own HTTP/2 implementation from
+ * others by these exact bytes.
  */
 export const OPENINGS: Readonly<Record<'client' | 'server', Buffer>> = {
   client: Buffer.concat([PREFACE, settingsFrame([[ONLY_STREAMS, 1], [ENABLE_PUSH, 0], ...COMMON_SETTINGS])]),

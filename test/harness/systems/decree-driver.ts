@@ -9,7 +9,7 @@ const INCREMENT = 'put $key get $key + $one;'
 const UPDATE = 'd = get $key; d.n += 1; put $key d;'
 const REWRITE = 'd = get $key; put $key d;'
 const TRANSFER = 'a = get $from; if a >= $amount { b = get $to; put $from a - $amount; put $to b + $amount; }'
-/** The maximum total size of the values per transaction when loading the initial data or reading back the results. */
+/** Data is loaded and read back in batches. This limits the total size of the values in a batch. */
 const BATCH_BYTES_MAX = 1024 * 1024
 /**
  * The timeout in ms for connecting, loading the initial data and reading back the results. It is generous because the
@@ -22,7 +22,7 @@ const FILL_MS_MAX = 60_000
  * variants:
  *
  * - `strings` stores documents as JSON text.
- * - `reads` leaves the library's `reads` option on, so an update returns the old document.
+ * - `reads` makes each update return the old document.
  */
 export async function openDecree(given: DriverOptions, variant?: 'strings' | 'reads'): Promise<Driver> {
   const { addresses, connections = [addresses], access, keys } = given
