@@ -24,8 +24,8 @@ const MEASURE_MS = 5_000
 /** The measured round-trip times between the regions. */
 export interface Distances {
   /**
-   * The median latency that the proxies and processes add between each pair of regions, in ms. This overhead is
-   * subtracted from the injected delays. The order matches `ROUND_TRIPS_MS`.
+   * How much each round trip in `ROUND_TRIPS_MS` overshot its target, in ms (the median, capped at `OVERHEAD_MS_MAX`).
+   * We shorten the injected delays by this much.
    */
   readonly ownMs: readonly number[]
   /** The round-trip times measured after correcting for the overhead, in ms. */

@@ -18,18 +18,15 @@ const CHUNK_INTERVAL_TICKS = 100
  */
 const REQUEST_TIMEOUT_FACTOR = 10
 /**
- * Minimum interval between rechecks of missing rows, as a multiple of the interval between chunks. Rechecks are
- * rate-limited because each forces the peer to checkpoint, and a delete-heavy workload would trigger them constantly.
+ * A row that is missing on one node must be checked again, which forces the peer to checkpoint. With many deletes that
+ * would happen constantly, so we keep these rechecks at least this many chunk intervals apart.
  */
 const RECHECK_INTERVAL_FACTOR = 20
-/**
- * Before rechecking a chunk, this node must catch up with the cluster. If that takes more than this many ticks, the
- * recheck is abandoned.
- */
+/** How many ticks a `Recheck` may wait for this node to catch up with the cluster. */
 const RECHECK_TICKS_MAX = 1_000
 /**
- * If a chunk has more rows than this, the following pause grows in proportion, because many small rows take longer to
- * compare than a few large ones.
+ * Many small rows take longer to compare than a few large ones. After a chunk with more rows than this, we therefore
+ * pause proportionally longer.
  */
 const ROWS_PER_INTERVAL = 1_000
 /** The chunk size that a node uses when it has no peers and only checks its own records for damage. */
@@ -61,7 +58,10 @@ interface PendingRequest {
   readonly behind: string
 }
 
-/** Rows for which the first check of a chunk was inconclusive. */
+/**
+ * A planned second look at a chunk. A row that is missing on one node may just have been deleted, so we compare it
+ * again once both nodes have caught up. Repairing an unreadable row needs the same wait.
+ */
 interface Recheck {
   readonly member: Member
   readonly behind: string
@@ -69,8 +69,8 @@ interface Recheck {
   readonly unclear: ReadonlyMap<string, UnequalRow>
   readonly untilTick: number
   /**
-   * The highest slot that may have been chosen before the first check, or null if that slot is not known yet. See
-   * `ChosenBound`.
+   * The slot that both nodes must reach before the recheck. No higher slot had been chosen at the time of the first
+   * check. Null until a majority has reported its progress (see `ChosenBound`).
    */
   bound: number | null
 }
@@ -87,7 +87,7 @@ export class Comparison {
   readonly #faults: Faults
   readonly #bound = new ChosenBound()
   #ticks = 0
-  /** The tick at which the next step is due. Until then, the comparison only handles responses. */
+  /** The tick at which to request the next chunk, or to give up on the pending request. */
   #dueAt: number
   #nonce: number
   /** Start of the next chunk. */
@@ -101,10 +101,10 @@ export class Comparison {
   /** Number of members skipped because they did not respond. */
   #skippedMembers = 0
   #pendingRequest: PendingRequest | null = null
-  /** A chunk that arrived while the store was merging. It is compared once the merge finishes. */
+  /** A chunk that arrived while the store was applying a decree. It is compared when the store has finished. */
   #postponed: { readonly from: NodeId; readonly chunk: Chunk } | null = null
   #recheck: Recheck | null = null
-  /** Rechecks of missing rows are suppressed until this tick. Damaged records are always rechecked. */
+  /** Until this tick, a row that is missing on one node does not trigger a `Recheck`. A damaged row always does. */
   #recheckDueAt = 0
   #comparedMs = 0
 
@@ -144,7 +144,10 @@ export class Comparison {
     if (member !== undefined) this.#requestChunk(member, this.#beginChunk(), 0)
   }
 
-  /** Handles a member's response to a ping. A pending recheck uses these responses to determine `Recheck.bound`. */
+  /**
+   * Handles a ping response. It reports the member's last accepted slot, which shows how far this node must catch up
+   * before a recheck.
+   */
   ponged(ping: PingMessage): void {
     if (this.#recheck !== null) this.#bound.onPong(ping)
   }
@@ -167,8 +170,8 @@ export class Comparison {
   }
 
   #serve(to: NodeId, { nonce, after, cursor: behind }: Request, slotMin: number, { marks }: State): void {
-    // The requester wants rows that are at least as recent as `slotMin`, so the store may have to write a checkpoint
-    // first. If this node has not merged that slot yet, a checkpoint would not help, so serve whatever is on disk.
+    // The store writes a checkpoint if the rows on disk are older than `slotMin`. That is pointless if this node has
+    // not reached `slotMin` itself, so in that case we send the rows as they are.
     const request = { cursor: behind, slotMin: slotMin <= marks.complete ? slotMin : 0 }
     this.#host.storedChunk(request, ({ chunk, cursor, upTo }) => {
       this.#host.send(to, { type: 'syncChunk', nonce, after, cursor, upTo, floor: marks.floor, chunk })
@@ -215,10 +218,7 @@ export class Comparison {
     this.#recheck = { member, behind, through, unclear: new Map(unclear), untilTick, bound: null }
   }
 
-  /**
-   * Requests a chunk again to recheck its inconclusive rows. First waits until this node has merged every slot that may
-   * have been chosen before the original check. Gives up at `recheck.untilTick`.
-   */
+  /** Requests the chunk a second time once this node has caught up. Gives up if catching up takes too long. */
   #scheduleRecheck(recheck: Recheck, { config, accepted, marks }: State): void {
     recheck.bound ??= this.#bound.read(config, this.#options.id, accepted?.slot ?? 0, this.#host.nowMs())
     if (recheck.bound !== null && recheck.bound <= marks.complete) {
@@ -266,8 +266,8 @@ export class Comparison {
   }
 
   /**
-   * Returns the cursor of the next chunk to check. Chunks with known faults or damage alternate with the chunks of the
-   * regular scan.
+   * Returns the cursor of the next chunk to check. Chunks with known problems jump the queue, but only every other
+   * time, so that the regular scan keeps moving.
    */
   #beginChunk(): string {
     const detour = this.#isPriorityChunk ? undefined : (this.#priorityChunks.shift() ?? this.#faults.next()?.cursor)

@@ -102,8 +102,8 @@ export class Engine {
       }),
     )
     const ping = (message: PingMessage): void => {
-      // Omit the consensus state if this node has lost exclusive access to its storage. The state may then be stale,
-      // because another process may have taken over the storage and accepted more slots.
+      // Another process may have taken over our storage and accepted more slots. Our consensus state would then be
+      // stale, so report it to peers only while we still hold the storage.
       const state = host.holdsStorage() ? (this.#core?.state ?? null) : null
       const ping = message.answer === null ? message : Object.assign(this.#peerStatus.localStatus(state), message)
       this.#post(message.to, { type: 'ping', ping })
@@ -144,8 +144,9 @@ export class Engine {
     this.#executor = new Executor(
       options.view,
       {
-        // Fall back on this node's own clock only if no earlier decree provides a timestamp to continue from. Even a
-        // decree that is accepted but not yet chosen provides one, because the leader will propose that decree again.
+        // Until enough members have reported their clocks, time continues from the last decree. A new cluster has no
+        // decree, so it uses this node's clock. An accepted decree counts even if it is not chosen yet, because the
+        // leader will propose it again.
         clockMs: () => this.time.read(options.view.timeMs === 0 && this.#core?.state.accepted === null),
         memberBelow: (level) =>
           this.#config === null ? null : this.#peerStatus.findMemberBelow(level, this.#config, host.nowMs()),
@@ -183,8 +184,8 @@ export class Engine {
   }
 
   /**
-   * The configuration of a cluster that this node has discovered but does not belong to. A node finds itself outside
-   * the cluster if the node is new or has lost its data.
+   * The configuration of a cluster that this node has found but does not belong to, because the node is new or has lost
+   * its data.
    */
   get outside(): Config | null {
     return this.#config === null ? this.#outside : null
@@ -224,10 +225,7 @@ export class Engine {
     return state === undefined ? null : { node: state.id, promised: state.promised }
   }
 
-  /**
-   * How far decree timestamps are ahead of most members' clocks, in ms. The value is 0 unless they are more than one
-   * second ahead.
-   */
+  /** How far decree timestamps are ahead of most members' clocks, in ms. A lead of up to a second is reported as 0. */
   get timeAheadMs(): number {
     return this.#executor.timeAheadMs(this.time.read(false), this.#host.nowMs())
   }
@@ -244,11 +242,10 @@ export class Engine {
   }
 
   /**
-   * The number of ticks for which the host may sleep. A value of 1 means that the next tick must be delivered on time.
-   * Any tick or message may change the value.
+   * How many ticks the host may sleep for. 1 means that the next tick must arrive on time. Any tick or message may
+   * change the value.
    *
-   * The host may deliver the missed ticks later, all at once. It must deliver them before it calls `receive`, and
-   * whenever the engine calls `wake`.
+   * The host must make up the missed ticks before it calls `receive`, and whenever the engine calls `wake`.
    */
   get restTicks(): number {
     let ticks = this.#core === null || this.#isStepping || this.watches.size > 0 ? 1 : this.#core.restTicks
@@ -279,7 +276,7 @@ export class Engine {
     this.#executor.isWatched = this.#watching.isWatched
   }
 
-  /** Call on every node after all clocks have been deliberately advanced by `ms`. */
+  /** Lets an in-process cluster skip ahead in time. Advance all clocks by `ms`, and then call this on every node. */
   advance(ms: number): void {
     this.#wake()
     this.time.advance(ms)
@@ -360,8 +357,8 @@ export class Engine {
     if (this.#config !== null && cluster !== this.#config.cluster) return this.#log.onForeignNode(from, cluster)
     this.#log.recordContact(this.#addresses.of(from))
     this.#log.onMessage(message)
-    // Only a heartbeat that reports a chosen slot proves that the cluster is available, because a new leader cannot
-    // serve clients until one of its own proposals has been chosen.
+    // A new leader sends heartbeats before it can serve clients. The cluster is available only once one of that
+    // leader's proposals has been chosen.
     if (body.type === 'heartbeat' && body.chosen > 0) this.time.recordAvailable()
     if (this.#core !== null && this.comparison.receive(message, this.#core.state)) return
     this.#step({ type: 'message', message })
@@ -398,8 +395,8 @@ export class Engine {
   /** Called when the connection to a peer is broken and cannot currently be reopened. */
   unreachable(address: string): void {
     this.#wake()
-    // If the peer is outside the cluster, the loop does nothing. This node only sends replies to such a peer, so losing
-    // the connection is harmless.
+    // An address outside the cluster matches no node id, and is ignored. That is harmless, because we only ever send
+    // replies there.
     for (const id of this.#addresses.at(address)) {
       if (this.#core !== null) this.#log.onPeerLost(address)
       this.#step({ type: 'unreachable', node: id })
@@ -448,8 +445,8 @@ export class Engine {
   /**
    * Asks the host to deliver the ticks that it skipped while the node was idle (see `restTicks`).
    *
-   * A response callback can submit a request, so this method can be called while `#step` is running. In that case the
-   * method does nothing, because ticks must not be delivered during a step.
+   * We can get here in the middle of a consensus event, if a response callback submits a request. Ticks must not
+   * interrupt an event, so we do nothing then.
    */
   #wake(): void {
     if (!this.#isStepping) this.#host.wake?.()
@@ -485,7 +482,8 @@ export class Engine {
       formed: (config) => this.#join(config),
       outside: (config, member) => {
         this.#outside = config
-        // Redirect clients to the member that sent the configuration, because that member knows the leader.
+        // This node is not a member and cannot serve clients. Redirect them to the member that answered us, which knows
+        // the leader.
         this.#executor.deposed(member)
       },
     })
@@ -544,8 +542,8 @@ export class Engine {
   }
 
   /**
-   * Called when the cluster no longer needs this node. A removed member stops. A node whose join was cancelled asks to
-   * join again.
+   * Called when this node has been dropped from the configuration. A removed member stops. A node whose join was
+   * cancelled asks to join again.
    */
   #leave(config: Config): void {
     const { id, joins = false } = this.#options
@@ -615,8 +613,8 @@ export class Engine {
     this.#host.serve(request, isUrgent, ({ chunk, cursor }) => {
       if (this.#core === null) return
       const { to, nonce, after, upTo } = request
-      // `floor` tells the receiver which tombstones may be missing from the chunk. Look it up only now, because more
-      // tombstones may have been dropped while the chunk was being read.
+      // The receiver needs to know up to which slot we have dropped tombstones (`floor`). We may have dropped more
+      // while reading the chunk, so look it up afterwards.
       const { floor } = this.#core.state.marks
       this.#guarded(() => this.#send(to, { type: 'syncChunk', nonce, after, cursor, upTo, floor, chunk }))
     })

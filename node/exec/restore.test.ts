@@ -9,7 +9,10 @@ import { LoneCluster } from './testing/lone-cluster.ts'
 const KEYS = ['a', 'b', 'c', 'd']
 const REVISION = 50
 const TIME_MS = 1_800_000_000_000
-/** The revision assigned to the first restored chunk when the cluster's clock is behind the backup's timestamp. */
+/**
+ * The revision of the first restored chunk. A restore skips more revisions the older the backup is, and this value
+ * assumes an age of zero.
+ */
 const FIRST_REVISION = REVISION + LIMITS.restoreRevisions + 1
 
 /** Builds a backup chunk that contains the entries for `KEYS.slice(from, to)`. */

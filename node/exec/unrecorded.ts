@@ -24,19 +24,17 @@ export const FIRST_UNRECORDED = 900_000_000_000_000
 
 /** Opens a session for a read-only caller without storing anything. */
 export function openUnrecorded({ reads, layers }: Term, respond: Respond): boolean {
-  // Give each session its own number. Sessions are served round-robin, so callers that shared a number would also share
-  // one turn. A duplicate number affects only fairness, not correctness.
+  // The leader serves sessions round-robin, so each caller needs its own session number to get a fair share. An
+  // occasional duplicate does not affect correctness.
   reads.add(respond, { type: 'opened', session: FIRST_UNRECORDED + reads.arrived }, layers.unsettled)
   return true
 }
 
 /**
- * Handles a write request from a read-only caller. The request is answered without running its program in two cases:
+ * Handles a write request from a caller that may have lost write access since it opened its session. A retry still gets
+ * its recorded result. A new request in such a client session fails with `session_expired`.
  *
- * - `tryAnswerFromRecord` can answer it, for example because it is a retry with a recorded result.
- * - Its client session was opened while the token still allowed writes. The request then fails with `session_expired`.
- *
- * Returns true if a response has been sent or queued.
+ * Returns true if a response has been sent or queued, and false if the program should run.
  */
 export function tryAnswerWithoutRunning(
   term: Term,
@@ -47,9 +45,9 @@ export function tryAnswerWithoutRunning(
   const { session, number } = request
   if (isUnrecorded(session)) return false
   if (tryAnswerFromRecord(term, session, number, respond, context)) return true
-  // In a single-request session, run the program. It will fail if it tries to write. We need not record that failure,
-  // because the error says only that this attempt had no effect. A retry is allowed to succeed, as it is after a
-  // "storage full" error.
+  // Sessions of other kinds hold only one request, so just run the program. If it tries to write, it fails and nothing
+  // is recorded. A retry may succeed later, but that is safe: like "storage full", the error promises only that this
+  // attempt had no effect.
   if (!isOfKind('client', session)) return false
   term.reads.add(respond, WRITE_ACCESS_LOST, term.layers.unsettled)
   return true

@@ -27,8 +27,7 @@ export const READ_ONLY_PREFIX = 'readonly '
 /**
  * The prefix for calling a stored program that may write, as in `write call bank.transfer`.
  *
- * In a client session, the server rejects a `call` without a prefix. This protects against client libraries that
- * predate stored programs. Such a library would mistake the call for a read and retry it under a new request number, so
- * the program could write twice.
+ * A client library that predates stored programs would mistake a bare `call` for a read. It would retry the call as a
+ * new request, and the program could write twice. The server therefore requires a prefix in client sessions.
  */
 export const WRITE_PREFIX = 'write '

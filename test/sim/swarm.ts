@@ -27,8 +27,8 @@ export interface Swarm {
   readonly hasHistory: boolean
   readonly faults: readonly { readonly fault: Fault; readonly everyMs: number }[]
   /**
-   * Whether the injected faults include adding and removing members. If so, the run also waits until the cluster is
-   * idle and then removes the leader from the membership.
+   * Whether the faults include adding and removing members. Such a run also tests removing the leader of an idle
+   * cluster.
    */
   readonly changesMembers: boolean
   /** Whether a minority stays down after fault injection ends, until the majority has finished all pending work. */
@@ -73,8 +73,8 @@ function withoutFaults(swarm: Swarm): Swarm {
 }
 
 /**
- * A scenario in which a new leader must catch up from its peers. The peers have already dropped tombstones that the
- * leader needs.
+ * A scenario in which a member misses some deletes, returns and becomes the leader. It must catch up from peers that
+ * have already dropped the tombstones.
  */
 function withReturningMember(swarm: Swarm): Swarm {
   // Shorten tombstone retention, so that the tombstones are gone by the time the absent member restarts.
@@ -91,9 +91,9 @@ function withReturningMember(swarm: Swarm): Swarm {
 }
 
 /**
- * A scenario in which lagging members receive whole snapshots from each other while session tombstones are present. A
- * short idle timeout makes sessions expire and leave tombstones. Very high checkpoint thresholds keep checkpoints from
- * removing those tombstones.
+ * A scenario in which several members return from a long absence and catch up from each other's snapshots. We want
+ * session tombstones to be present at that point. Sessions therefore expire quickly, and checkpoints are rare because
+ * they would remove the tombstones.
  */
 function withAbsentMinority(swarm: Swarm): Swarm {
   const returns = withReturningMember(swarm)
@@ -123,8 +123,8 @@ function withNewMembers(swarm: Swarm, fault: Fault): Swarm {
 }
 
 /**
- * A scenario in which leadership is handed to a node that has just restarted. Disks are fast and the load is light, so
- * the node receives few requests before it takes over.
+ * A scenario in which a node becomes the leader right after a restart, often before its first tick. Fast disks and a
+ * light load ensure that it sees few requests beforehand.
  */
 function withEarlyLeaders(swarm: Swarm): Swarm {
   const faults = [{ fault: HANDOFF_TO_RESTARTED, everyMs: 300 }]
@@ -132,8 +132,8 @@ function withEarlyLeaders(swarm: Swarm): Swarm {
 }
 
 /**
- * A scenario in which reads reach a deposed leader that still believes it leads. When its disk is slow, a leader
- * answers reads without waiting for its pending proposal. The scenario uses slow disks to exercise that code path.
+ * A scenario in which reads reach a leader that does not know it has been deposed. Disks are slow, because the leader
+ * then takes a shortcut: it answers reads without waiting for its pending proposal.
  */
 function withStaleLeaders(swarm: Swarm): Swarm {
   const faults = FAULTS.filter(({ name }) => name === 'leader hears late' || name === 'disk taken over')
@@ -185,8 +185,7 @@ function drawAny(random: Random, hasModules: boolean): Swarm {
   const syncBytesMax = random.pick([200, 4 * 1024 * 1024])
   const hasOutage = random.stream('outage').chance(0.2)
   const sessionIdleMs = random.pick([3_600_000, 3_600_000, 1_500])
-  // Some runs use a tiny batch size limit. Runs with modules need a slightly higher limit, because neither a module nor
-  // the list of tokens and grants can be split across batches.
+  // Some runs use tiny batches. A batch must still hold a whole module, or the whole list of tokens and grants.
   const batchBytesMax = random.pick([3.75 * 1024 * 1024, hasModules ? 1_200 : 700])
   const workStepMs = random.pick([0, random.stream('steps').pick([5, 5, 25])])
   const turnMs = workStepMs === 0 ? 0 : random.stream('turns').pick([0, 0, 0.5])
@@ -219,9 +218,8 @@ function drawAny(random: Random, hasModules: boolean): Swarm {
   // Some runs try to provoke stale reads. Clients read often, from random nodes and with short timeouts, so they are
   // likely to reach a leader that does not know it has been deposed.
   const isStale = random.chance(0.15)
-  // Pick how many unacknowledged results a session may hold. Clients acknowledge results in order, so with a limit of
-  // 2, one unanswered call soon blocks the session. Runs that provoke stale reads need many calls, so they always get
-  // the high limit.
+  // Some runs let a session hold only two unacknowledged results, so one unanswered call soon blocks it. Runs that
+  // provoke stale reads are exempt, because they need many calls.
   const sessionResultsMax = isStale ? 8_192 : random.stream('sessions').pick([8_192, 8_192, 2])
   const executor = { ...bounds, sessionResultsMax }
   const absence = random.stream('absence')

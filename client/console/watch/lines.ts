@@ -11,8 +11,8 @@ export type Line = { readonly number: number; readonly at: Date } & (
 )
 
 /**
- * Returns the list with a batch's changes prepended. If the batch needs an explanation, a remark is added above its
- * changes. Only the newest `LINES_MAX` lines are kept.
+ * Returns the list with a batch's changes prepended, keeping the newest `LINES_MAX` lines. An unusual batch gets a
+ * heading, such as "All entries at revision 7".
  */
 export function withBatch(lines: readonly Line[], batch: Batch, at: Date): readonly Line[] {
   const known = valuesIn(lines)

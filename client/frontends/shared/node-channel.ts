@@ -19,14 +19,11 @@ interface NodeAccess {
   readonly token: string
   /** Whether the calls come from the etcd port, which has higher program limits. See `ThreadCall`. */
   readonly isEtcd?: boolean
-  /** The credentials for the network connections that the channel opens to measure and report latency. */
+  /** Used only for measuring and reporting latency. Unlike requests, that traffic goes over the network. */
   readonly credentials: ChannelCredentials
 }
 
-/**
- * Connects to the node in this process without sockets. The node forwards all requests to the leader, so this thread
- * needs no connection to the leader as long as the local node responds.
- */
+/** Connects to the node in this process without using a socket. That node forwards the requests to the leader. */
 export function nodeChannel({ address, callNode, token, isEtcd = false, credentials }: NodeAccess): Channel {
   const channel = channelOf(address, credentials, (method, events) => {
     const { port1: port, port2 } = new MessageChannel()
@@ -42,8 +39,8 @@ export function nodeChannel({ address, callNode, token, isEtcd = false, credenti
       if ('headers' in message) events.accepted(message.headers as Headers)
       else events.message(Buffer.from(message.buffer, message.byteOffset, message.length))
     })
-    // The second argument of `ended` reports whether any request may have run. The node sends its response headers
-    // before it reads any request. If it ended the call without sending them, no request can have run.
+    // Report whether any request may have run. The node sends its headers before it reads any request, so nothing has
+    // run if it ended the call without responding.
     port.on('close', () => events.ended(ending ?? OK_STATUS, hasResponded || ending === null))
     callNode({ method, token, isEtcd, port: port2 })
     return { write: (bytes) => port.postMessage(unshared(bytes)), cancel: () => port.close() }

@@ -51,7 +51,7 @@ export function kindOf(
   }
 }
 
-/** A sum has the same type as its non-null operands. */
+/** Returns the type of a sum, which is the type of its non-null operands. */
 function kindOfSum(
   operands: readonly Expression[],
   literals: readonly Value[],

@@ -4,9 +4,8 @@ import { forEachTable, type Row, type Table } from '../tables.ts'
 
 // Each value in lmdb ends with a CRC-32 of the table name, key and value.
 //
-// Versions of Decree that predate checksums must still be able to read the store's format number, so that they can
-// reject the store as too new. That number is in a protobuf record (`State`). The checksum is therefore encoded as an
-// extra protobuf field (number 17, type fixed32), which those versions skip.
+// The checksum is disguised as a protobuf field (number 17, type fixed32), so versions that predate checksums skip it.
+// They can therefore still read the format number in the `State` record, and reject the store as too new.
 
 const TAG = Buffer.from([0x8d, 0x01]).readUInt16LE()
 const TAG_BYTES = 2
@@ -28,8 +27,8 @@ export function appendChecksum(table: Table, key: Uint8Array, value: Uint8Array)
 export function verifyChecksum(table: Table, key: Uint8Array, sealed: Uint8Array): Uint8Array | null {
   const end = sealed.length - CHECKSUM_TRAILER_BYTES
   if (end < 0) return null
-  // Create a view with explicit bounds. lmdb returns small values in a large reused buffer with an overridden `length`
-  // property, and native code ignores that override.
+  // lmdb returns small values in a large reused buffer with a fake `length` property. Native code such as `crc32` would
+  // read the whole buffer, so pass it a view of the right size.
   const value = sealed.subarray(0, end)
   const sum = readChecksum(sealed, end + TAG_BYTES)
   // For an empty value, also accept a checksum of 0. Older versions sometimes stored 0, because Node's `crc32` can
@@ -38,8 +37,8 @@ export function verifyChecksum(table: Table, key: Uint8Array, sealed: Uint8Array
 }
 
 /**
- * Computes a row's checksum. An empty value is skipped, because for an empty array Node's `crc32` returns either the
- * running sum or 0, depending on whether the array's `buffer` was ever accessed.
+ * Computes a row's checksum. Node's `crc32` is unreliable for an empty array: it may return 0, depending on whether the
+ * array's `buffer` was ever accessed. We therefore skip an empty value.
  */
 function checksumOf(table: Table, key: Uint8Array, value: Uint8Array): number {
   const sum = crc32(key, TABLE_SEEDS[table])
@@ -63,8 +62,8 @@ export function verifyOrThrow(place: string, table: Table, key: Uint8Array, seal
 }
 
 /**
- * A row whose value is fetched and verified on first access. This lets a scan skip a damaged row that has a newer
- * version in memory.
+ * A row whose value is fetched and verified on first access. A scan never reads a value that has a newer version in
+ * memory, so damage to the old value does not fail the scan.
  */
 export class ChecksummedRow implements Row {
   readonly key: Uint8Array

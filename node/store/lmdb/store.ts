@@ -100,8 +100,8 @@ function createOpenStorage(
   const hasStableInode = inodeOf(data) === fstatSync(dataFile).ino
   let lock = firstLock
   /**
-   * True once this process has locked the directory in order to recreate the deleted files. From then on, we can assume
-   * that any new data file in the directory is ours.
+   * If someone deletes the files of a running node, the node writes them out again. This flag is set once that has
+   * begun, so that a retry does not mistake our own new data file for another process's.
    */
   let isSaving = false
 
@@ -123,9 +123,9 @@ function createOpenStorage(
     if (!lock.isHeld()) {
       await lock.unlock()
       lock = await lockDirectory(path).catch((thrown: unknown) => {
-        // Another process probably holds the lock. If our data file was deleted, that process started with an empty
-        // store, and we have the only copy of this node's data. A `locked` error would shut our store down and lose
-        // that copy. Throw `unusable` instead, so that the store keeps trying to write its data back to disk.
+        // Someone may have deleted our files and started another node in the directory. Our open data file is then the
+        // only copy of the data, and a `locked` error would make the store close it. Throw `unusable` instead, so that
+        // the store keeps trying to save the data.
         throw isDataFileInPlace() ? thrown : new StoreError('unusable', reasonOf(thrown), thrown)
       })
       isSaving = false
@@ -164,9 +164,8 @@ function createOpenStorage(
     save: async (checkpoint) => {
       const closed = files.close()
       prepareDirectory(path)
-      // If this process died now, the next one would find an empty directory and form a new, empty cluster. To prevent
-      // that, create a log segment before saving the data. A node refuses to start if it finds a segment but no data
-      // file.
+      // Our files have been deleted. If we crashed now, the node would restart in an empty directory and form a new
+      // cluster. So create a log segment first: a node refuses to start if it finds a segment but no data file.
       closeSync(openSync(join(path, segmentFile(1)), 'a', OWNER_ONLY_FILE))
       await closed
       await lockAgain()
@@ -204,7 +203,7 @@ function hasData(path: string): boolean {
 }
 
 /**
- * The error for files that were moved out of the directory. The node must shut down, because a second process could use
+ * The error for when someone moves the files of a running node. The node must stop, because a second process could open
  * the files in their new location.
  */
 function filesMovedError(path: string): StoreError {

@@ -4,11 +4,14 @@ import type { Json } from '../json.ts'
 export interface Reach {
   /** The keys that the program can access, or null if it can access any key. */
   readonly keys: ReadonlySet<string> | null
-  /** Whether the program's result and writes depend only on the values that it reports in `reads`. */
+  /**
+   * Whether the program reads only with `get`. A response lists the values read that way, so the checker then knows
+   * everything that the program read.
+   */
   readonly isTold: boolean
   /** Whether the program uses the time or a random number. Replaying such a program may produce a different result. */
   readonly isRandom: boolean
-  /** Whether the result may depend on the revisions of other transactions. */
+  /** Whether the program asks for a key's revision. A replay cannot always reproduce revision numbers. */
   readonly asksRevision: boolean
 }
 
@@ -63,7 +66,7 @@ const GAP = /^(?:\s|\/\/|\/\*)/
 
 const KEYED: ReadonlySet<string> = new Set(['get', 'put', 'delete', 'exists', 'version', 'revision', 'expires'])
 
-/** Operations whose results do not appear in the program's `reads`. */
+/** Operations that read from the store. Unlike with `get`, the response does not list what they read. */
 const UNREPORTED_READS: ReadonlySet<string> = new Set(['exists', 'version', 'revision', 'expires', 'scan'])
 
 const CONTROLS: Readonly<Record<string, string>> = { '\n': '\\n', '\r': '\\r', '\t': '\\t' }

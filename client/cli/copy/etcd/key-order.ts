@@ -10,8 +10,8 @@ export interface SortableEntry {
 /**
  * Converts `pages` from etcd's key order to Decree's. `others` holds extra entries to merge in, such as leases.
  *
- * Plain text keys sort the same way in both systems. A key that is not plain text sorts later in Decree, so its entry
- * is buffered in memory until the output reaches that key.
+ * Decree escapes binary keys, which makes them sort later than in etcd. We hold those entries in memory until the
+ * output reaches their position.
  */
 export async function* inKeyOrder(
   others: readonly BackupEntry[],
