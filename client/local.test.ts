@@ -529,8 +529,8 @@ describe('custom storage', () => {
     for (const node of cluster.nodes) {
       await cluster.add()
       await cluster.remove(node)
-      // Send a request so that the client learns the new node's address. This loop removes all the nodes that the
-      // client started with.
+      // This loop removes every node that the client knew at first, so the client must learn each new address. Any
+      // request achieves that.
       await db.put('k', 'v')
     }
     await (await cluster.leader()).kill()

@@ -4,7 +4,8 @@ import { join, serve } from './connections.ts'
 import { Store } from './store.ts'
 
 /**
- * A test scenario that calls library functions and checks their results. `name` is unique to each run, for use in keys.
+ * A test scenario that calls library functions and checks their results. Each run gets a unique `name` from which to
+ * build its keys.
  */
 export type Trial = (db: Database, name: string) => Promise<unknown>
 

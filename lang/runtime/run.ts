@@ -14,8 +14,8 @@ export interface ViewEntry {
   /** The key that owns this one, if any. Deleting the owner also deletes this key. */
   readonly owner?: string
   /**
-   * The revision of the transaction that created the key. If this field is absent, the creation revision equals
-   * `revision` when `version` is 0, and is unknown otherwise.
+   * The revision at which the key was created. May be omitted at version 0, where it equals `revision`. If it is absent
+   * at a later version, it is unknown.
    */
   readonly created?: number
 }
@@ -47,8 +47,8 @@ export interface ProgramView {
 }
 
 /**
- * The state of a key after the transaction. A deleted key has a null value and version 0. A new key with version 0 has
- * no `created` field, because that version already implies that this transaction created the key.
+ * The state of a key after the transaction. A deleted key has a null value and version 0. `created` is omitted at
+ * version 0, because it could only be this transaction's revision.
  */
 export type Written = Omit<ViewEntry, 'revision'>
 
@@ -69,8 +69,8 @@ export interface RunResult {
   /** The new state of each written key. Keys that existed neither before nor after the transaction are omitted. */
   readonly writes: ReadonlyMap<string, Written>
   /**
-   * The deleted keys that still own other keys. The caller must delete those owned keys, because their deletions are
-   * not in `writes`. See `RunOptions.ownedMax`.
+   * The owners that the program deleted without deleting all the keys that they own. The caller must delete the
+   * remaining keys. See `RunOptions.ownedMax`.
    */
   readonly deferred?: ReadonlySet<string>
   /**
@@ -89,18 +89,18 @@ export interface Guard {
   /** Whether the program may put and delete this key. */
   mayWrite(key: string): boolean
   /**
-   * Whether `key` is a shared owner, such as an etcd lease. Default: false. To use a shared owner, a program needs
-   * permissions on the owned keys:
-   * - Attaching a key requires write access to all owned keys, but not to the owner.
-   * - Writing or deleting the owner requires write access to the owner and to all owned keys.
-   * - Listing the owned keys requires read access to all of them.
+   * Whether `key` is a shared owner, such as an etcd lease. Default: false.
+   *
+   * Access to a shared owner depends on the keys that it owns. To list those keys, a program must be allowed to read
+   * them all. To add another, it must be allowed to write them all. Only writing or deleting the owner itself also
+   * requires write access to the owner.
    */
   isSharedOwner?(key: string): boolean
   /** The key prefixes that the program may read. They are listed in the error for a rejected scan. */
   readonly readable?: readonly string[]
   /**
-   * The key prefixes that the program may write. A program may modify a shared owner (see `isSharedOwner`) only if
-   * `writable` covers all owned keys. Likewise, it may list the owned keys only if `readable` covers them all.
+   * The key prefixes that the program may write. Used together with `readable` to check access to all the keys of a
+   * shared owner (see `isSharedOwner`).
    */
   readonly writable?: readonly string[]
 }
@@ -113,17 +113,17 @@ export interface RunOptions {
   /** The maximum number of entries per scan. Default: `limits.scanEntriesMax`. */
   readonly scanEntriesMax?: number
   /**
-   * Extra limits on writes. Set them when a high `costMax` would let a program write many more keys than usual.
+   * Limits a program's writes. The cost limit normally keeps their number low, so set this if you raise `costMax`.
    * - `keysMax` is the maximum number of keys written.
-   * - `entryBytes` is the overhead per entry. It counts towards `limits.patchBytesMax`, along with the key and value.
+   * - `entryBytes` is added to the size of each write when checking `limits.patchBytesMax`.
    */
   readonly writeLimit?: { readonly keysMax: number; readonly entryBytes: number }
   /**
-   * The maximum number of keys that the program may delete implicitly by deleting their owners. Can be Infinity.
+   * The maximum number of keys that the program may delete by deleting their owners. Can be Infinity.
    *
-   * Setting this option also enables a retry. If the program deletes owned keys and then exceeds any limit, it runs
-   * again instead of failing. The second run leaves large sets of owned keys for the caller to delete (see
-   * `RunResult.deferred`).
+   * An owner may have too many keys to delete in one transaction. By setting this option, the caller agrees to finish
+   * such deletions later. A program that exceeds any limit after deleting owned keys then runs a second time, and
+   * leaves the excess keys to the caller (see `RunResult.deferred`).
    */
   readonly ownedMax?: number
   /** The result of `now()`, in milliseconds since 1970. Default: 0. */

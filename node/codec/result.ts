@@ -56,9 +56,9 @@ export type Result =
       /** The entries that the program read, in key order. */
       readonly reads: ReadonlyMap<string, Value>
       readonly value: Value
-      /** False if this is the response to a retry and the original result was too large to store in full. */
+      /** False if `reads` and `value` are missing. This happens on a retry if they were too large to store. */
       readonly complete: boolean
-      /** True if a read may have seen transactions after `revision`. This happens only with PostgreSQL. */
+      /** True if the read may also reflect writes that are newer than `revision`. This happens only with PostgreSQL. */
       readonly inexact?: boolean
       readonly notes?: readonly Note[]
     }

@@ -68,8 +68,8 @@ export class Core {
   }
 
   /**
-   * Whether a membership change needs a decree to make progress. If there are no client requests to propose, the host
-   * proposes an empty decree as soon as `canPropose` is true.
+   * Whether a membership change is waiting for the next decree. An idle cluster would never produce one, so the host
+   * must propose an empty decree if it has no client requests. It does so as soon as `canPropose` is true.
    */
   get wantsDecree(): boolean {
     const { phase, settledVersion } = this.#state
@@ -86,9 +86,11 @@ export class Core {
   }
 
   /**
-   * Whether a read that `node` forwarded can be served without first confirming the leadership with a heartbeat round
-   * (rule E). That is the case if this node is the leader, the two nodes form a majority, and `node` has promised no
-   * higher ballot.
+   * Whether this node may serve a read forwarded by `node` without a heartbeat round.
+   *
+   * Before a read, a majority must confirm that this node still leads (rule E). The forwarded request counts as its
+   * sender's confirmation, unless the sender has promised a higher ballot than ours. In a three-node cluster, for
+   * example, the leader and the sender already form a majority.
    */
   isBackedBy({ node, promised }: Backing): boolean {
     const { id, phase } = this.#state
@@ -97,20 +99,23 @@ export class Core {
   }
 
   /**
-   * Whether another heartbeat round is already scheduled to follow the current one. If so, a further `confirm` event
-   * would have no effect.
+   * Whether the next heartbeat round has already been requested. If so, the host need not request it again with a
+   * `confirm` event.
    */
   get awaitsRound(): boolean {
     const { phase } = this.#state
     return phase.type === 'leading' && phase.wantsRound
   }
 
-  /** The member that is holding back tombstone removal, if any. Always null if this node is not the leader. */
+  /**
+   * The member that the leader must wait for before it can drop tombstones. Null if there is none, or if this node is
+   * not the leader.
+   */
   get collectingDelay(): CollectingDelay | null {
     return collectingDelay(this.#state, this.#options)
   }
 
-  /** How many ticks the host may sleep without delaying any of the core's work. See `restTicks` in rest.ts. */
+  /** How many ticks the caller may sleep before the core next has work to do. See `restTicks` in rest.ts. */
   get restTicks(): number {
     return restTicks(this.#state, this.#options, this.#rules)
   }
@@ -181,16 +186,16 @@ function handleEvent(step: Step, event: Event): void {
 }
 
 /**
- * Handles a message. Ignores messages addressed to another node or cluster, as well as `accept` and `heartbeat`
- * messages whose sender does not own the ballot.
+ * Handles a message, unless it is addressed to another node or cluster. An `accept` or `heartbeat` is also ignored if
+ * it carries the ballot of a node other than its sender.
  */
 function receive(step: Step, { cluster, from, to, body }: Message): void {
   const { state } = step
   if (cluster !== state.config.cluster) return
   if (to !== state.id) {
-    // The message is meant for a node that previously had this address. If the sender is no longer in the cluster,
-    // reply with the configuration anyway. The sender's former peers may all have been replaced, in which case only
-    // this reply can tell it that it was removed.
+    // The message is for a node that used to have our address. The sender may have been away for so long that all the
+    // members it knows have been replaced. If everyone ignored it, it would never learn of its own removal. So send it
+    // the configuration if it is no longer in the cluster.
     const asks = body.type === 'preVote' || body.type === 'config'
     if (asks && !membersAndLearner(state.config).some(({ id }) => id === from)) sendConfig(step, from)
     return

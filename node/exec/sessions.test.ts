@@ -196,8 +196,8 @@ test('an idle leader drops client sessions after an hour, and one-request sessio
   const expired = cluster.run(session, 1, 'put b B')
   cluster.confirm()
   expect(expired.responses).toMatchObject([{ code: 'session_expired' }])
-  // `l1` is a one-request session, which its request opens implicitly. Now that the session has been dropped, a
-  // duplicate looks like a new request and is executed again.
+  // `l1` is a one-request session, so it never has to be opened. Once it has expired, nothing distinguishes a duplicate
+  // from a new request, and the append runs again.
   const late = cluster.run('l1', 1, 'append a x')
   cluster.decree()
   expect(late.responses).toMatchObject([{ type: 'committed' }])
@@ -268,7 +268,7 @@ test('sessions are dropped as fast as they are opened', () => {
     cluster.wallClockMs += 10
     cluster.nowMs += 10
     cluster.executor.expire(cluster.nowMs)
-    // Remove dropped sessions, as the store does once all members have merged their tombstones.
+    // A dropped session leaves a tombstone. A real store eventually removes those, so do the same here.
     for (const [id, { dropped }] of cluster.view.sessions) if (dropped) cluster.view.sessions.delete(id)
   }
   expect(cluster.view.held.sessions).toBeLessThan((perCall * calls) / 3)

@@ -9,10 +9,7 @@ import { LIMITS } from '../shared/limits.ts'
 import { reasonOf } from '../shared/reason.ts'
 import { LeaderStream, type PendingRequest, type RequestToForward } from './outgoing.ts'
 
-/**
- * Maximum number of times that a request is forwarded while following redirects. After that, the client is asked to
- * retry.
- */
+/** How many times this node forwards a request in search of the leader before it asks the client to retry. */
 const HOPS_MAX = 3
 /** How often forwarded requests are checked for expired deadlines and for a change of leader, in ms. */
 const CHECK_INTERVAL_MS = 50
@@ -25,28 +22,27 @@ const CLOSE_MS_MAX = 1_000
 export interface ForwardingNode extends Pick<ApiHandler, 'submit' | 'nowMs'> {
   readonly leader: { readonly address: string } | null
   /**
-   * The ballot that this node has promised. Forwarded requests carry the ballot as evidence that this node still
-   * follows the leader. The leader can then count this node towards the majority that must confirm a read. See
+   * This node's id and promised ballot, sent with each forwarded request. Before serving a read, the leader must
+   * confirm that a majority has not promised a higher ballot. Sending ours saves it from asking this node. See
    * `Engine.backing`.
    */
   readonly backing: Backing | null
   /**
-   * Watches for the outcome of a forwarded request. `respond` is called at most once, and only if this node learns the
-   * outcome before the leader's response arrives. Returns a function that the caller must call to stop watching.
+   * Waits for a forwarded request's result to appear in a chosen decree, which may happen before the leader replies. If
+   * it does, calls `respond` once. Returns a cleanup function that the caller must always call.
    */
   watchForwarded(request: Request, respond: Respond): () => void
 }
 
 /**
- * Lets clients use a node that is not the leader. Instead of redirecting a request, the node forwards it to the leader
- * and relays the response. The request keeps its session and sequence number, so it is executed only once, even if it
- * is retried through different nodes.
+ * Lets clients use any node, by forwarding their requests to the leader and relaying the responses. These clients may
+ * be unable to reach the leader, so we never redirect them.
  *
- * In a multi-region deployment, this node usually learns the outcome before the leader's response arrives. In that case
- * it responds to the client without waiting.
+ * If a response is lost, we ask the client to retry. That is safe even through another node: a request keeps its
+ * session and sequence number, so it is executed only once.
  *
- * Clients whose requests are forwarded are never redirected to the leader, because they may be unable to reach it. If a
- * response is lost, the client is asked to retry.
+ * If this node sees the result in a chosen decree first, it responds without waiting for the leader. That is the usual
+ * case in a multi-region deployment.
  */
 export class Forwarder implements RequestForwarder {
   readonly passesOn: boolean
@@ -66,8 +62,8 @@ export class Forwarder implements RequestForwarder {
   #whenIdle: () => void = () => {}
 
   /**
-   * `credentials` are used to connect to other nodes. If `passesOn` is true, all requests are forwarded. Otherwise a
-   * client must ask for forwarding.
+   * @param credentials used to connect to other nodes
+   * @param passesOn true to forward requests for all clients, false to do so only for clients that ask for it
    */
   constructor(node: ForwardingNode, credentials: ChannelCredentials = PLAIN_CREDENTIALS, passesOn = true) {
     this.#node = node
@@ -194,8 +190,8 @@ export class Forwarder implements RequestForwarder {
         underWay.respond(failed('timeout', 'The leader did not answer within the deadline.', 'unknown'))
       }
       if (leader === null || leader.address === address) continue
-      // After a handoff, the former leader may still send responses, so keep its stream open for one more check
-      // interval. Do not wait longer, because that node may be dead or partitioned.
+      // A leader that has just handed off may still send responses, so keep its stream open until the next check. Wait
+      // no longer than that, because it may be dead or partitioned.
       if (this.#staleStreams.has(stream)) stream.end()
       else doubted.add(stream)
     }
@@ -204,7 +200,7 @@ export class Forwarder implements RequestForwarder {
 }
 
 /**
- * Asks the client to retry its request, without naming the leader. `proposed` means that the request may have been
+ * Returns a redirect that names no leader, which makes the client retry. Set `proposed` if the request may have been
  * executed.
  */
 function retryResponse(proposed: boolean): Response {

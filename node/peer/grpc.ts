@@ -73,7 +73,10 @@ function linkTo(
   credentials: ChannelCredentials,
   events: Pick<PeerEvents, 'unreachable' | 'misbehaved'>,
 ) {
-  /** These flags prevent duplicate reports of a lost connection or a rejection. Both are reset when a stream opens. */
+  /**
+   * Whether we have already reported that the peer is unreachable, or that it rejects our stream. Reset when a stream
+   * opens.
+   */
   let [isLost, isRefused] = [false, false]
   let isClosed = false
   const streamFor = (traffic: Traffic): OutgoingStream =>

@@ -48,8 +48,8 @@ export function outgoingStream(
   let onClosed: (() => void) | null = null
 
   /**
-   * Creates the send queue for a gRPC call. Each call gets a new queue, so that the previous call's unfinished writes
-   * do not count against the limit on concurrent writes.
+   * Creates a send queue. Each connection attempt gets a new one. Otherwise, writes stuck on the old connection would
+   * count against the limit on unfinished writes.
    */
   const newQueue = (): FrameQueue =>
     new FrameQueue(
@@ -110,7 +110,7 @@ export function outgoingStream(
     if (state === 'open') {
       if (performance.now() - openedAtMs > BACKOFF_MS_MAX) pauseMs = 0
       state = 'opening'
-      // Requeue the unsent messages. They may still be useful if the peer has merely restarted or lost this connection.
+      // The stream was working until now, so the peer may be back soon. Keep the unsent messages for the next attempt.
       for (const part of carried) queue.add(part)
     } else {
       state = 'failing'
@@ -133,8 +133,8 @@ export function outgoingStream(
     send: (part: Uint8Array): void => {
       if (state === 'failing' || state === 'closed') return
       if (queue.bytes + part.length > bufferBytesMax) return
-      // A small frame shares its buffer with other messages, so queuing the frame keeps the whole buffer in memory. If
-      // there is a backlog, the wait may be long, so queue a copy instead.
+      // A small frame is a slice of a larger buffer, and keeps that whole buffer in memory. Behind a backlog, the frame
+      // may wait a long time, so queue a copy instead.
       queue.add(queue.bytes > BACKLOG_BYTES ? unshared(part) : part)
       if (state !== 'open') return
       if (isLiveness) queue.flush()
@@ -191,8 +191,9 @@ const REJECTION_STATUSES: ReadonlySet<status> = new Set([
 ])
 
 /**
- * Maximum number of unfinished writes on the liveness stream. While the event loop is busy, no write completes, but
- * `KeepAlive` still sends heartbeats. A limit of one would therefore block every heartbeat after the first.
+ * Maximum number of unfinished writes on the liveness stream. A leader keeps sending heartbeats while a long program
+ * blocks the event loop (see `KeepAlive`). No write can finish during that time, so a limit of one would let only the
+ * first heartbeat through.
  */
 const LIVENESS_PENDING_WRITES_MAX = 16
 

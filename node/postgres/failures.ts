@@ -72,8 +72,8 @@ export function sqlStateOf(error: unknown): string | null {
  * Whether a connection failed because of TLS: a bad certificate, an unreadable certificate file, or a server without
  * TLS. Retrying does not help in these cases.
  *
- * Certificate errors are recognized by an underscore in their code. Some network error codes also contain an
- * underscore, but those errors can be told apart by their `syscall` property.
+ * We recognize certificate errors by the underscore in codes such as `CERT_HAS_EXPIRED`. Network errors such as
+ * `EAI_AGAIN` would match too, so failed system calls are handled first.
  */
 export function isTlsError(error: unknown): boolean {
   if (!(error instanceof Error)) return false

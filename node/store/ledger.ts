@@ -32,13 +32,13 @@ type PreparedWrite =
   | { readonly write: ChunkWrite; readonly chunk: Chunk }
 
 /**
- * The row changes that one checkpoint writes to the tables. The rows in `changes` may reach the disk individually and
- * in any order. The rows in `state` must be committed last.
+ * The rows that one checkpoint writes to the tables. Write `changes` first, in any order and in any number of commits.
+ * Then commit `state`.
  */
 export interface Checkpoint extends FrozenRows {
   /**
-   * The final changes of the checkpoint, which are committed atomically. After this commit, log records before the
-   * checkpoint's position are no longer needed.
+   * The rows that complete the checkpoint. They must be committed atomically. After that, the log up to the checkpoint
+   * can be discarded.
    */
   readonly state: readonly RowChange[]
 }
@@ -62,7 +62,7 @@ export class Ledger {
   readonly #collected: CollectedRevision
   readonly #state: { -readonly [name in keyof NodeState]: NodeState[name] }
   #observer: MergeObserver | undefined
-  /** Patches that must be merged before entries or sessions are read. See `mergePending`. */
+  /** The patches of chosen decrees that have not been merged into the rows yet. See `mergePending`. */
   readonly #pending = new PendingPatches({
     entry: (slot, key, entry) => {
       const isLeftToSync = entry.value !== null && coveredBy(this.#state.sync, slot)('entries', key)
@@ -191,15 +191,16 @@ export class Ledger {
     return this.#entries.storedThrough
   }
 
-  /** Whether any changes from chosen decrees are still waiting to be merged. See `mergePending`. */
+  /** Whether any chosen decree has yet to be merged into the entries and sessions. See `mergePending`. */
   get isUnsettled(): boolean {
     return !this.#pending.isEmpty
   }
 
   /**
-   * Merges pending patches, stopping early if `budget` runs out. Returns true if no patches remain. To reduce latency,
-   * the node normally defers merging until it has sent its responses. Operations that read several rows need the merged
-   * state, so they call this method first.
+   * Merges the patches of chosen decrees into the rows until `budget` runs out. Returns true if no patches remain.
+   *
+   * To reduce latency, the node sends its responses first and merges later. The rows may therefore be out of date, so
+   * scans and other multi-row reads must call this first.
    *
    * Throws a StoreError `corrupt` if a row on disk is unreadable. That error is fatal for the store.
    */
@@ -212,26 +213,23 @@ export class Ledger {
     return true
   }
 
-  /**
-   * Number of entries, sessions and decrees that have changed since the last `freeze`. Excludes patches that are not
-   * merged yet.
-   */
+  /** The number of changed rows waiting for the next checkpoint. A patch counts only once it has been merged. */
   get changes(): number {
     const { changes: expiries } = this.#entries.expiries
     return this.#entries.changes + this.#sessions.changes + this.#journal.changes + expiries
   }
 
   /**
-   * Makes checkpoints happen sooner while deleted rows or tombstones are waiting to be removed from disk. The store
-   * adds this number to `changes` when it decides whether a checkpoint is due.
+   * Extra weight that the store adds to `changes` to trigger a checkpoint early. It grows as deleted rows and
+   * tombstones pile up on disk, because they slow down scans until a checkpoint removes them.
    */
   get urgency(): number {
     return this.#entries.urgency + this.#sessions.urgency
   }
 
   /**
-   * Captures the current state as a checkpoint. `log` holds the log position that corresponds to this state. After
-   * writing the checkpoint, call `thaw` before calling `freeze` again.
+   * Starts a checkpoint by capturing the current state. `log` is the point from which recovery will replay the log.
+   * Only one checkpoint can be in progress, so call `thaw` once it has been written.
    */
   freeze(log: StoreLog): Checkpoint {
     this.mergePending()
@@ -254,7 +252,7 @@ export class Ledger {
     this.#sessions.thaw()
   }
 
-  /** A live view of the rows. Each read reflects all writes so far, including those not yet checkpointed. */
+  /** A live view of the entry and session rows, including writes that are not checkpointed yet. */
   get rows(): Rows {
     return {
       rows: (table, after) => {
@@ -325,7 +323,8 @@ export class Ledger {
         const { complete, from, applied, floor } = write
         if (floor > this.#state.marks.floor) this.#collected.raise(floor)
         this.#state.marks = { complete, from, applied, floor }
-        // Drop old tombstones only if no patches are pending. A pending patch could otherwise resurrect a deleted key.
+        // A pending patch may hold an older write to a deleted key. Without the key's tombstone, that write would bring
+        // the key back. So drop tombstones only when no patches are pending.
         if (!this.isUnsettled) this.#collect()
         return
       }
@@ -342,9 +341,10 @@ export class Ledger {
   }
 
   /**
-   * Checks whether a patch or chunk comes from restoring a backup. If so, marks the history up to `revision` as
-   * dropped, which forces watchers to reload the full state. Restored entries keep their revisions from the backup, so
-   * a watcher would otherwise mistake them for changes that it had already seen.
+   * Forces watchers to reload the full state if this write is part of restoring a backup.
+   *
+   * Restored entries keep their old revisions, so a watcher would skip them as already seen. To prevent that, we
+   * declare all changes up to `revision` to be no longer available.
    */
   #detectRestore({ revision, sessions }: Pick<Patch | Chunk, 'revision' | 'sessions'>): void {
     for (const [id] of sessions) if (isOfKind('restore', id)) this.#collected.raiseTo(revision)
@@ -403,8 +403,8 @@ function prepare(write: Write | IdentityWrite): PreparedWrite {
 }
 
 /**
- * Calls `decode` and wraps any failure in a WriteError. A node can always decode data written by its own Decree
- * version, so the error message names a newer peer as the likely cause.
+ * Calls `decode` and wraps any failure in a WriteError. A node can always decode its own version's data, so the message
+ * suggests that a peer runs a newer version of Decree.
  */
 function decodeOrThrow<T>(what: string, decode: () => T): T {
   try {

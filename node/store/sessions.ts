@@ -51,8 +51,8 @@ export class Sessions extends MergedTable<Session> {
   }
 
   /**
-   * Yields the id and last modification time of each session whose id is greater than `after`. Pass an empty string to
-   * get all sessions. As with `scan`, a deleted session that is still on disk is yielded with undefined as its value.
+   * Yields each session's id and last modification time, starting after the id `after`. Pass an empty string to start
+   * at the beginning. A deleted session that is still on disk has an undefined time.
    */
   times(after: string): Iterable<Keyed<number | undefined>> {
     return this.scanParts(successorKey(after), ({ timeMs }) => timeMs, timeOf)

@@ -68,8 +68,8 @@ class Draft {
   readonly #untouched = new Set<string>()
   #outcome: Outcome | undefined
   /**
-   * How many reads and writes the case may list. A case with the outcome `does nothing` must list none. A case with the
-   * outcome `commits` must list at least one.
+   * Whether the case must list reads or writes: `none` for the outcome `does nothing`, and `some` (at least one) for
+   * `commits`.
    */
   #effects: 'none' | 'some' | 'any' = 'any'
   #section: Kind = 'before'
@@ -213,8 +213,8 @@ class Draft {
   }
 
   /**
-   * Checks that the revisions of the initial entries have no gaps. Only writes advance a store's revision, so each
-   * revision must have written at least one entry.
+   * Checks that the initial entries use revisions 1, 2, 3 and so on, without gaps. A store cannot skip a revision,
+   * because only a write advances it.
    */
   #checkRevisions(): void {
     const found = new Set([...this.#before.values()].map(({ revision }) => revision))

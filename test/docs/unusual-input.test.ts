@@ -20,7 +20,10 @@ function blockWith(page: string, part: string): string {
   return block.text
 }
 
-/** Evaluates an adapter example from the manual up to its `connect` call, and returns the definition called `name`. */
+/**
+ * Returns the definition of `name` from an example in docs/adapters.md. Only the code before the example's `connect`
+ * call is run.
+ */
 function adapter<T>(name: string): T {
   const [definitions = ''] = blockWith('docs/adapters.md', name).split(/^.* = await connect\(/m)
   const source = definitions.replace('import.meta.url', JSON.stringify(import.meta.url))

@@ -17,15 +17,15 @@ const MASKS: readonly (readonly [RegExp, string])[] = [
     '$1, ID, $2, SIZE, $3, false, N, N, N',
   ],
   [/^[0-9a-f]+, started, [^,]+, /gm, 'ID, started, NAME, '],
-  // The remaining TTL of a 500-second lease varies, because a test session takes a few seconds.
+  // The test takes a few seconds, so a 500-second lease may have anywhere from 480 to 500 seconds left.
   [/(remaining\(|"ttl":)(4[89]\d|500)(?!\d)/g, '$1LEFT'],
 ]
 
 const REVISION_OF_KEY = /(['"]?(?:create|mod)_?revision['"]? ?: ?['"]?)(\d+)/gi
 
 /**
- * Normalizes output so that two servers can be compared. Lease ids are renumbered in order of appearance, and key
- * revisions are renumbered in ascending order.
+ * Normalizes output so that etcd's can be compared with Decree's. Lease ids become LEASE1, LEASE2, ... in order of
+ * appearance. Key revisions become R1, R2, ... from oldest to newest.
  */
 export function mask(output: string): string {
   const revisions = [...new Set([...output.matchAll(REVISION_OF_KEY)].map((match) => Number(match[2])))]

@@ -30,8 +30,8 @@ export async function openHttpKeys({ addresses: [address = ''], keys }: DriverOp
     return { revision }
   }
   /**
-   * Reads a key. The read is reported as if it happened at the revision that last wrote the key. This orders the read
-   * correctly, because the key has not changed since that revision.
+   * Reads a key. The response carries the revision of the key's last write, so report that as the revision of the read.
+   * A read at that revision would have returned the same value.
    */
   const get = async (key: number): Promise<Answer & { readonly read: number }> => {
     const { revision, value } = await ask('GET', key)
