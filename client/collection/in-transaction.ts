@@ -28,7 +28,7 @@ export class TransactionCollection<T> {
   /** Returns a value, or null if the key does not exist. */
   get(key: string): Promise<T | null>
   async get(key: string, options?: unknown): Promise<T | null> {
-    // Forward the options only so that the transaction can reject the unsupported `at` option.
+    // A caller might pass `at`, which transactions do not support. Forward the options so that this is an error.
     return this.#codec.decode(key, await this.#tx.get(this.#codec.fullKey(key), options))
   }
 

@@ -137,8 +137,8 @@ describe('reads at a revision', () => {
     const scan = db.scan('restart/', { at: 'now' })
     await scan.next()
     const at = await db.revision()
-    // Write several times, so that revision `at` is no longer in the history after the restart. One write is not
-    // enough, because a restarted node can relearn its last few decrees and add them back to its history.
+    // The restart must remove revision `at` from the history. A restarted node may recover the history of its last few
+    // decrees, so push `at` out of that range with several writes.
     for (const value of [1, 2, 3]) await db.put('restart/later', value)
     await cluster.nodes[0]?.restart()
     expect(await codeOf(all(scan))).toBe('compacted')

@@ -35,9 +35,11 @@ export interface Builtin {
    */
   call(args: readonly Value[], context: CallContext, at: number): Value
   /**
-   * An in-place variant of `call` that may mutate and return its first argument. The caller must hold the only
-   * reference to that argument. If a function provides this variant, its `call` must never return one of its arguments,
-   * because the result may later be mutated.
+   * A variant of `call` that may modify its first argument in place, so that `x = f(x)` needs no copy. The caller must
+   * hold the only reference to that argument.
+   *
+   * If a function has this variant, its `call` must never return one of its arguments. Otherwise, a later in-place
+   * change to the result would modify that argument too.
    */
   readonly change?: (args: readonly Value[], context: CallContext, at: number) => Value
 }

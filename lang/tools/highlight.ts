@@ -107,11 +107,11 @@ class Spans implements ScanListener {
     if (kind === 'string' && depthChange(written) < 0) this.#quotes.pop()
     if (written === 'scan') for (const word of scanWords) this.#clauses.add(word)
     if (written === 'put') this.#clauses.add('ttl')
-    // Reset the clause keywords at the end of a statement or the start of a block. A `{` after an operand starts a
-    // block rather than a map.
+    // Words such as `ttl` and `limit` are keywords only within their `put` or `scan`, which ends at a `;` or a block. A
+    // `{` after an operand starts a block rather than a map.
     if (written === ';' || (written === '{' && this.#isAfterOperand)) this.#clauses.clear()
-    // Do not treat the key of a `put` as an operand. Otherwise the `ttl` in `put k ttl` would be highlighted as a
-    // keyword, although it is a variable that supplies the value.
+    // `ttl` is a keyword when it follows an operand, as in `put k v ttl 5`. But in `put k ttl`, it is a variable that
+    // holds the value. So the key of a `put` must not count as an operand.
     const isEndOfKey = look !== 'function' && this.#isEndOfKey(written)
     const isOperator = kind === 'sign' ? !')]}'.includes(written) : look === 'keyword' && written !== 'reverse'
     this.#isAfterOperand = !isEndOfKey && !isOperator && !written.endsWith('{')
@@ -148,7 +148,7 @@ class Spans implements ScanListener {
     // Only the parser can reliably tell `put k (v)` from `put f(x) v`. As a heuristic, assume a call if there is no
     // space before the parenthesis.
     const isCall = this.#previous === 'put' ? this.#text[end] === '(' : next === '('
-    // In a module, any name may be a function, because a program can be called before it is declared.
+    // In a module, programs can call each other, even before they are declared. So highlight any called name there.
     return isCall && (builtins.has(word) || this.#outline !== undefined) ? 'function' : 'name'
   }
 
@@ -168,8 +168,8 @@ class Spans implements ScanListener {
     const from = Math.max(this.all.at(-1)?.end ?? 0, offset)
     const rest = this.#text.slice(from).trimStart()
     if (rest === '') return undefined
-    // A leading `}` closes an interpolated expression, as in `$"{a} rest`. Replace it with the template's opening
-    // quote, so that the remainder matches as a string.
+    // In an unterminated template such as `$"{a} rest`, the text that remains is `} rest`. Replace the brace with the
+    // opening quote, so that `STRING` matches it.
     const quote = rest.startsWith('}') ? this.#quotes.pop() : undefined
     const [text, , closingQuote] = STRING.exec(quote === undefined ? rest : quote + rest.slice(1)) ?? []
     const comment = COMMENT.exec(rest)?.[0]

@@ -15,7 +15,7 @@ export interface KnownToken extends Token {
 export class Tokens {
   readonly all: readonly KnownToken[]
   readonly #byHash: ReadonlyMap<string, KnownToken>
-  /** The tokens for callers on the etcd port, keyed by hash. Their guards also apply etcd's access rules for leases. */
+  /** Like `#byHash`, but for callers on the etcd port, who are also subject to etcd's access rules for leases. */
   readonly #forEtcd: ReadonlyMap<string, KnownToken>
 
   constructor(tokens: readonly Token[]) {
@@ -27,8 +27,8 @@ export class Tokens {
   }
 
   /**
-   * Returns the caller's token, even if it has expired, or undefined if the token is unknown. If the caller uses the
-   * etcd port, the result's `guard` enforces etcd's access rules as well as the token's own rights.
+   * Returns the caller's token, even if it has expired, or undefined if it is unknown. On the etcd port, the returned
+   * token also enforces etcd's access rules.
    */
   of({ hash, isEtcd }: Caller): KnownToken | undefined {
     return (isEtcd ? this.#forEtcd : this.#byHash).get(hash)

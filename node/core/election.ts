@@ -20,8 +20,8 @@ export function tickElection(step: Step): void {
   const { phase } = state
   if (phase.type === 'preparing') {
     const waited = state.tick - phase.since
-    // Abandon the candidacy on timeout. A candidate first waits for its own promise to become durable. It then resets
-    // `phase.since` and waits for the other members' promises, so each wait gets the full timeout.
+    // Give up if the promises take too long. The timer restarts once our own promise is durable, so a slow disk does
+    // not shorten the other members' time to reply.
     if (waited >= options.suspectTicksMin * backoffFactor(step)) becomeFollower(step, null)
     else if (waited > 0 && waited % options.heartbeatTicks === 0) askForPromises(step, phase)
   } else if (state.tick >= state.electionAt) {
@@ -36,14 +36,14 @@ export function tickElection(step: Step): void {
 }
 
 /**
- * Asks whether the other members would support a candidacy, so that a temporarily partitioned node does not disrupt a
- * working leader.
+ * Asks the other members whether they would vote for this node. Without this step, a node returning from a partition
+ * could depose a healthy leader with a higher ballot.
  */
 function askForPreVotes(step: Step): void {
   const { state } = step
   resetElectionTimer(step)
-  // If the previous pre-vote got too few replies, send the configuration to all members. A member that was offline when
-  // this node joined does not know this node, and cannot reply until it has the configuration.
+  // The previous pre-vote failed, perhaps because some members were offline when we joined. They cannot reply to a node
+  // that they do not know, so send everyone the configuration.
   if (state.phase.type === 'preVoting') shareConfig(step)
   state.nonce += 1
   state.phase = { type: 'preVoting', nonce: state.nonce, granted: new Set([state.id]) }
@@ -80,8 +80,8 @@ function grantsPreVote(step: Step, from: NodeId, credentials: Credentials): bool
   if (state.tick - state.leaderHeardAt < options.suspectTicksMin) return false
   const isBetter = compareCredentials(ownCredentials(step), state.id, credentials, from) > 0
   if (!isBetter) return true
-  // This node is the better candidate, so refuse the pre-vote and start an election soon. However, stop refusing after
-  // `suspectTicksMax` ticks. Otherwise, a node that is unable to win could block the other candidates forever.
+  // We would make a better leader than the sender, so refuse and run for election ourselves. We may be unable to win,
+  // though, and must not block the others forever. So give way after `suspectTicksMax` ticks.
   if (state.deferUntil === 0) state.deferUntil = state.tick + options.suspectTicksMax
   if (state.tick >= state.deferUntil) return true
   if (state.phase.type === 'follower') state.electionAt = Math.min(state.electionAt, state.tick + 1)
@@ -103,8 +103,7 @@ export function onPreVoteReply(step: Step, from: NodeId, message: Body<'preVoteR
  */
 export function onHandoff(step: Step, from: NodeId, { ballot }: Body<'handoff'>): void {
   const { state } = step
-  // The leader's ballot may be higher than the one that this node has promised, because this node may have missed the
-  // election messages. The handoff is still valid in that case.
+  // We may have missed this leader's election, so also accept a ballot that is higher than our promise.
   const isFromLeader = ballot.node === from && compareBallots(ballot, state.promised) >= 0
   if (!isFromLeader || state.phase.type !== 'follower') return
   state.counter = Math.max(state.counter, ballot.counter)

@@ -9,8 +9,8 @@ import { requestLatestDecree } from './sync.ts'
 import { compareBallots, type NodeId } from './types.ts'
 
 /**
- * How many heartbeat rounds the leader remembers. When a round starts, the leader records its latest chosen slot. It
- * later uses these records to compute how far each follower lags.
+ * For how many heartbeat rounds the leader remembers which slot was the latest chosen. When a follower acknowledges a
+ * round, its lag is measured against that slot.
  */
 const ROUND_HISTORY_MAX = 128
 
@@ -31,8 +31,8 @@ export function beginRound(step: Step, phase: Leading): void {
 }
 
 /**
- * Sends the configuration to followers that may have missed a change. If this leader joined while a follower was away,
- * that follower needs the configuration to learn the leader's address.
+ * Sends the configuration to followers that may have an old one. A follower that was offline when we joined would
+ * otherwise not even know our address.
  */
 function updateOutdatedMembers(step: Step, phase: Leading): void {
   const { config } = step.state
@@ -98,8 +98,8 @@ export function onHeartbeatAck(step: Step, from: NodeId, message: Body<'heartbea
   follower.configVersion = message.configVersion
   follower.lag = chosenThen === undefined ? Number.POSITIVE_INFINITY : Math.max(0, chosenThen - message.complete)
   const own = phase.inFlight?.slot ?? phase.chosen
-  // The follower has merged a slot that this leader has not proposed yet. Another leader must exist, so abandon this
-  // ballot.
+  // The follower has applied a slot that we have not proposed yet. Only another leader could have proposed it, so
+  // abandon our ballot.
   if (phase.stage === 'established' && message.applied > own) return retryElection(step, 0)
   confirmRounds(step, phase)
 }

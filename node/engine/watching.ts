@@ -41,7 +41,7 @@ export class Watching {
     )
   }
 
-  /** Whether any node in the cluster has watchers or keeps a history. */
+  /** Whether any node in the cluster has watchers or keeps a history of past revisions. */
   get isWatched(): boolean {
     return this.#isWatched
   }
@@ -65,8 +65,8 @@ export class Watching {
   }
 
   /**
-   * Returns the number of stored tombstones. During a merge it returns the previous count, because counting would force
-   * the store to finish the merge synchronously.
+   * Returns the number of stored tombstones. Counting would block until the store has merged all pending decrees, so
+   * reuse the previous count while there are any.
    */
   #countTombstones(): number {
     if (this.#view.isMerging !== true) this.#tombstones = this.#view.held.tombstones
@@ -86,13 +86,12 @@ export class Watching {
     const { history } = this
     if (history === undefined) return
     const { window } = history
-    // The history window holds the most recent changes and must have no gaps, so close it if it has missed slots. For
-    // example, a new leader misses slots when it catches up from snapshots instead of from individual decrees.
+    // The history of recent changes must have no gaps. A node can skip slots, e.g. when a new leader catches up from a
+    // snapshot. In that case, close the history window and start over.
     if (this.#view.isMerging !== true && window.slot < (this.#state()?.marks.complete ?? 0)) window.close()
     if (!window.isOpen) {
-      // Open the history window only if the store holds exactly the state as of slot `complete`. Checking slot numbers
-      // is not enough, because a snapshot may have delivered rows from later slots. Such rows raise the view's
-      // revision, so check the revision too.
+      // The history must start from the exact state at slot `complete`. A snapshot may already have delivered newer
+      // rows, which the slot numbers do not reveal. Those rows do raise the store's revision, so compare that too.
       const { complete, shown, body, isKnown } = this.#merged()
       const revision = body === null ? 0 : revisionOf(body)
       if (isKnown && shown === complete && revision === this.#view.revision) history.open(complete, revision)
@@ -145,10 +144,7 @@ class RemoteWatchers {
   }
 }
 
-/**
- * How long this node may lag behind the cluster or be cut off from it: one second. After that, its watchers should
- * switch to another node.
- */
+/** Watchers should switch to another node once this one has been behind or cut off for this long (one second). */
 const LAG_TICKS_MAX = 100
 
 /** Determines whether this node learns of new decrees quickly enough to serve watchers. */
@@ -158,14 +154,16 @@ export class ContactMonitor {
   /** The latest heartbeat round that a majority confirmed while this node was the leader. */
   #confirmed = 0
   /**
-   * Used to measure how far this node lags. `slot` is the highest chosen slot that the node knew of at tick `at`. Once
-   * the node has caught up to that slot, it sets a new target. Null while the node is out of contact with its peers.
+   * The slot that this node is trying to reach, which was the latest known chosen slot at tick `at`. Reaching it sets a
+   * new target, so an old target means that the node is lagging. Null while the node is cut off.
    */
   #target: { readonly slot: number; readonly at: number } | null = null
 
   /**
-   * Returns null if this node can serve watchers, and otherwise the reason why it cannot. Call this on every tick.
-   * `isComplete` is true if the node knows the revision at slot `marks.complete`.
+   * Returns the reason why this node cannot serve watchers, or null if it can. Call this on every tick.
+   *
+   * `isComplete` says whether the node knows which revision it has caught up to. Until it does, it counts as making no
+   * progress.
    */
   tick({ state }: Core, isComplete: boolean): string | null {
     const { tick, phase, marks, knownChosen } = state
@@ -178,8 +176,8 @@ export class ContactMonitor {
       this.#target = null
       return 'This node has lost contact with the other nodes.'
     }
-    // Many slots may have been chosen while the node was out of contact, so it must catch up to `knownChosen` before it
-    // serves watchers again.
+    // The node may have missed many slots while it was cut off. Start with a target that is already overdue, so that
+    // the node serves no watchers until it has caught up.
     this.#target ??= { slot: knownChosen, at: Number.NEGATIVE_INFINITY }
     if (isComplete && marks.complete >= this.#target.slot) this.#target = { slot: knownChosen, at: tick }
     return tick - this.#target.at > LAG_TICKS_MAX ? 'This node is catching up with the other nodes.' : null

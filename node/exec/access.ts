@@ -13,8 +13,8 @@ export interface AccessRules {
 }
 
 /**
- * Returns the current access tokens, including changes in pending batches. Returns null if there are no tokens, in
- * which case access is unrestricted.
+ * Returns the latest access tokens, including changes that are not committed yet. Null means that there are no tokens,
+ * so access is unrestricted.
  */
 export function latestTokens(layers: Layers): Tokens | null {
   const value = layers.get(ACCESS_KEY)?.value ?? null

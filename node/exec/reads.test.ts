@@ -66,8 +66,8 @@ test('with a slow disk, a read of unrelated keys waits for neither the pending s
   const other = cluster.run('l4', 1, 'get a')
   expect(cluster.executor.wantsRound).toBe(true)
   cluster.confirm()
-  // The read reports revision 1. The write at revision 2 is not chosen yet, so that revision number could still be
-  // assigned to a different transaction.
+  // The read must not report revision 2. That write is not chosen yet, so another transaction could still get its
+  // number.
   expect(other.responses).toEqual(seen(1, { a: 'A' }))
   expect(reader.responses).toEqual([])
   cluster.propose()

@@ -5,9 +5,10 @@ const LEGACY_PREFIX = '\nholds = true;\nfor c in $compare {\n  e = entry(c.key);
 const LOOP = 'for piece in o.range {'
 
 /**
- * Rewrites programs from the etcd frontend of nodes older than 0.2.0. A newer leader can receive these programs during
- * a rolling upgrade. They use an empty string as the upper bound (`to`) of an unbounded range. Such a range now
- * contains no keys, so this function replaces the empty string with null.
+ * Keeps etcd requests from older nodes working during a rolling upgrade.
+ *
+ * Before 0.2.0, the etcd frontend's programs used `to ""` for a scan without an upper bound. That now means an empty
+ * range, so rewrite those programs to use null instead.
  */
 export function upgradeLegacyEtcdRequest(request: Request): Request {
   const { kind } = request

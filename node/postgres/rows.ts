@@ -14,8 +14,8 @@ import { RANGE_BYTES } from './statements.ts'
  */
 const ARRAYS_BYTES_MAX = 4 * 1024 * 1024
 /**
- * The overhead added to each element when estimating an array's size. As text, a number and its separator take up to 20
- * bytes. We count half of that, because `ARRAYS_BYTES_MAX` already allows for sizes to double.
+ * The estimated overhead per array element. A number and its separator take up to 20 bytes as text. Our estimates are
+ * half the text size (see `ARRAYS_BYTES_MAX`), hence 10.
  */
 const ELEMENT_OVERHEAD_BYTES = 10
 

@@ -64,9 +64,8 @@ export interface ReadView {
    * Merges the writes of chosen decrees into the store until `budget` is spent. Returns true if nothing is left to
    * merge.
    *
-   * The store normally does this work in the background. However, starting a scan or reading the `held` property forces
-   * the merge to finish synchronously, which can block the event loop. Call this method beforehand to spread out the
-   * work.
+   * This normally happens in the background. But a scan or a record count (`held`) must finish the merge first, which
+   * can block the event loop. Call this beforehand to do the work in small steps.
    */
   mergePending?(budget: Pick<TimeBudget, 'isSpent' | 'charge'>): boolean
   /** Whether any chosen decrees are still waiting to be merged into the store. */

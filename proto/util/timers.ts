@@ -1,9 +1,9 @@
 /**
- * The real timer functions, saved so that in-process nodes keep running while a test uses fake timers.
+ * Timers that keep in-process nodes running while a test uses fake timers.
  *
- * Work that needs no delay, such as delivering a message, always uses the real `setImmediate`. Each timeout starts both
- * a real timer and a fake timer, and the first one to fire runs the callback. A test can therefore still trigger a
- * timeout by advancing the fake clock.
+ * Work that needs no delay, such as delivering a message, always uses the real `setImmediate`. However, a test may want
+ * to trigger a timeout by advancing the fake clock. So while timers are faked, each timeout is set on both clocks, and
+ * the first to fire wins.
  */
 
 const real = { setTimeout, clearTimeout, now: performance.now.bind(performance) }
@@ -52,7 +52,7 @@ export class Alarm {
 
   constructor(run: () => void) {
     this.#run = () => {
-      // Avoid the cost of clearing a timer that has already fired.
+      // The only timer has just fired. Forget it, so that `clear` skips a needless `clearTimeout` call.
       if (this.#faked === null) this.#timer = undefined
       this.clear()
       run()

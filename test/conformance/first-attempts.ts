@@ -21,7 +21,10 @@ export function parseLessons(text: string, file: string): readonly Lesson[] {
   })
 }
 
-/** Returns a copy of `text` with each attempt's recorded output updated. `tell` produces an attempt's new output. */
+/**
+ * Regenerates the expected output in `text`, the content of first-attempts.txt. Calls `tell` to get the current output
+ * of each incorrect program, and returns the updated text.
+ */
 export function recordLessons(text: string, tell: (attempt: string, learned: Case) => string): string {
   const told = parseLessons(text, '').flatMap(({ attempts, learned }) => attempts.map((each) => tell(each, learned)))
   return text.replace(ATTEMPT, (_, program: string) => {

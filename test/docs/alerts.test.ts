@@ -90,8 +90,8 @@ const SCENARIOS: readonly Scenario[] = [
     name: 'expensive programs',
     alerts: ['DecreeBusyEventLoop'],
     happens: async () => {
-      // Block the event loop for several iterations. Node.js measures the delay between consecutive iterations, and the
-      // measurement restarts after each scrape, so one iteration would not be enough.
+      // Node.js measures the delay from one event loop iteration to the next, and starts over after each scrape. It
+      // would miss a single blocked iteration, so block several.
       for (let turn = 0; turn < 4; turn += 1) {
         Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 150)
         await setImmediate()

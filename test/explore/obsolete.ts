@@ -3,9 +3,8 @@ import { covers } from '../../node/core/marks.ts'
 import type { NodeModel } from './local.ts'
 
 /**
- * Whether the message is obsolete, meaning that it can never affect its receiver again. The explorer drops such
- * messages, so that they do not make otherwise equal states look different. Only responses and notifications can become
- * obsolete, because requests are always answered.
+ * Whether a message can never affect its receiver again. The explorer drops such messages, because they make equivalent
+ * states look different. A request is never obsolete, since it always triggers a reply.
  *
  * Before dropping a message, the explorer verifies that the receiver currently ignores it. `audit.ts` verifies that the
  * receiver also ignores it in all later states.
@@ -23,9 +22,8 @@ export function isObsolete({ from, body }: Message, local: NodeModel): boolean {
         if (phase.type !== 'leading' || !leads(body.ballot)) return true
         return body.slot <= phase.chosen || (phase.inFlight?.slot === body.slot && phase.inFlight.votes.has(from))
       }
-      // A follower counts votes only for a decree that it has accepted. A vote is therefore obsolete if the follower
-      // has not accepted the decree and never will. It is also obsolete if the follower accepted the decree and then
-      // crashed, because counting does not resume after a restart.
+      // Followers count votes too, but only for the decree that they have accepted, and only until they restart. So a
+      // vote matters only if the receiver is still counting votes for that decree, or may yet accept it.
       if (covers(disk.marks, body.slot)) return true
       if (matchesVote(disk.accepted, body))
         return !matchesVote(accepted, body) || votesHeard === null || votesHeard.has(from)
@@ -39,8 +37,8 @@ export function isObsolete({ from, body }: Message, local: NodeModel): boolean {
       return isDoneWithReads(local) && body.applied <= (phase.inFlight?.slot ?? phase.chosen)
     case 'refused':
       if (leads(body.ballot) || prepares(body.ballot)) return false
-      // A refusal of an old ballot matters only if it would raise the node's next ballot. Compare with the promise on
-      // disk, because a ballot known only in memory is forgotten in a crash.
+      // A late refusal can still reveal a higher ballot, which the node would outbid in its next election. Drop it if
+      // the node already knows of a ballot that high. Only the promise on disk counts, because the node may crash.
       return !ahead.ballots || body.promised.counter <= disk.promised.counter
     case 'chosen':
       return body.slot <= disk.marks.complete
@@ -68,7 +66,7 @@ function matchesVote(
   return accepted?.slot === slot && compareBallots(accepted.ballot, ballot) === 0
 }
 
-/** Whether the node has no reads awaiting confirmation, and the bounds allow no further reads. */
+/** Whether the node has no reads awaiting confirmation, and the explorer will not start any more. */
 export function isDoneWithReads({ reads, ahead }: NodeModel): boolean {
   return !ahead.reads && reads.length === 0
 }

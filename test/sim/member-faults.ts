@@ -6,13 +6,10 @@ import type { World } from './world.ts'
 const MEMBERS_MAX = 5
 const MACHINES_MAX = 9
 
-/**
- * Returns the leader, so that a fault can request a membership change. Returns undefined if there is no leader, or if
- * the cluster is still forming.
- */
+/** Returns the leader to send a membership change to, or undefined if there is none or the cluster is still forming. */
 export function leaderOf({ machines, truth }: World): Machine | undefined {
-  // Wait until every founding member knows that the cluster has formed. Formation needs all of them, so losing one
-  // earlier could leave the others stuck until an operator recreates the cluster.
+  // Forming a cluster takes every founding member. Removing one too early could leave the others stuck until an
+  // operator recreates the cluster. So wait until they all know that it has formed.
   if (!truth.isFormedEverywhere) return undefined
   return machines.find(({ leads, isPaused }) => leads && !isPaused)
 }
@@ -35,10 +32,7 @@ function newcomer(world: World, random: Random): Machine | undefined {
 /** How long `removeLeader` drops handoff messages: long enough for the leader to try every other member and fail. */
 const HANDOFF_LOSS_MS = 1_000
 
-/**
- * The retry interval for a removal request. Retries are needed because a leader loses the pending request when it hands
- * off.
- */
+/** How often to repeat a request to remove a member. The request is lost if the leadership changes hands. */
 const RETRY_INTERVAL_MS = 1_000
 
 /** Removes the leader, and makes its first handoffs fail. Returns the leader, or null if it cannot be removed. */
@@ -60,9 +54,12 @@ export function removeLeader(world: World): Machine | null {
 }
 
 /**
- * Makes a node restart into a cluster in which it knows nobody. A joining node crashes before learning that it has
- * become a member, and is then removed from the cluster. Before that node restarts, all the original members are wiped
- * and rejoin under new ids. This fault is injected only once.
+ * Makes a node restart into a cluster in which it knows nobody. This fault is injected only once.
+ *
+ * 1. A new node joins, but crashes before it learns that it is a member.
+ * 2. The cluster removes it.
+ * 3. Each original member is wiped and rejoins under a new id.
+ * 4. The crashed node restarts.
  */
 export const LOST_ON_JOINING: Fault = {
   name: 'member lost on joining',

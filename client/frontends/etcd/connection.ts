@@ -72,7 +72,7 @@ export class GrpcCall {
   readonly headers: Headers
   readonly #shared: ConnectionState
   readonly #stream: Stream
-  /** A buffered request. The stream stays paused until `receive` returns this request. */
+  /** The next request, waiting for `receive` to pick it up. The stream is paused in the meantime. */
   #request: Buffer | null = null
   /**
    * Why the request stream has ended, or null while it is open. `finished` means that the client has sent all its
@@ -80,7 +80,7 @@ export class GrpcCall {
    */
   #endReason: 'finished' | EtcdError | null = null
   #wakeReceiver: (() => void) | null = null
-  /** The callbacks that resolve pending `send` calls, one for each response that has not been written yet. */
+  /** The `resolve` functions of the `send` calls that are still waiting for their write to finish. */
   readonly #unsent = new Set<() => void>()
   #closing: AbortController | null = null
   /** The memory reserved for the current request: its own size plus the size of the entries read to serve it. */

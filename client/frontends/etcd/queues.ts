@@ -28,13 +28,11 @@ return entry($key).created;`
 const PAGE_KEYS = 1_000
 
 /**
- * A program fragment that scans one page of a queue. `FIRST` uses it to find the oldest key on the page. `PREDECESSOR`
- * uses it to find the newest key that is older than the caller's key.
+ * The common start of the two programs below, which search one page of a queue. `FIRST` finds the oldest key on the
+ * page. `PREDECESSOR` finds the newest key that is older than the caller's.
  *
- * Both programs return `[last, best]`:
- *
- * - `last` is the key after which the next page starts, or null if there are no more pages.
- * - `best` is the `[key, entry]` that the program found, or null if it found none.
+ * Both return `[last, best]`. `last` is the key to resume after, or null on the final page. `best` is the `[key,
+ * entry]` found, or null.
  */
 const PAGE = `page = scan $queue after $after limit ${PAGE_KEYS};
 last = null;
@@ -158,19 +156,18 @@ async function findHead(call: EtcdCall, queue: string) {
     const { header, found, since } = await search(call, FIRST, { queue }, noLeader)
     const [first] = found
     if (first === undefined || header.revision === since) return { header, first }
-    // The pages were read at different revisions, so the queue may have changed during the search. Confirm that `first`
-    // existed when the search began and still exists. If so, it is the head, because the search would have found any
-    // older key that is still queued.
+    // The queue may have changed between pages, so the search may have missed keys that were added meanwhile. Those
+    // cannot be ahead of a key that predates the search. So `first` is the head if it is that old and still exists.
     const { value } = await run(call, CREATED, { key: textOf(first.key) })
     if (first.createRevision <= since && intOf(value.value) === first.createRevision) return { header, first }
   }
 }
 
 /**
- * Runs a program on each page of a queue. The program selects at most one key per page. If the program aborts, this
- * function rejects with `aborted()`. The result contains:
+ * Searches a whole queue by running `program` (`FIRST` or `PREDECESSOR`) on each page. Rejects with `aborted()` if the
+ * program aborts. The result contains:
  *
- * - `found`: the selected keys, in order of creation.
+ * - `found`: the best match from each page, oldest first.
  * - `since`: the revision at which the first page was read.
  * - `header`: an etcd response header with the revision at which the last page was read.
  */
@@ -197,8 +194,8 @@ function waitForChange(call: EtcdCall, prefix: string, revision: bigint): Promis
 }
 
 /**
- * Calls `report` for each update to the election leader's key. Resolves when the key is deleted. Also resolves when the
- * watch ends or is reset, because a deletion could then go unnoticed.
+ * Reports each update to the election leader's key until that key is deleted. If the watch ends or is reset, we could
+ * miss the deletion, so return and let the caller look up the leader again.
  */
 function followLeader(call: EtcdCall, leader: KeyValue, since: bigint, report: Send<KeyValue>): Promise<void> {
   const key = textOf(leader.key)
@@ -221,8 +218,8 @@ function withWatch(
 ): Promise<void> {
   const { signal } = call
   return withSession({ ...call, timeoutMs: Number.POSITIVE_INFINITY }, async ({ watches }) => {
-    // The node may normally merge several changes of one key into a single change. Setting `previous` makes the node
-    // replay each change from its history instead.
+    // By default, a watch may collapse several changes to a key into one. We want them all, so ask for previous values,
+    // which makes the node replay each change from its history.
     const start = { after: Promise.resolve(Number(revision)), showsFirst: false, previous: true, signal }
     const watching = watches.begin(prefix, start)
     await use(watching).finally(() => watching.end())

@@ -12,9 +12,10 @@ export const REALTIME = 8
 export const ALL = WW | WR | RW | REALTIME
 
 /**
- * A dependency graph. An edge from A to B means that A must come before B. Nodes with an index below `operations`
- * represent operations. The rest are helper nodes, which exist only to reduce the number of edges. A path between two
- * operations through helper nodes counts as one dependency, which takes its kind from the path's first edge.
+ * A dependency graph. An edge from A to B means that A must come before B.
+ *
+ * The first `operations` nodes are the operations. The rest are helper nodes that reduce the number of edges. A path
+ * such as A → helper → B stands for a direct edge from A to B, and has the kind of its first edge.
  */
 export interface Graph {
   readonly operations: number
@@ -68,8 +69,8 @@ export class GraphBuilder {
     const source = new Int32Array(edges)
     const kind = new Uint8Array(edges)
     const key = new Int32Array(edges)
-    // Group the edges by source node. `first[n + 1]` serves as the write cursor for node n. When the loop finishes,
-    // that cursor has reached the start of the edges of node n + 1, as `Graph.first` requires.
+    // This is a counting sort by source node. `first[n + 1]` starts at node n's first position and advances with each
+    // of its edges. It therefore ends up at the first position of node n + 1, as `Graph.first` requires.
     for (let edge = 0; edge < edges; edge += 1) {
       const from = this.#source[edge] ?? 0
       const at = first[from + 1] ?? 0
