@@ -16,7 +16,7 @@ import { compileRange } from './scan.ts'
  */
 export type Perform = (frame: Frame) => Flow
 
-/** Where execution continues: at the next statement, after the innermost loop, at its next iteration, or in the program's caller. */
+/** What happens after a statement: run the next one, `break`, `continue`, or return to the caller. */
 type Flow = typeof NEXT | typeof BREAK | typeof CONTINUE | typeof END
 export const [NEXT, BREAK, CONTINUE, END] = [0, 1, 2, 3] as const
 
@@ -101,8 +101,10 @@ function compileReturnOrAbort({ type, value, at }: EndStatement, scope: Scope): 
 }
 
 /**
- * Compiles an assignment. If the program uses `delete scan`, the assignment also records whether the value came from
- * concatenating a string with null. Using such a value as a prefix could delete too many keys (see `NullJoins`).
+ * Compiles an assignment, with a safeguard for programs that use `delete scan`.
+ *
+ * If `id` is null, `p = "tenant/" + id` yields `"tenant/"`, and deleting that prefix would delete every tenant. So we
+ * track which variables were built from a null (see `NullJoins`).
  */
 function compileTrackedAssignment(assignment: Assignment, scope: Scope): (frame: Frame) => void {
   const assign = compileAssignment(assignment, scope)

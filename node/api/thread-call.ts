@@ -18,7 +18,7 @@ export class ServedThreadCall extends PausableCall implements StreamCall {
   readonly metadata: Metadata
   readonly path: string
   readonly #port: ThreadCall['port']
-  /** The write callbacks of frames that await the client's acknowledgement. */
+  /** Callbacks from `write`, held back until the client acknowledges their frames. */
   readonly #awaitingAck: (() => void)[] = []
   readonly #ackIntervalBytes: number
   #bytesSinceAckRequest = 0
@@ -29,8 +29,8 @@ export class ServedThreadCall extends PausableCall implements StreamCall {
     if (token !== '') this.metadata.set('authorization', `Bearer ${token}`)
     this.path = StoreService[method].path
     this.#port = port
-    // On a watch call, request an acknowledgement for every frame. While the watch waits for one, it combines new
-    // changes, so a busy client receives fewer frames.
+    // Make a watch wait for an acknowledgement after every frame. Changes accumulate in the meantime, so a busy client
+    // receives fewer, larger frames.
     this.#ackIntervalBytes = method === 'watch' ? 0 : ACK_INTERVAL_BYTES
     this.on('error', (refusal: Refusal) => this.#finish(refusal))
     port.on('message', (message: Uint8Array | null) => {

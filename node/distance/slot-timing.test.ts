@@ -4,7 +4,7 @@ import { SlotTiming } from './slot-timing.ts'
 
 const DONE: Response = { type: 'committed', revision: 1, reads: new Map(), value: null, complete: true }
 
-/** Builds the next request of a caller that has received the responses to its first `settled` requests. */
+/** Builds a caller's next request. `settled` is the number of responses that it has received so far. */
 const requestOf = (session: string, settled = 0) => ({ session, number: settled + 1, acked: settled + 1 })
 
 /**
@@ -97,8 +97,8 @@ const last = (waits: readonly number[] | undefined) => waits?.slice(-10).map((ms
 describe('slot timing on a leader that is far from a majority', () => {
   it('waits for callers that send again right after a response', () => {
     const [here, there] = simulateCallers([1, 20], 20)
-    // The leader waits briefly before it starts each slot. Otherwise, the nearby caller's request would always arrive
-    // just after a slot had started, and would have to wait for the next slot.
+    // The first caller sends again 1 ms after each response. If the leader did not wait for it, it would always just
+    // miss a slot, and its latency would nearly double.
     expect(Math.max(...last(here))).toBeLessThanOrEqual(22)
     expect(Math.max(...last(there))).toBeLessThanOrEqual(24)
     expect(Math.max(...last(simulateCallers([1, 20], 1)[0]))).toBeGreaterThan(35)
@@ -126,8 +126,7 @@ describe('slot timing on a leader that is far from a majority', () => {
 
   it('waits at most half a slot for a request that never arrives', () => {
     const { timing, nowMs } = simulateOneCaller([...Array.from({ length: 29 }, () => 4), 0])
-    // Session `s1` has just received a response, so the leader expects another request from it soon. Meanwhile, a
-    // request from `s2` is waiting.
+    // A request from `s2` is ready, but the leader delays the slot because it expects `s1` to send again soon.
     const clock = () => nowMs
     timing.trackRequest(requestOf('s2'), () => undefined, clock)
     const beginAtMs = timing.beginAtMs(nowMs)

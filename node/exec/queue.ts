@@ -8,7 +8,10 @@ import type { WaitingRoom } from './waiting-room.ts'
 export interface Work {
   readonly request: Request
   readonly respond: Respond
-  /** The compiled program. For a call to a stored program, this is set only if the call had to wait for the parser. */
+  /**
+   * The compiled program. Usually null for a stored program, which is looked up at execution time. If that lookup has
+   * to wait for the parser, the result ends up here.
+   */
   readonly program: Program | null
   /** Set if the request calls a stored program, which is looked up when the request is executed. */
   readonly named?: NamedCall | undefined
@@ -29,9 +32,8 @@ export interface WaitingWork extends Work {
   /** Approximate memory used by the request. */
   readonly bytes: number
   /**
-   * The parser thread's output, or null if that thread was not used. A request that comes back from the parser is not
-   * ready to execute yet. When it leaves the queue, it is compiled (unless `program` is already set) and then
-   * validated.
+   * Set if the request has come back from the parser thread. Before it can run, it still needs to be validated, and its
+   * program may need to be compiled.
    */
   readonly parsed: Parsed | null
 }
@@ -164,7 +166,7 @@ export class WorkQueue {
 }
 
 /**
- * The delay between deadline checks, in ms, is the queue length divided by this number: 20 ms for 10,000 requests. Each
- * check scans the whole queue, so the delay keeps the checks to a few percent of CPU time.
+ * Checking deadlines scans the whole queue. To keep that to a few percent of CPU time, we examine only this many
+ * requests per ms on average. For example, a queue of 10,000 is checked every 20 ms.
  */
 const EXAMINED_PER_MS = 500

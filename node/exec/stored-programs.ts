@@ -12,7 +12,7 @@ export interface Deployment extends StoredModule {
   readonly revision: number
 }
 
-/** The fields of a `Term` that are needed to look up the current version of a stored program. */
+/** The part of the leader's state (`Term`) that is needed to look up a stored program. */
 interface State {
   readonly layers: Layers
   readonly modules: Map<string, Deployment>
@@ -34,8 +34,8 @@ export class NotParsed extends Error {
 }
 
 /**
- * Compiles each stored program on its first call and caches the result. The cache survives leadership changes. A
- * re-elected leader only has to check a module's revision and hash before it reuses the cached programs.
+ * Compiles each stored program on its first call and caches the result. Every call checks that the module is unchanged,
+ * so the cache can safely outlive a leadership change.
  */
 export class StoredPrograms {
   readonly redactor = new Redactor()

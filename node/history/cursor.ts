@@ -4,10 +4,7 @@ import type { Change, HistoryWindow } from './window.ts'
 export interface Cursor {
   /** The cursor has passed all changes up to and including this revision. */
   readonly revision: number
-  /**
-   * A cursor can stop partway through the first transaction after `revision`. This is how many of that transaction's
-   * changes the cursor has passed.
-   */
+  /** How many changes of the next transaction the cursor has passed. 0 if it is between transactions. */
   readonly skipped: number
 }
 
@@ -17,7 +14,7 @@ export interface Cursor {
  */
 export function advance(window: HistoryWindow, cursor: Cursor, visit: (change: Change) => boolean): Cursor {
   let { revision, skipped } = cursor
-  /** The revision of the transaction being visited. `skipped` is the offset into that transaction's changes. */
+  /** The revision of the transaction being visited. */
   let current: number | undefined
   let isStopped = false
   for (const change of window.changesAfter(revision, skipped)) {

@@ -53,10 +53,10 @@ export class PageReader implements Page {
   }
 
   /**
-   * Reads about `rowsMax` rows. `PastState.catchUp` must have finished in the same turn of the event loop.
+   * Reads about `rowsMax` rows. First run `PastState.catchUp` to completion, in the same turn of the event loop.
    *
-   * Deleting a key that owns many other keys takes several transactions, so a deletion may have been in progress at the
-   * requested revision. Returns `half deleted` if the scan reaches any key involved in such a deletion.
+   * Deleting a key also deletes the keys that it owns, which can take several transactions. The requested revision may
+   * fall between two of them. If the scan then reaches one of those keys, it returns `half deleted`.
    */
   read(rowsMax: number): 'done' | 'later' | 'half deleted' {
     const marked = this.state.markedOwners()
@@ -68,8 +68,7 @@ export class PageReader implements Page {
         if (entry !== undefined && marked.has(entry.owner ?? key)) return 'half deleted'
         rows += entry === undefined ? 1 : this.#add(key, entry)
         if (this.more && !this.#query.count) return 'done'
-        // Interrupt the scan after `rowsMax` rows. Also interrupt it when the page fills up, because the remaining keys
-        // only need to be counted, and a new scan can skip their values.
+        // Pause after `rowsMax` rows. Once the page is full we only count keys, so restart the scan without values.
         if (rows < rowsMax && this.#isFull === wasFull) continue
         this.#ranges.push(isReverse ? [prefix, from, key, true] : [prefix, successorKey(key), to])
         break

@@ -43,11 +43,11 @@ export class Expiries {
   /** Whether any key has ever had an owner. If not, deleting a key can skip the scan for keys that it owns. */
   hasOwners = false
   /**
-   * A cache of the owner keys, each represented by the prefix of its index rows. It may include former owners. Null if
-   * the cache has not been built or there are too many owners.
+   * Lets `ownedBy` skip the index scan for a key that owns nothing. Holds the row prefix of every owner, and possibly
+   * of some former owners. Null until built, or if there are too many owners.
    */
   #owners: Set<string> | null = null
-  /** Number of owner lookups since the last call to `#collectOwners`. */
+  /** Counts the lookups made without the `#owners` cache, to decide when it is worth building. */
   #lookups = 0
 
   constructor(tables: Pick<Tables, 'scan' | 'get'>, isUsed: boolean) {
@@ -92,8 +92,7 @@ export class Expiries {
     if (!this.isUsed) return
     for (const [row] of this.#rows('')) {
       const expiresMs = Number(row.slice(0, TIME_DIGITS))
-      // This check also stops the scan after the last expiry row, because `expiresMs` is NaN for the rows of owned
-      // keys.
+      // The rows of owned keys come last, and their time parses as NaN. The negated comparison stops at those too.
       if (!(expiresMs <= timeMs)) return
       yield [row.slice(TIME_DIGITS), expiresMs]
     }
@@ -140,7 +139,7 @@ export class Expiries {
     )
   }
 
-  /** Scans the index rows on disk. Rows that the in-memory overlay overrides are yielded with the value undefined. */
+  /** Scans the index rows on disk. The value is undefined if a change in memory has superseded the row. */
   *#stored([prefix, from]: ScanRange): Iterable<Keyed<true | undefined>> {
     for (const { key } of this.#tables.scan('expiries', Buffer.from(prefix), Buffer.from(from))) {
       const row = textOf(key)
@@ -162,8 +161,8 @@ export class Expiries {
   }
 
   /**
-   * The changes needed to write the `PRESENT` marker row. Empty if the index is unused. The caller must commit them
-   * together with the node's state record, which says whether the index is in use.
+   * The write that adds the `PRESENT` marker, if the index is in use. Commit it together with the state record that
+   * stores `isUsed`. Otherwise, a restart could find the marker missing and rebuild the index.
    */
   get mark(): readonly RowChange[] {
     return this.isUsed ? [{ table: 'expiries', key: PRESENT, value: NOTHING }] : []

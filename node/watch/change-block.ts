@@ -24,8 +24,8 @@ export class ChangeBlock {
   readonly keys: readonly string[]
   readonly revisions: readonly number[]
   /**
-   * True if the block ends in the middle of a watch batch, which is usually the changes of one transaction. A batch is
-   * split only if it is too large for one block. When this flag is true, all changes in the block belong to that batch.
+   * A batch of changes, usually one transaction, may be too large for one block. True if this block holds only part of
+   * one batch, and the next block continues it.
    */
   readonly isContinued: boolean
   /**

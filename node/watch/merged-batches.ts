@@ -54,10 +54,7 @@ export class MergedBatches {
     this.#latest.set(prefix, batch)
     this.#all.add(batch)
     batch.readers += 1
-    /**
-     * The number of parts left to send, or null while the parts are still being built. They are built newest first, so
-     * they cannot be counted until the oldest one, at `from`, has been reached.
-     */
+    /** The number of parts left to send. Null until the batch has been built all the way back to `from`. */
     let left: number | null = null
     return {
       slot: batch.slot,
@@ -77,7 +74,9 @@ export class MergedBatches {
     }
   }
 
-  /** Frees the batches that have no readers and are too old for more watches to join. Must be called on every tick. */
+  /**
+   * Stops sharing old batches with new readers, and frees each one when its last reader is done. Call on every tick.
+   */
   dropUnused(): void {
     for (const batch of this.#all) {
       if (this.#hub.ticks - batch.tick < this.#hub.options.lagTicks) return
@@ -123,7 +122,7 @@ class MergedBatch {
   readonly prefix: string
   readonly slot: number
   readonly tick: number
-  /** An empty batch, which is sent to a watch that has not missed any change under the prefix. */
+  /** Sent if nothing in the watch's backlog matches the prefix. It only advances the client's revision. */
   readonly empty: EncodedBatches
   /** The encoded parts of the batch, newest first. They are sent oldest first. */
   parts: { readonly position: Position; readonly batches: EncodedBatches }[] = []
@@ -169,8 +168,8 @@ class MergedBatch {
   }
 
   /**
-   * Adds the block's changes to the batch, skipping keys for which the batch already has a newer change. If one of the
-   * values to add is no longer available, adds nothing and returns false.
+   * Adds a block's changes to the batch. Blocks are added newest first, so the first change seen for a key wins.
+   * Returns false and adds nothing if a value is gone from both memory and the store.
    */
   #addPart(decree: DecreeChanges, block: ChangeBlock, position: Position, work: { rows: number }): boolean {
     const found = new Map<string, Uint8Array>()
@@ -196,8 +195,8 @@ class MergedBatch {
   }
 
   /**
-   * Reads the key from the store, and encodes its state as a `KeyChange`. Returns null if the key was changed after
-   * this batch's slot, or if the key's tombstone has been dropped.
+   * Rebuilds a key's change from the store, for when the value is no longer in memory. Returns null if the store has
+   * lost it too: a write after this batch replaced it, or its tombstone was dropped.
    */
   #readRow(key: string): Uint8Array | null {
     const row = this.#hub.rows.entry(key)

@@ -40,17 +40,14 @@ export class Watch {
   /** Whether the client wants all existing entries before it receives changes. */
   readonly #wantsAll: boolean
   readonly #detail: WatchDetail
-  /**
-   * If the last read from the history stopped partway through a transaction, this counts the changes that were already
-   * read from that transaction. The next read skips them.
-   */
+  /** How many changes of the current transaction we have already read from the history. 0 between transactions. */
   #skipped = 0
   #isIdle = false
   /** True until the client has received its first batch. */
   #isNew = true
   #catchUp: CatchUp | null = null
   #mergedReader: MergedReader | null = null
-  /** A decree's changes are split into blocks. This is the index of the next block to read from slot `#slot + 1`. */
+  /** The index of the next `ChangeBlock` to read in the decree after `#slot`. */
   #block = 0
   /** Whether the client has received some parts of a batch, but not the last one. */
   #isBatchOpen = false
@@ -62,8 +59,8 @@ export class Watch {
    * `after` is the last revision that the client has seen. Pass 0 to receive all existing entries first, or null to
    * receive only future changes.
    *
-   * `unreadRevision` is normally 0. If the hub (`source`) lags behind the node, pass the node's latest revision
-   * instead. A watch for future changes then starts at that revision, and does not report older changes as new.
+   * The node may have merged changes that `source` has not read yet, and those must not count as future changes. In
+   * that case, pass the node's latest revision as `unreadRevision`. Otherwise pass 0.
    */
   constructor(
     prefix: string,
@@ -88,7 +85,7 @@ export class Watch {
     return !this.#isNew && !this.#isIdle
   }
 
-  /** The number of rows that the last `read` examined, as a fraction of the `rowsAtOnce` option. */
+  /** How much of its work budget the last `read` used, where 1 is the whole budget. */
   get effort(): number {
     return this.#work.rows / this.#source.options.rowsAtOnce
   }
@@ -105,7 +102,7 @@ export class Watch {
     this.wake()
   }
 
-  /** Returns the next batches, or part of a large batch, up to about `bytesMax` bytes. */
+  /** Returns the next changes, up to about `bytesMax` bytes. A large batch may take several calls. */
   read(bytesMax: number): Progress {
     this.#work.rows = 0
     if (this.#isIdle) return 'idle'
@@ -128,8 +125,7 @@ export class Watch {
     if (this.#mergedReader !== null) return this.#readMerged(this.#mergedReader, bytesMax)
     const { recent, options } = this.#source
     if (this.#revision === null) {
-      // A watch for future changes begins with an empty batch that reports its starting revision, even if later changes
-      // are already available.
+      // The client wants only future changes. First send an empty batch, so that it knows where the watch starts.
       this.#revision = this.#unreadRevision || recent.revision
       return new EncodedBatches([{ revision: this.#revision, changes: [] }])
     }
@@ -185,8 +181,7 @@ export class Watch {
   }
 
   #readHistory({ window }: History, cursor: Cursor, bytesMax: number): Progress {
-    // The history is indexed by revision, so stop tracking the slot. If the watch later needs changes that are older
-    // than the history, `#next` recomputes the slot from the revision.
+    // Reading from the history advances only the revision, so the slot would go stale. `#next` recomputes it if needed.
     this.#slot = null
     if (cursor.revision >= window.revision) return this.#becomeIdle(cursor.revision)
     const { prefix } = this
@@ -221,15 +216,15 @@ export class Watch {
    */
   #shouldMerge(decree: DecreeChanges, known: number): boolean {
     const { recent, options, ticks } = this.#source
-    // Measure lag only from the time when the watch was opened. A client that resumes at an old revision then gets the
-    // same grace period as a client that stayed connected.
+    // A client may resume from an old revision. Allow it time to catch up: its lag counts only from when it opened the
+    // watch.
     const behindTicks = ticks - Math.max(decree.tick, this.#openedTick)
     const isLagging = behindTicks >= options.lagTicks && recent.revision - known >= options.lagRevisions
-    // Collapse a lagging watch's backlog only if other watches have the same prefix, or if the values are no longer in
-    // memory. The node can afford to replay every transaction for one watch, but not for many.
+    // Merge if the values are no longer in memory, or if this watch lags and shares its prefix with others. We can
+    // afford to replay every transaction for one lagging watch, but not for many.
     if (this.#isBatchOpen || (decree.hasValues && !(isLagging && this.#source.isShared(this.prefix)))) return false
-    // Merge only if the client has seen none of the changes in the current block. A merged batch always starts at a
-    // block boundary, so the client would otherwise receive some changes twice.
+    // A merged batch always starts at the beginning of a block. If the client has already seen part of this block,
+    // merging would send those changes twice.
     return known <= decree.before || (decree.isWhole && known < (decree.blocks[this.#block]?.revisions[0] ?? 0))
   }
 
@@ -245,8 +240,8 @@ export class Watch {
   }
 
   /**
-   * Starts a catch-up batch and returns its first chunk. `slot` is the last slot that the client has seen, -1 if that
-   * is unknown, or null if the client needs all entries.
+   * Starts bringing the client up to date by scanning the store, and returns the first chunk. `slot` is the last slot
+   * that the client has seen, or -1 if unknown. Pass null to send all entries.
    */
   #beginCatchUp(slot: number | null, bytesMax: number): Progress {
     const known = slot === null ? null : { slot, revision: this.#revision ?? 0 }

@@ -20,7 +20,7 @@ export interface RoundPlan {
 
 export interface RoundOptions {
   readonly stormMs: number
-  /** The value of `--rotate` for the servers. If undefined, it is chosen at random. */
+  /** How often leadership rotates (the servers' `--rotate` option). Chosen at random if undefined. */
   readonly rotate: string | undefined
 }
 

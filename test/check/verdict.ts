@@ -47,7 +47,7 @@ export type Anomaly =
   | 'G1a'
   /** An operation read another transaction's intermediate value, which that transaction later overwrote. */
   | 'G1b'
-  /** An acknowledged append extended a list that contained an element from a rejected operation. */
+  /** A rejected operation's element ended up in a list, and an acknowledged append built on it. */
   | 'dirty-update'
   /** An operation's read contradicts that operation's own earlier reads or writes. */
   | 'internal'

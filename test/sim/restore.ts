@@ -6,7 +6,10 @@ import type { World } from './world.ts'
 
 /** The backup's last revision, which is higher than any that a new cluster has issued. */
 const REVISION = 5_000
-/** The last revision of the original cluster, which kept running after the backup and was then lost. */
+/**
+ * The revision that the original cluster reached before it was lost. It is later than the backup. One watcher tries to
+ * resume from this revision on the restored cluster.
+ */
 export const LOST_REVISION = 6_000
 /** Timeout in ms after which the client resends the chunk to another node. */
 const TIMEOUT_MS = 400
@@ -61,8 +64,8 @@ export function restoreInSim(world: World, backup: SimBackup, random: Random, be
         return again(0)
       }
       if (response.type === 'failed' && response.code !== 'overloaded') {
-        // Treat the error as success if the restore has in fact finished. When a clock is far ahead, the cluster's
-        // record of the restore can expire before this client learns the outcome.
+        // We may be retrying a chunk of a restore that has already finished. The cluster normally remembers the
+        // restore, but a clock that is far ahead can expire that record early. The rejection is then harmless.
         if (world.truth.decrees.restore?.isFinished === true) {
           if (restored === 0) begun()
           restored = backup.entries.size
@@ -109,8 +112,8 @@ export class RestoreTruth {
   }
 
   /**
-   * Checks a chosen decree, and returns the keys that it restores. The last decree of a restore may also contain writes
-   * from programs that ran afterwards.
+   * Checks a chosen decree against the backup, and returns the keys that it restores. Programs may run as soon as the
+   * restore finishes, so their writes may share its last decree.
    */
   add(slot: number, { entries }: Patch): ReadonlySet<string> {
     const keys = new Set<string>()

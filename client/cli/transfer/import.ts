@@ -174,12 +174,9 @@ function resultJson({ stored, resumed, rejected, error }: ImportResult): string 
   return JSON.stringify({ status: 'error', code, message: error.message, outcome, ...numbers })
 }
 
-/** The import prints a separate message for each rejected input line, up to this many messages. */
+/** The maximum number of rejected lines that are reported individually. */
 const SHOWN_MAX = 20
-/**
- * After the first `SHOWN_MAX` rejected lines, the rest are only counted, grouped by reason. This is the maximum number
- * of distinct reasons to list.
- */
+/** Any further rejected lines are summarized by reason. The summary lists at most this many reasons. */
 const REASONS_MAX = 10
 
 /**

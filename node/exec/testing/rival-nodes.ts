@@ -16,7 +16,7 @@ export interface Delivery {
 interface Decree {
   readonly slot: number
   readonly body: Uint8Array
-  /** Whether the decree has been chosen in the ballot in which it was proposed. The proposer may not know yet. */
+  /** Whether a majority has accepted this proposal. The proposer may not know yet. */
   decided: boolean
 }
 
@@ -27,7 +27,7 @@ interface Rival {
   /** Whether the node believes that it is the leader. */
   leads: boolean
   isEstablished: boolean
-  /** The latest slot for which the node has learned that its own proposal was chosen. */
+  /** The last slot that this node proposed and knows to be chosen. */
   heard: number
   /** The decree that the node has in flight. */
   flight: Decree | null
@@ -100,14 +100,16 @@ export class RivalNodes {
   }
 
   /**
-   * Elects `node` and brings its state up to date. `ghost` is an index into the decrees that were proposed but never
-   * chosen. The new leader recovers the decree at that index, if there is one.
+   * Makes `node` the leader and brings its state up to date.
+   *
+   * A new leader may find a decree that an earlier leader proposed but never got chosen. `ghost` selects that decree,
+   * as an index into `#unchosen`. If the index is out of range, the leader finds none.
    */
   elect(node: number, ghost: number): void {
     const rival = this.#rival(node)
     if (rival.leads) this.depose(node)
     this.#leader = node
-    // Re-propose the recovered decree, or the last chosen decree if none was recovered.
+    // A new leader starts by re-proposing the latest decree that it found, even if that decree is already chosen.
     const met = this.#unchosen[ghost] ?? this.#last()
     rival.flight = met === null ? null : { slot: met.slot, body: met.body, decided: false }
     const slot = met?.slot ?? 1
@@ -175,7 +177,7 @@ export class RivalNodes {
   merge(node: number, count: number): void {
     const rival = this.#rival(node)
     const { view, executor } = rival
-    // A leader must not merge beyond the last slot for which it has learned that its own proposal was chosen.
+    // A leader merges only the slots that it knows to be chosen. A follower may merge any chosen slot.
     this.#mergeThrough(rival, Math.min(view.applied + count, rival.leads ? rival.heard : this.chosen.length))
     executor.merged(view.applied)
   }
@@ -189,7 +191,7 @@ export class RivalNodes {
     rival.executor.roundStarted(this.#round)
   }
 
-  /** Makes a majority acknowledge all of the newest leader's confirmation rounds. */
+  /** Makes a majority confirm that the newest leader still leads. The leader finds out in `hearRounds`. */
   passRounds(): void {
     for (const round of this.rivals[this.#leader]?.rounds ?? []) round.passed = true
   }

@@ -71,8 +71,8 @@ export class TestNode {
   }
 
   /**
-   * Merges the decrees into the store, and sets the `complete` mark. If `isSnapshot` is true, the watches do not see
-   * the decrees, as if the changes had arrived in a snapshot.
+   * Merges the decrees into the store, and records all slots up to `complete` as merged. `isSnapshot` hides the decrees
+   * from the watches, as if the changes had arrived in a snapshot.
    */
   merge(
     decrees: readonly { readonly slot: number; readonly body: Uint8Array }[],
@@ -96,7 +96,10 @@ export class TestNode {
     if (this.watches.isActive) this.watches.merged(isSnapshot ? [] : decrees)
   }
 
-  /** Gives the node a decree without merging it. Use this for a slot whose changes already arrived in a snapshot. */
+  /**
+   * Makes a decree available without merging it. After a snapshot, watches cannot start until the node has the decree
+   * for the snapshot's last slot.
+   */
   learn({ slot, body }: { readonly slot: number; readonly body: Uint8Array }): void {
     this.#bodies.set(slot, body)
   }
@@ -167,7 +170,7 @@ export class TestClient {
     return this
   }
 
-  /** Acknowledges the pending responses, so that more can be sent. */
+  /** Marks the responses received so far as read, so that the node can send more. */
   readOnce(): void {
     for (const written of this.#unread.splice(0)) written()
   }

@@ -12,7 +12,7 @@ export interface Entry {
   readonly floor: Floor
 }
 
-/** Whether the program's reported reads are enough to reproduce its writes exactly. */
+/** Whether the response lists every value that the program read. The checker needs them all to reproduce the writes. */
 export function isCertain({ reach, operation }: Entry): boolean {
   return reach.isTold && operation.answer.reads !== undefined
 }
@@ -27,15 +27,17 @@ export interface Group {
   /** Programs that definitely wrote nothing. */
   readonly readers: readonly Entry[]
   /**
-   * The first and last revisions in the gap between the previous group and this one. These revisions have no known
-   * writer, so a program whose outcome is unknown may have committed at any of them. If `writers` is empty, the gap
-   * also includes this group's revision.
+   * The range of free revisions since the previous group. A revision is free if it has no known writer, so a program
+   * with an unknown outcome may have committed there.
+   *
+   * For example, if the previous group is at revision 4 and this one is at 7, then 5 and 6 are free. If `writers` is
+   * empty, so is 7.
    */
   readonly firstFree: number
   readonly lastFree: number
 }
 
-/** Whether the gap before this group contains at least one revision with no known writer. See `Group.firstFree`. */
+/** Whether any revision since the previous group has no known writer. */
 export function hasFreeRevision({ firstFree, lastFree }: Group): boolean {
   return firstFree <= lastFree
 }
