@@ -21,7 +21,7 @@ import { pageOf, type Run } from './report.ts'
  * like long-running processes.
  */
 const UNDELAYED_WARM_UP_MS = 6_000
-/** How long the benchmark waits for the servers to choose the leader's region before it starts measuring, in ms. */
+/** The time allowed for the servers to move the leader to the best region before measuring starts, in ms. */
 const PLACEMENT_MS_MAX = 25_000
 const CALL_MS_MAX = 10_000
 /**

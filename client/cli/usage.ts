@@ -36,7 +36,7 @@ export function exitWithUsage(error: unknown): Promise<never> {
   const { message, status } = error
   const output = status === 0 ? process.stdout : process.stderr
   return new Promise(() => {
-    // If writing the help text fails, do not exit here. `exitOnOutputError` reports that failure.
+    // If the help text cannot be written, do not exit with status 0. `exitOnOutputError` handles that failure.
     output.write(`${message}\n`, (failure) => {
       if (!failure || status !== 0) process.exit(status)
     })

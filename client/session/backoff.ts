@@ -54,7 +54,7 @@ export class Backoff {
     call.pause = undefined
   }
 
-  /** Resets the backoff after a final response from a server. */
+  /** Resets the backoff once a request has reached the leader. */
   succeeded(): void {
     this.#failuresInARow = 0
   }

@@ -8,10 +8,9 @@ afterEach(closeAll)
 
 const isProgram = ({ request }: ReceivedRequest) => request.kind?.$case === 'program' && !isGreeting(request)
 /**
- * A program that writes. If a call to it gets no response, the outcome is unknown.
+ * A program that writes, so its outcome is unknown if no response arrives.
  *
- * A client's first write has sequence number 3, because the client first runs the `GREETING` program and opens a
- * session.
+ * A client's first write is request 3. Request 1 finds the leader, and request 2 opens the session.
  */
 const WRITE = 'put "k" get "k" + 1; return "done";'
 
@@ -120,7 +119,7 @@ describe('the outcome of a call that got no response', () => {
     const { requestId = '' } = await failure(first.run(WRITE, {}, { timeoutMs: 50 }))
     await first.close()
     const server = await serve((met) => {
-      // Opens a different session from the one that the call used.
+      // Put the second client in a different session from the first.
       if (met.request.kind?.$case === 'open') met.reply({ $case: 'opened', value: { session: SESSION + 1 } })
       else met.reply(store.execute(met))
     })
@@ -166,8 +165,8 @@ describe('the outcome of a call that got no response', () => {
     const db = await join(server)
     const calls = Array.from({ length: LIMITS.doubtsMax + 500 }, () => failure(db.run(WRITE, {}, { timeoutMs: 200 })))
     await Promise.all(calls)
-    // The client tracks at most `doubtsMax` unknown outcomes, so it has dropped the oldest 500 calls. Its next request
-    // acknowledges those calls, which lets the cluster discard their results.
+    // We exceeded the limit by 500 calls, so the client has given up on the oldest 500. Its next request should
+    // acknowledge them, so that the cluster can discard their results.
     await failure(db.run(WRITE, {}, { timeoutMs: 200 }))
     await vi.waitFor(() => expect(server.frames.at(-1)?.acked).toBeGreaterThanOrEqual(502), { timeout: 10_000 })
   })

@@ -20,7 +20,8 @@ export interface Outgoing {
 /** The callbacks through which a stream reports to its owner. */
 export interface StreamOwner {
   /**
-   * Returns the sequence number below which all of the session's requests have settled. Called for each outgoing frame.
+   * The client is done with all of the session's requests below the returned number. Every outgoing frame reports this
+   * number to the server.
    */
   acked(session: number): number
   /** The server has accepted the stream, so it is a Decree node of a compatible version. */
@@ -43,7 +44,7 @@ export interface StreamOwner {
 export class Stream {
   readonly address: string
   readonly channel: Channel
-  /** Whether the server's greeting said that the server forwards requests to the leader. */
+  /** Whether the server has announced that it forwards requests to the leader. */
   passesOn: boolean
   /** When to stop asking the server to forward requests to the leader, on the `performance.now()` clock. */
   #forwardUntilMs = Number.NEGATIVE_INFINITY
@@ -66,15 +67,13 @@ export class Stream {
   #arrived = 0
   #waiting: Outgoing[] = []
   /**
-   * Whether a proxy has ever rejected a stream as too large. The proxy limits the total bytes on a stream, so the
-   * rejection does not reveal whether any single request is too large. To find out, each later stream sends its first
-   * request alone and waits for the response. If the proxy rejects the stream again, that request must be the cause.
+   * Whether a proxy has ever closed a stream for carrying too many bytes.
+   *
+   * The cause could be one huge request or many small ones. To find out, each new stream sends its first request alone
+   * and waits for the response. If the proxy closes that stream too, the request is too large.
    */
   #isSizeLimited = false
-  /**
-   * While the client is testing whether a request fits a proxy's size limit, this is that request's sequence number. No
-   * other requests are sent until the response arrives. See `#isSizeLimited`.
-   */
+  /** The number of the request that was sent alone (see `#isSizeLimited`). All others wait for its response. */
   #soleRequest: number | undefined
 
   constructor(address: string, channel: Channel, owner: StreamOwner) {
@@ -136,8 +135,8 @@ export class Stream {
 
   send(outgoing: Outgoing): void {
     if (this.#waiting.push(outgoing) > 1) return
-    // Defer the write in order to batch requests. Applications often start new calls from promise callbacks. `nextTick`
-    // runs after those callbacks, so the new calls all go into one frame.
+    // Applications often start several calls from promise callbacks. Wait until those callbacks have run, so that the
+    // calls share one frame.
     const { soon = nextTick } = this.channel
     soon(() => this.#write())
   }
@@ -153,9 +152,8 @@ export class Stream {
   }
 
   #write(): void {
-    // Write nothing in two cases:
-    // - The queue is empty, because the stream closed after this write was scheduled.
-    // - We sent one request alone to see whether it fits a proxy's size limit, and are waiting for the response.
+    // The stream may have closed since this write was scheduled, which empties the queue. We also hold off while one
+    // request is probing a proxy's size limit (see `#isSizeLimited`).
     if (this.#waiting.length === 0 || this.#soleRequest !== undefined) return
     const fresh = this.#line === undefined
     const line = this.#line ?? this.#open()
@@ -165,9 +163,8 @@ export class Stream {
       this.#waiting = waiting.splice(1)
       this.#soleRequest = waiting[0]?.request.number
     }
-    // Report request sizes to the liveness check, which allows extra time for large uploads. Only programs can be
-    // large, so report 0 for other requests. In particular, a request for an earlier call's outcome is small, even
-    // though its `bytes` field holds the size of that call.
+    // A large request takes time to upload, so the liveness check needs its size. Count only programs. Other requests
+    // are always small, and their `bytes` can mislead: a query about an earlier call inherits that call's size.
     for (const { request, bytes } of waiting) this.#liveness?.sent(request.kind?.$case === 'program' ? bytes : 0)
     const passOn = performance.now() < this.#forwardUntilMs
     splitIntoFrames(waiting).forEach((frame, index) => {
@@ -237,7 +234,7 @@ export class Stream {
     this.#brokeAtMs = performance.now()
     this.lastError = ending.error
     if (ending.fatal) this.passesOn = false
-    // Drop the unwritten requests. The owner handles them as if they had been written and lost.
+    // Drop the unsent requests. `onStreamError` treats them like requests that were lost in transit.
     this.#waiting = []
     const oversized = ending.isTooLarge ? this.#soleRequest : undefined
     this.#soleRequest = undefined

@@ -118,10 +118,10 @@ export class BuiltinCall {
   }
 
   /**
-   * Builds the error for an argument of the wrong type. `expected` describes the valid types, as in `a string or list`.
+   * Builds the error for an argument of the wrong type. `expected` describes the valid types, e.g. `a string or list`.
    *
-   * If the argument is null, the message suggests `instead` as a fallback. For example, passing `{}` produces the
-   * advice "write a ?? {}".
+   * `instead` is a default value such as `{}`. If the argument is null, the message suggests supplying that default
+   * with `??`.
    */
   wrongType(parameter: string, expected: string, value: Value, instead?: string): TokenError {
     const advice = value === null && instead !== undefined ? `; write a ?? ${instead} where a may be absent` : ''

@@ -30,8 +30,8 @@ export function compileAssignment(assignment: Assignment, scope: Scope): (frame:
     if (apply === null) return right
     frame.step(at)
     const result = apply(old, right, at, frame.spend)
-    // Check for concatenation with null. Outside modules, a null old value is exempt, because `+=` on an unset variable
-    // is the usual way to start building a string.
+    // Concatenating with null is usually a mistake. But `s += "x"` on an unset variable is a common way to start a
+    // string, so only strict code (a module) rejects it.
     if (old !== null || frame.isStrict) checkNullConcatenation(old, right, result, frame, at)
     return result
   }

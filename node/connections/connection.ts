@@ -11,11 +11,8 @@ import { LIMITS } from '../shared/limits.ts'
 const SILENT_MS_MAX = 60_000
 
 /**
- * The rate limit for stream resets. A client that exceeds it is asked to reconnect.
- *
- * Node.js has its own limit (a burst of 1,000 resets plus 33 per second) and closes any connection that exceeds it. We
- * allow only half as many resets because our count can be too low: we cannot see a reset that arrives after the
- * response was sent.
+ * Node.js closes a connection whose client resets too many streams (a burst of 1,000, plus 33 per second). We ask the
+ * client to reconnect at half that limit. The margin covers resets that arrive after the response, which we cannot see.
  */
 const RESETS_MAX = 500
 const RESETS_PER_MS = 0.016
@@ -68,9 +65,8 @@ export class Connection {
   }
 
   /**
-   * Sends a keepalive if the connection has received data but sent nothing since the last check. On a slow link, the
-   * client's pings queue up behind its large messages and go unanswered. Without the keepalive, the client would
-   * consider this node dead.
+   * On a slow link, a client's pings can get stuck behind its own large upload. It then gets no replies and considers
+   * this node dead. So send a keepalive if we have received data but sent none since the last check.
    */
   sendKeepaliveIfNeeded(): void {
     const { bytesRead, bytesWritten } = this.socket
@@ -89,9 +85,10 @@ export class Connection {
   }
 
   /**
-   * Counts stream resets, and must be invoked whenever a gRPC call finishes. If a client resets too many streams,
-   * Node.js closes the connection and all pending calls fail. This method sends GOAWAY before that happens, so that the
-   * client moves to a new connection.
+   * Call this whenever a gRPC call finishes.
+   *
+   * If a client resets too many streams, Node.js closes the connection and all pending calls fail. So we count the
+   * resets, and ask the client to reconnect before that happens.
    */
   onCallFinished(stream: ServerHttp2Stream): void {
     if (!wasReset(stream) || this.#hasSentGoAway) return
@@ -108,10 +105,7 @@ export class Connection {
   }
 }
 
-/**
- * Whether the client has reset the call. A call that exceeded its deadline also counts as reset, because the client
- * reaches the deadline at the same time as the server and cancels the call.
- */
+/** Whether the client has reset the call. Clients cancel a call at its deadline, so a timeout counts as a reset too. */
 function wasReset({ rstCode, sentHeaders, sentTrailers }: ServerHttp2Stream): boolean {
   if (rstCode !== constants.NGHTTP2_NO_ERROR) return true
   const code = sentTrailers?.['grpc-status'] ?? sentHeaders?.['grpc-status']

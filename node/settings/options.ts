@@ -86,8 +86,8 @@ type CamelCase<Name extends string> = Name extends `${infer Word}-${infer Rest}`
   : Name
 
 /**
- * `--exit-with-stdin` lets a parent process stop the server by closing the server's standard input. `SettingOptions`
- * omits this setting, because an application can stop an embedded server directly.
+ * The only setting that has no option. It lets a parent process stop the server, but an application can stop an
+ * embedded server directly.
  */
 const COMMAND_ONLY_SETTING = 'exit-with-stdin' satisfies SettingName
 

@@ -17,14 +17,14 @@ export interface DurableStoreOptions extends RecorderOptions {
   /** Whether `close` writes a checkpoint, so that there is no log to replay at the next startup. Default true. */
   readonly checkpointsOnClose: boolean
   /**
-   * Called with null when the open store notices that its files have been deleted. The store then tries to rewrite the
-   * files. Each time an attempt fails, this callback is called again with the error. After a successful rewrite, the
-   * store fails with a RewrittenError and must be reopened.
+   * Someone may delete the store's files while they are open. The store can still read them, so it copies the data to
+   * new files. It then fails with a RewrittenError and must be reopened.
    *
-   * If this callback is omitted, the store does not check for deletion.
+   * This callback receives null when the deletion is detected, and an error each time the copy fails. Without the
+   * callback, the store does not check for deletion.
    */
   readonly onDeleted: (failure: unknown) => void
-  /** Delay between attempts to rewrite deleted files, in ms. Default 10 s. */
+  /** How long to wait before retrying a failed copy of deleted files (see `onDeleted`), in ms. Default 10 s. */
   readonly saveAgainMs: number
   /** Generates the 16-byte id of a new store. */
   readonly newStoreId: () => Uint8Array
@@ -93,7 +93,7 @@ export class DurableStore {
   readonly #options: Partial<DurableStoreOptions>
   #isDeleted = false
   #saving: Promise<boolean> | null = null
-  /** Retry callbacks for table writes that failed after the store's files were deleted. */
+  /** Failed table writes that are waiting to be retried. See `#tolerateFailure`. */
   readonly #pendingRetries: (() => void)[] = []
   /** Callbacks that cancel scheduled retries. */
   readonly #retryTimers = new Set<() => void>()
@@ -147,7 +147,10 @@ export class DurableStore {
     return this.#hasFailed ? this.#terminalError : null
   }
 
-  /** Whether writes are so slow that reads should not wait for them. */
+  /**
+   * Whether the storage is slow to write. Reads normally wait for all pending writes, but on slow storage they wait
+   * only for the writes that they saw.
+   */
   get isSlow(): boolean {
     return this.#storage.isSlow?.() ?? false
   }
@@ -217,10 +220,7 @@ export class DurableStore {
     return this.#closing
   }
 
-  /**
-   * Handles a storage failure by rejecting the writes in progress and all later writes. However, if a write failed
-   * after the store's files were deleted, the store keeps running so that it can save its data.
-   */
+  /** Handles a storage failure by rejecting all pending and future writes. See `#tolerateFailure` for the exception. */
   fail(thrown: unknown, again?: RetryWrite): void {
     if (again !== undefined && this.#tolerateFailure(thrown, again)) return
     const error = writeError(this.#place, thrown)
@@ -233,15 +233,17 @@ export class DurableStore {
   }
 
   /**
-   * Returns whether the store can keep running after a failed write. This is allowed only if the store's files were
-   * deleted, because the store must then stay open to save its data. Failed table writes are retried. Failed log writes
-   * are ignored, because saving the data does not need the log.
+   * Returns whether the store should keep running after a failed write.
+   *
+   * A failure is normally fatal. But if the files were deleted, only this process can still read them, and stopping
+   * would lose the data. We must first copy the tables to new files, so we retry failed table writes. The copy does not
+   * need the log, so we ignore failed log writes.
    */
   #tolerateFailure(thrown: unknown, again: RetryWrite): boolean {
     if (this.#detectDeletion()) void this.#saveUntilDone()
     if (!this.#isDeleted) return false
     if (again === null) return true
-    // Do not retry while the store is closing, because `close` must not wait for disk space to become available.
+    // If the disk is full, the retries could continue forever. Do not make `close` wait for them.
     if (this.#closing !== null) return false
     if (this.#pendingRetries.length === 0) {
       this.#options.onDeleted?.(thrown)
@@ -254,8 +256,8 @@ export class DurableStore {
   }
 
   /**
-   * Checks whether the store's files have been deleted, and returns true only the first time that it finds them gone.
-   * From then on, no write is durable until the files have been rewritten.
+   * Returns true the first time that it finds the store's files deleted. From then on, writes no longer become durable
+   * through the log.
    */
   #detectDeletion(): boolean {
     const { onDeleted } = this.#options
@@ -269,8 +271,8 @@ export class DurableStore {
   }
 
   /**
-   * Keeps trying to rewrite the deleted files until an attempt succeeds. The new files may lack the latest writes, just
-   * as after a crash. That is safe, because those writes were never acknowledged as durable.
+   * Copies the data from the deleted but still open files to new ones, and retries until it succeeds. The copy may miss
+   * the latest writes. That is safe, because they were never reported as durable.
    */
   async #saveUntilDone(): Promise<void> {
     if (this.#closing !== null || this.#hasFailed) return
@@ -379,8 +381,8 @@ export class DurableStore {
 }
 
 /**
- * Wraps an error in a WriteError. A StoreError means that a read failed before the write began. Its message is
- * therefore kept unchanged, rather than reworded as a write failure.
+ * Wraps an error in a WriteError. A write may need to read first, and a failed read throws a StoreError. We keep that
+ * error's message, because "a write failed" would be misleading.
  */
 function writeError(place: string, thrown: unknown): WriteError {
   if (thrown instanceof WriteError) return thrown

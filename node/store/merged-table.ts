@@ -30,12 +30,11 @@ export interface RowKind<T> {
 type TableDisk = Pick<Tables, 'place' | 'get' | 'scan' | 'scanBack' | 'count'>
 
 /**
- * A table that is built by merging the chosen decrees. The store has one for entries and one for sessions.
+ * A table that is built by merging the chosen decrees. The store has one for entries and one for sessions. Changes stay
+ * in memory until a checkpoint writes them to disk, and reads see both.
  *
- * The table combines three sources:
- * - The live rows on disk.
- * - The in-memory changes since the last checkpoint.
- * - The tombstones from slots above `Marks.floor`. Tombstones are needed only for merging.
+ * A deleted row leaves a tombstone, so that merging an older write cannot bring the row back. The tombstone is kept
+ * until no member needs it (see `collect`).
  */
 export class MergedTable<T extends { readonly slot: number }> {
   readonly #tables: TableDisk
@@ -44,15 +43,14 @@ export class MergedTable<T extends { readonly slot: number }> {
   readonly #overlay: Overlay<T>
   /** Tombstones created since the latest checkpoint began, roughly in slot order. */
   #dead = new Fifo<{ readonly slot: number; readonly key: string }>()
-  /** The tombstone count at the start of the running checkpoint, or null if no checkpoint is running. */
+  /** While a checkpoint runs, `dead` uses this count of tombstones, taken when the checkpoint began. Otherwise null. */
   #deadBefore: number | null = null
   /** Number of live rows. */
   living: number
   #floor: number
   /**
-   * The slot up to which all changes are on disk (the stored value of `Marks.complete`). Some later changes may be on
-   * disk too. Crash recovery replays the decrees after this slot, so it does not need tombstones from this slot or
-   * earlier.
+   * All changes up to this slot are on disk, and some later ones may be too. Crash recovery replays the later decrees,
+   * so tombstones from later slots must stay on disk.
    */
   storedThrough: number
   /** The value that `storedThrough` will have once the running checkpoint completes. */
@@ -130,8 +128,8 @@ export class MergedTable<T extends { readonly slot: number }> {
   }
 
   /**
-   * Like `scan`, but covers all keys starting at `from` and yields only a part of each row. To extract that part, it
-   * calls `ofRow` for a row in memory and `ofBytes` for an encoded row on disk.
+   * Like `scan`, but extracts only what the caller needs from each row, e.g. a timestamp. `ofRow` extracts it from a
+   * row in memory, and `ofBytes` from an encoded row on disk.
    */
   protected scanParts<R>(from: string, ofRow: (row: T) => R, ofBytes: (bytes: Uint8Array) => R) {
     const living = this.#overlay.living('', from)
@@ -202,7 +200,7 @@ export class MergedTable<T extends { readonly slot: number }> {
     }
   }
 
-  /** Looks up a key that has no live row on disk. Returns its latest row or tombstone in encoded form. */
+  /** Like `encodedRow`, for a key that is known to have no live row on disk. */
   unstored(key: string): Uint8Array | undefined {
     const held = this.#overlay.get(key)
     return held === undefined ? this.#tombstones.get(key) : this.#kind.encode(held)
@@ -217,19 +215,19 @@ export class MergedTable<T extends { readonly slot: number }> {
   *#unchanged(rows: Iterable<Row>): Iterable<Keyed<Uint8Array>> {
     for (const row of rows) {
       const name = textOf(row.key)
-      // Skip rows that have a newer version in memory. Reading their values would needlessly verify their checksums.
+      // Reading `row.value` verifies a checksum, so avoid it for rows that have a newer version in memory.
       if (this.#overlay.get(name) === undefined) yield [name, row.value]
     }
   }
 
   /**
-   * Deletes the local rows that are missing from another node's full snapshot. Only the given key range is affected,
-   * and `rows` holds the snapshot's rows in that range.
+   * Deletes the local rows in a key range that are missing from another node's full snapshot. `rows` is the snapshot's
+   * content for that range.
    *
-   * A tombstone in `rows` counts as a missing row, even if the local row has a higher slot. This differs from a normal
-   * merge, because a snapshot's tombstone can carry an earlier slot than the actual deletion:
-   * - The sender may have dropped a newer tombstone for the key.
-   * - The sender may have created the tombstone with this method, which reuses the deleted row's slot.
+   * A tombstone in the snapshot may look older than the deletion really was, so we ignore its slot and treat the row as
+   * missing. This can happen in two ways:
+   * - The sender dropped a newer tombstone for the same key.
+   * - The sender created the tombstone with this method, which reuses the deleted row's slot.
    */
   dropAbsent({ behind: after, through, upTo }: KeyRange, rows: readonly Keyed<T>[]): void {
     const slots = new Map(rows.flatMap(([key, row]) => (this.#kind.isDead(row) ? [] : [[key, row.slot]])))
@@ -242,8 +240,8 @@ export class MergedTable<T extends { readonly slot: number }> {
   }
 
   /**
-   * The store adds this number to `changes` when it decides whether a checkpoint is due. The number grows with the
-   * deleted rows that are still on disk, because those rows slow down scans until a checkpoint removes them.
+   * Deleted rows slow down scans until a checkpoint removes them from disk. To trigger that checkpoint sooner, the
+   * store acts as if this many extra rows had changed.
    */
   get urgency(): number {
     const isSweepDue = this.#tombstones.isWorthSweeping(Math.min(this.#floor, this.storedThrough))
@@ -266,8 +264,8 @@ export class MergedTable<T extends { readonly slot: number }> {
 
   *#changesOf(rows: Frozen<T>['inOrder'], floor: number): FrozenRows['changes'] {
     const { table, encode, isDead } = this.#kind
-    // Drop tombstones only up to the floor that was in effect when the checkpoint began. The floor may have risen since
-    // then, but a crash could reset it to the old value, and the store would then need the newer tombstones again.
+    // `collect` may declare more tombstones obsolete while this checkpoint runs, but a crash could undo that. So use
+    // the `floor` from the start of the checkpoint, not the current `#floor`.
     const sweepable = Math.min(floor, this.storedThrough)
     for (const { key, value, isStored } of rows) {
       const isLiving = !isDead(value)
@@ -296,17 +294,16 @@ export class MergedTable<T extends { readonly slot: number }> {
 }
 
 /**
- * Each obsolete tombstone on disk counts as this many changed rows toward the checkpoint threshold. With the default
- * threshold, 10,000 such tombstones trigger a checkpoint.
+ * Only a checkpoint can remove unneeded tombstones from disk. Each counts as this many changed rows, so by default
+ * 10,000 of them trigger a checkpoint.
  */
 const SWEEP_WEIGHT = 10
 
 /**
- * Makes deletions trigger a checkpoint sooner than other changes. Normally, a changed row counts as 1 toward the
- * checkpoint threshold. A row that is deleted but still on disk counts as `1 + DELETED_ROW_WEIGHT`.
+ * Scans have to skip deleted rows until a checkpoint removes them from disk. So each one counts as this many extra
+ * changed rows, and by default 10,000 of them trigger a checkpoint.
  *
- * With the default threshold, 10,000 deleted rows trigger a checkpoint. Removing them takes about 20 ms, roughly as
- * long as a single scan takes to skip them.
+ * Removing that many takes about 20 ms, roughly what a single scan spends skipping them.
  */
 const DELETED_ROW_WEIGHT = 9
 

@@ -14,7 +14,7 @@ describeStores('the disk usage of a store', (subject) => {
     await subject.reopen()
     const { usedBytes, fileBytes } = await subject.store.measure(true)
     expect(usedBytes).toBeGreaterThan(2_000_000)
-    // The upper bound is generous because the store holds the latest decrees (in `journal`) as well as the entries.
+    // Leave plenty of room: the store also keeps recent decrees, which contain the same values again.
     expect(usedBytes).toBeLessThan(10_000_000)
     // Skip this check for the in-memory store, which has no files.
     if (fileBytes > 0) expect(fileBytes).toBeGreaterThan(2_000_000)
@@ -26,8 +26,8 @@ describeStores('the disk usage of a store', (subject) => {
     await subject.store.write([merge(1, { entries: put('x'.repeat(50_000)) }), marks(1)])
     const full = await subject.store.measure(true)
     expect(full.usedBytes).toBeGreaterThan(5_000_000)
-    // Deleting the entries frees almost all the space. The `journal` table holds no copy of the values, because the
-    // decree that wrote them was too large to retain.
+    // The store keeps copies of recent decrees, but the one above was too large to keep. So deleting the entries frees
+    // almost all the space.
     await subject.store.write([merge(2, { entries: put(null) }), marks(2, 2)])
     const empty = await subject.store.measure(true)
     expect(empty.usedBytes).toBeLessThan(500_000)

@@ -146,8 +146,8 @@ export class Witness {
   }
 
   /**
-   * Records the coverage events for an incoming message. Call this before `engine` receives the message, and pass the
-   * engine's own `view` and `options`.
+   * Records which of the situations in `WITNESSES` and `RARE_WITNESSES` an incoming message exercises. Call this before
+   * `engine` receives the message. `view` and `options` must belong to that engine.
    */
   delivered(engine: Engine, view: ReadView, { from, to, body }: Message, options: Partial<CoreOptions>): void {
     const state = engine.core?.state
@@ -201,10 +201,10 @@ function hasMember({ members }: Config, node: NodeId): boolean {
 }
 
 /**
- * Whether the snapshot chunk contains a tombstone with the same key and slot as a live row in `view`.
+ * Whether the snapshot chunk has a tombstone with the same key and slot as a live row in `view`.
  *
- * A tombstone normally has a later slot than the row that it deletes. The slots match only if the deletion was inferred
- * from the row's absence in a full snapshot, because such a tombstone reuses the row's slot.
+ * This is rare, because a deletion comes after the write. But a node may learn of a deletion only because the row is
+ * missing from a full snapshot. It does not know the deletion's slot, so it reuses the row's.
  */
 function hidesLiveRow(chunk: Uint8Array, view: ReadView): boolean {
   const { entries, sessions } = decodeChunk(chunk)
@@ -214,15 +214,13 @@ function hidesLiveRow(chunk: Uint8Array, view: ReadView): boolean {
   )
 }
 
-/**
- * A member counts as silent if the leader has not heard from it for more than this many ticks. The threshold does not
- * depend on the run's heartbeat interval.
- */
+/** A member counts as silent after this many ticks without a message, whatever the run's heartbeat interval. */
 const SILENT_TICKS = 10
 
 /**
- * Returns the reason why a leader rotation is overdue, or null if no member is delaying the rotation:
- * - `returned`: a member has started responding again after a suspected failure.
+ * A leader postpones rotation while a member looks unstable. Returns the reason for the delay, or null if there is
+ * none:
+ * - `returned`: a member has come back after a suspected failure.
  * - `silent`: a member has stopped responding.
  */
 function rotationDelayReason({ phase, tick }: State, rotateTicks: number): 'returned' | 'silent' | null {

@@ -54,8 +54,9 @@ export function addWatchRoute(app: Api, sessions: SessionPool, { limits }: HttpC
       const watching = watches.begin(prefix, { after: start, showsFirst: true, signal, previous })
       try {
         const first = watching.next()
-        // Wait briefly for the first batch, so that a rejected watch gets an HTTP error response. Rejections arrive
-        // immediately. If nothing arrives, for example because there is no leader, open the event stream anyway.
+        // Once the event stream is open, we can no longer send an HTTP error status. So wait briefly in case the watch
+        // is rejected, which happens right away. If nothing arrives, e.g. because there is no leader, open the stream
+        // anyway.
         await within(limits.watchOpenMs, first)
         // Prevent an unhandled rejection if the client disconnects before `first` is awaited.
         first.catch(() => undefined)

@@ -54,11 +54,10 @@ export class SessionPool {
   readonly #timer: NodeJS.Timeout
 
   /**
-   * `callNode` makes in-process calls to the local node, which is `servers[0]`. If `callNode` is null, the pool reaches
-   * all servers over the network.
+   * `callNode` makes in-process calls to the local node, `servers[0]`. If it is null, all calls use the network.
    *
-   * `isEtcd` marks calls as coming from the etcd port (see `ThreadCall`). A network call cannot carry this flag, so an
-   * etcd pool sends all requests and watches to the local node. That node forwards requests to the leader.
+   * Set `isEtcd` for the etcd frontend, whose programs have higher limits and may use leases. Only in-process calls can
+   * claim those privileges. An etcd pool therefore talks only to the local node, which forwards requests to the leader.
    */
   constructor(
     { servers, tls }: Pick<ServingOptions, 'servers' | 'tls'>,
@@ -115,8 +114,8 @@ export class SessionPool {
   }
 
   /**
-   * Returns the server addresses and credentials for administrative calls with `token`, which is empty if the client
-   * sent no token. Throws a `DecreeError` if the token is invalid.
+   * Returns the server addresses and credentials for administrative calls. Pass an empty `token` if the client sent
+   * none. Throws a `DecreeError` if the token is invalid.
    */
   async accessOf(token: string): Promise<ClusterAccess> {
     await this.admission.check(token)

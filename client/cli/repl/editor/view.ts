@@ -72,8 +72,8 @@ export class View {
 
   #erase(): void {
     if (this.#drawn === undefined) return
-    // Move up to the first visible row. Recompute the layout to find it, because the terminal may have been resized
-    // since the last draw, which rewraps the lines.
+    // Move up to the first visible row. A resize may have rewrapped the lines since the last draw, so recompute the
+    // layout.
     moveCursor(this.#output, 0, Math.min(0, this.#top - this.#layOut(this.#drawn).cursor.row))
     // Start erasing at the second column. If erasing starts at the top-left cell, some terminals copy the screen to the
     // scrollback buffer. The next output overwrites the skipped cell.
