@@ -68,9 +68,9 @@ function isExternal(id, importer = '') {
 }
 
 /**
- * Defines three chunks for the modules that `import 'decree'` always loads. By default, the bundler would split those
- * modules into dozens of chunks, according to which entry points use them. The lang/ directory gets its own chunk
- * because the parser's worker thread needs nothing else.
+ * By default, the bundler would scatter the modules behind `import 'decree'` over dozens of chunks. This groups them
+ * into three: the `require` shim, lang/, and the rest. lang/ is separate because the parser's worker thread needs
+ * nothing else.
  * @param {BuildOptions} options
  */
 async function libraryChunks(options) {

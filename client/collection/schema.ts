@@ -15,8 +15,10 @@ export interface Schema<T = unknown> {
   }
   /**
    * Converts an application value to its stored form, reversing `validate`. Schemas from zod and ArkType provide this
-   * method. Without this method, the collection calls `validate` on writes as well as reads, so `validate` must be
-   * idempotent.
+   * method.
+   *
+   * Without it, each value passes through `validate` twice: once when written and again when read. The second pass must
+   * not change the value.
    */
   encode?(value: never): unknown
   /** The asynchronous version of `encode`. It takes precedence if both are present. */
@@ -46,8 +48,8 @@ export async function encodeWithSchema<T>(schema: Schema<T>, key: string, value:
 }
 
 /**
- * Returns the schema's encoder, if any. ArkType's `encode` property is a getter that returns another schema. The getter
- * throws if the type has no inverse, or if no codecs are loaded.
+ * Returns the schema's encoder, if any. In ArkType, the encoder is itself a schema, and merely reading `encode` can
+ * throw. That happens if the type has no inverse or no codecs are loaded.
  */
 function encoderOf(schema: Schema): Schema['encode'] {
   try {

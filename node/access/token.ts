@@ -40,16 +40,18 @@ export interface TokenGuard extends Guard {
   /** Whether the token has write access to at least one key. */
   readonly canWrite: boolean
   /**
-   * Whether requests with this token may store session records, which are needed for writing. True if the token has at
-   * least one `write` or `call` grant. Even a grant for a read-only program counts, because a later version of the
-   * program might write.
+   * Whether the cluster stores this holder's sessions. Only writers need stored sessions, so this requires a `write` or
+   * `call` grant. Any `call` grant counts, because a read-only program may later be changed to write.
    */
   readonly mayRecord: boolean
   /** Whether the holder may call a stored program such as `bank.transfer`. */
   mayCall(name: string): boolean
   /** The serialized rights, for equality comparison. */
   readonly rights: string
-  /** A more permissive guard for the programs that manage etcd leases. Set only for clients of the etcd API. */
+  /**
+   * The guard for etcd's Lease service, which also needs to scan and write lease keys. Set only for clients of the etcd
+   * API.
+   */
   readonly forLeases?: Guard
 }
 

@@ -178,8 +178,8 @@ const PROBES: Readonly<Record<Traffic, number>> = { liveness: 0xffffffff, bulk: 
 class Endpoint {
   readonly messages: Uint8Array[] = []
   /**
-   * The number that each message started with when it arrived. By comparing these numbers with `messages`, a test can
-   * detect that the network modified a buffer after delivering it.
+   * Each message's number, copied on arrival. If the network later overwrites a delivered buffer, `messages` will no
+   * longer match these numbers.
    */
   readonly numbers: number[] = []
   readonly unreachable: string[] = []
@@ -215,7 +215,7 @@ class Endpoint {
     }
   }
 
-  /** Sends probes until both liveness and bulk traffic reach `other`. Until then, the network may drop messages. */
+  /** A network may drop messages while it connects. Sends probes until one of each traffic class reaches `other`. */
   async reach(other: Endpoint): Promise<void> {
     other.#probed.clear()
     for (const traffic of ['liveness', 'bulk'] as const) {

@@ -10,9 +10,10 @@ import type { NodeId } from './types.ts'
 const IDLE_TICKS = 100
 
 /**
- * Computes the slot up to which tombstones may be dropped (`State.collectable`). The leader sends this slot to its
- * followers. Any value would be safe, because a node can always catch up from a whole snapshot. Tombstones are kept
- * only so that slightly lagging nodes can avoid that expensive transfer.
+ * Computes the slot up to which tombstones may be dropped. The leader sends this slot to its followers.
+ *
+ * A lagging node needs tombstones to catch up incrementally. Without them it must fetch a full snapshot, so dropping
+ * them too early is expensive but safe.
  */
 export function updateCollectable(step: Step, phase: Leading): number {
   const { state, options } = step
@@ -20,9 +21,8 @@ export function updateCollectable(step: Step, phase: Leading): number {
   for (const [id, follower] of phase.followers) {
     const since = awaySince(state, options, id, follower)
     if (since !== null) state.absentSince.set(id, since)
-    // Keep all tombstones until every member is known to support tombstone removal. A member on an older version would
-    // fetch an incremental snapshot even after tombstones were dropped, and would miss deletions. If
-    // `state.collectable` is above 0, all members have already passed this check.
+    // Older versions assume that tombstones are never dropped, and would miss deletions when catching up. So drop none
+    // until every member is known to be new enough. Once dropping has begun, there is no need to check again.
     if (state.collectable === 0 && !state.collectors.has(id)) {
       collectable = 0
       continue
@@ -36,8 +36,10 @@ export function updateCollectable(step: Step, phase: Leading): number {
 }
 
 /**
- * Lets an idle node drop more tombstones by periodically raising its floor, the slot up to which tombstones may be
- * dropped. A busy node does not need this, because it raises the floor whenever it persists its progress.
+ * Keeps tombstone removal going on an idle node.
+ *
+ * A node may drop tombstones only up to a slot called its floor. It normally raises the floor when it persists its
+ * progress. An idle node makes no progress, so it raises the floor on a timer instead.
  */
 export function tickCollecting(step: Step): void {
   const { state } = step
@@ -48,18 +50,15 @@ export function tickCollecting(step: Step): void {
 /** Describes a member that is holding back tombstone removal, because it may still need the tombstones to catch up. */
 export interface CollectingDelay {
   readonly member: NodeId
-  /**
-   * The reason for the delay. `outdated` means that the member runs a version that does not support tombstone removal,
-   * so all tombstones must be kept until it is upgraded.
-   */
+  /** Why tombstones are being kept for this member. An `outdated` member runs a version that needs all of them. */
   readonly why: 'away' | 'behind' | 'outdated'
   /** Number of slots that the member is missing; null if it has not reported its progress yet. */
   readonly slots: number | null
   /** How long the member has been unreachable, in ticks; null if it is reachable. */
   readonly awayTicks: number | null
   /**
-   * The maximum time until the other members stop keeping tombstones for this member, in ticks. Null if there is no
-   * time limit, in which case they wait until this member returns or catches up.
+   * Ticks left until the cluster gives up waiting for this member and drops the tombstones anyway. Null if it will wait
+   * indefinitely.
    */
   readonly leftTicks: number | null
 }
@@ -93,7 +92,7 @@ function delayCausedBy(
   const since = awaySince(state, options, id, follower)
   if (since !== null) {
     const awayTicks = state.tick - since
-    // The absent member may run an old version that needs all tombstones, so there is no time limit on waiting for it.
+    // We do not know this member's version. It may be an old one that needs every tombstone, so wait indefinitely.
     if (isUnknown) return { member: id, why: 'away', slots, awayTicks, leftTicks: null }
     const leftTicks = options.absentTicks - awayTicks
     return leftTicks < 0 ? null : { member: id, why: 'away', slots, awayTicks, leftTicks }

@@ -15,12 +15,12 @@ type ForwardCall = ServerDuplexStream<Buffer, Buffer>
 const REDIRECT: Response = { type: 'redirect', leader: null, proposed: false }
 
 /**
- * Serves requests forwarded by other nodes. Call this before the server is bound. `handler` must not forward requests
- * itself, because that could create loops.
+ * Serves requests forwarded by other nodes. Call this before the server is bound. `handler` must not forward them
+ * again, or they could loop.
  *
- * A forwarded request can carry a member's Paxos promise, which helps to confirm that this node is still the leader.
- * With TLS, the promise counts only if the sender's certificate is valid for that member's address. `memberAt` returns
- * the address for a member id. Without TLS, pass null for `memberAt`.
+ * The sender can attach its promised ballot to show that it follows no newer leader. The leader counts this like a
+ * heartbeat acknowledgement, so it must come from a real member. We therefore check the sender's certificate against
+ * the member's address, which `memberAt` looks up. Without TLS, pass null to skip the check.
  *
  * After `close`, new requests are rejected, and each stream closes after its last response.
  */

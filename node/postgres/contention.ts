@@ -1,14 +1,16 @@
 /**
- * Bounds on the number of batches that run under an exclusive lock after a conflict. The number starts at the minimum
- * and grows with repeated conflicts.
+ * After a conflict, the next few batches of transactions take the exclusive lock. These constants bound how many.
+ * Repeated conflicts push the number towards the maximum.
  */
 const LOCKED_BATCHES_MIN = 8
 const LOCKED_BATCHES_MAX = 512
 
 /**
- * Decides whether a batch should take the exclusive lock on its first attempt. Batches that hold the lock run one at a
- * time, across all servers. A conflict forces a batch to run again, so waiting for the lock is cheaper while conflicts
- * are frequent. Periodically, a batch tries running without the lock again.
+ * Decides whether a batch of transactions should take the exclusive lock up front.
+ *
+ * Batches on different servers can conflict, and the loser must run again. When that happens often, it is cheaper to
+ * run them one at a time under the lock. Every so often, a batch skips the lock to see whether the conflicts have
+ * stopped.
  */
 export class Contention {
   #span = LOCKED_BATCHES_MIN / 2

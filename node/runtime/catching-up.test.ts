@@ -102,10 +102,7 @@ const randomEvent = fc.oneof(
  */
 const initialSources = fc.tuple(fc.record({ complete: slot, floor: slot }), fc.record({ complete: slot, floor: slot }))
 
-/**
- * Builds the patch for each slot's decree. A patch halfway through the list ends session `s1`, and no later patch uses
- * that session.
- */
+/** Builds one patch per slot. Session `s1` ends halfway through and is never used again. */
 function patches(slots: typeof history extends fc.Arbitrary<infer T> ? T : never): PatchParts[] {
   return slots.map(({ entries, l1, s1 }, index) => ({
     entries: Object.fromEntries(Object.entries(entries).map(([key, isPut]) => [key, isPut ? `v${index + 1}` : null])),
@@ -189,9 +186,8 @@ test('a lagging member converges despite dropped tombstones, late decrees and cr
 test('a deleted key stays deleted if an earlier decree arrives after its tombstone may be dropped', async () => {
   const member = new Member(C)
   await member.start()
-  // Simulate a member that was offline for so long that the leader no longer waits for it before dropping tombstones.
-  // This member has applied nothing, but the others have applied slots 1 and 2. The heartbeat therefore allows the
-  // tombstones of both slots to be dropped.
+  // The leader eventually stops keeping tombstones for an offline member. Simulate that member's return: it has applied
+  // nothing, yet the heartbeat already lets it drop tombstones up to slot 2.
   await member.receive(A, { type: 'heartbeat', ballot: { counter: 1, node: A }, chosen: 2, round: 1, collectable: 2 })
   await member.receive(A, { type: 'chosen', slot: 2, decree: decree(2, { entries: { a: null } }, CONFIG) })
   expect(member.store.view.get('a')).toBeUndefined()

@@ -7,8 +7,8 @@ import type { Log } from '../runtime/node.ts'
 const NOTIFY_MS_MAX = 10_000
 
 /**
- * Waits for `serves`, and then tells systemd that the node is ready. Does nothing unless systemd expects the
- * notification (`Type=notify`). Uses `systemd-notify`, because Node.js cannot write to systemd's socket.
+ * Notifies systemd once the node is serving requests. Does nothing unless the unit has `Type=notify`. Node.js cannot
+ * write to systemd's socket, so we run `systemd-notify`.
  */
 export async function notifyReady(serves: Promise<void>, log: Log): Promise<void> {
   if (!process.env.NOTIFY_SOCKET) return

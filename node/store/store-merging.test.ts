@@ -33,8 +33,8 @@ describeStores('a store', (subject) => {
       await subject.store.write([gone, { type: 'marks', complete: 1, from: 3, applied: 3, floor: 0 }])
       // This read forces the pending patches to be merged.
       expect(subject.store.view.get('a')).toBeUndefined()
-      // Merge the missing decree of slot 2. In the same write, `marks(3, 3)` declares all slots up to 3 merged and
-      // allows their tombstones to be dropped.
+      // Slot 2 arrives late, in the same write that allows slot 3's tombstones to be dropped. If the store dropped them
+      // first, slot 2 would bring the deleted rows back.
       await subject.store.write([merge(2, { entries: { a: 'late' }, sessions: { s2: {} } }), marks(3, 3)])
       if (isReopened) await subject.reopen()
       expect(subject.store.view.get('a')).toBeUndefined()

@@ -420,8 +420,8 @@ class Layout {
 
   #get({ type, key }: Get): Get {
     const at = this.#emit(type)
-    // Parenthesize a key variable named `after`, `limit` or `ttl`. Otherwise `expires limit`, for example, would parse
-    // as a variable named `expires` followed by a clause keyword.
+    // `expires limit` would parse as the variable `expires` followed by a `limit` clause, so print `expires (limit)`.
+    // The same goes for `after` and `ttl`.
     const isClause = type === 'expires' && key.type === 'variable' && ['after', 'limit', 'ttl'].includes(key.name)
     return { type, key: isClause ? this.#parenthesized(key) : this.#key(key), at }
   }
@@ -438,9 +438,10 @@ class Layout {
   }
 
   /**
-   * Prints an optional scan clause. Two kinds of operand need parentheses:
-   * - A nested scan would otherwise consume the outer scan's remaining clauses.
-   * - A variable named `expires` would otherwise parse as an operator, with the next clause's keyword as its operand.
+   * Prints an optional scan clause.
+   *
+   * Some operands need parentheses to keep them from swallowing the next clause. A nested scan would take that clause
+   * as its own. A variable named `expires` would parse as an operator applied to the clause's keyword.
    */
   #clause(word: string, node: Expression | null): Expression | null {
     if (node === null) return null

@@ -5,8 +5,8 @@ import { RedisServer } from '../support/redis-server.ts'
 import { Relay } from '../support/relay.ts'
 import { waitFor } from '../support/wait.ts'
 
-// Tests whether a node trusts its data in Redis in two situations: after Redis restarts without its append-only file,
-// and after a write with an unknown outcome.
+// Tests how a node reacts when Redis may have lost writes. Either Redis restarted without its append-only file, or the
+// node never learned the outcome of a write.
 
 const ROLLBACK_MESSAGE = 'Redis reverted to older data while a node was using it.'
 const put = (store: Store, slot: number) => store.write([merge(slot, { entries: { [`k${slot}`]: 'x' } })])

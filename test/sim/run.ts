@@ -45,7 +45,7 @@ const CALM_MS_MAX = 90_000
 const RESTORE_SHARE = 0.15
 /** The fraction of runs in which clients need access tokens. */
 const TENANTS_SHARE = 0.25
-/** The probability that a run deploys and calls a module. Applies only to runs that do not simulate tenants. */
+/** Of the runs without access tokens, the fraction that deploy and call a module. */
 const MODULES_SHARE = 0.25
 
 /**
@@ -95,8 +95,8 @@ class Run {
     this.#workloads = WORKLOADS.filter(() => this.#random.chance(0.5)).map((make) => make())
     if (this.#workloads.length === 0) this.#workloads = [this.#random.pick(WORKLOADS)()]
     if (bounds.ownedMax === 1 && random.stream('owner deletion').chance(0.3)) {
-      // Give the `owners` workload half of all calls. The aim is for a call to arrive while an owner's keys are only
-      // partly deleted, which is otherwise rare.
+      // Deleting a key and all the keys that it owns can take several decrees. Calls rarely arrive in the middle of
+      // such a deletion, so make that more likely by drawing half of all calls from the `owners` workload.
       this.#workloads = [...this.#workloads.slice(0, 1), ownersWorkload()]
     }
     this.#clients = Array.from(
@@ -131,8 +131,7 @@ class Run {
     for (const machine of machines) schedule.after(this.#random.between(0, 300), () => machine.start())
     const setup = this.#workloads.flatMap((workload) => workload.setup)
     const begin = (): void => {
-      // Do not start the tenants and module callers any earlier. They write data, and a restore can begin only on an
-      // empty store.
+      // A restore needs an empty store. These clients write data, so they must not start before the restore does.
       this.#tenants?.begin()
       this.#moduleCallers?.begin()
       this.#runSequentially(setup, () => {
@@ -178,8 +177,8 @@ class Run {
 
   #nextCall(): WorkloadCall {
     const workload = this.#random.pick(this.#workloads)
-    // Mix in extra reads to expose bugs in which a deposed leader returns stale data. A read-heavy load helps, because
-    // such a leader can answer a read immediately if it has no write in flight.
+    // A deposed leader is most likely to serve a stale read when it has no write in flight. Mix in extra reads to
+    // provoke that bug.
     return this.#random.chance(this.#swarm.readShare) ? this.#random.pick(workload.final) : workload.next(this.#random)
   }
 
@@ -222,7 +221,7 @@ class Run {
       }
       this.#processes += 1
       this.#controlClient.run(noting, `c0.${this.#processes}`, (isKnown) => {
-        // The session expired, so the outcome is unknown. These calls are safe to retry.
+        // The session expired before we learned the outcome. The call is safe to repeat, so retry it.
         if (!isKnown) return next(index)
         if (seen.length <= index)
           throw new Failure('client', `a setup or verification call was not executed: ${call.program}`)
@@ -314,8 +313,8 @@ class Run {
     const { config } = truth
     if (config === null || !truth.isFormedEverywhere || !truth.areMembersSettled) return []
     const members = machines.filter(({ identity }) => config.members.some(({ id }) => id === identity))
-    // Count a member as lost if its files were deleted. A fault that is already scheduled may kill the member before it
-    // saves its data.
+    // A running member can recreate its deleted files, but a pending fault may kill it first. To be safe, count such a
+    // member as lost.
     const lost = truth.lostMembers.length + members.filter(({ disk }) => disk.isDeleted).length
     const spare = Math.floor((config.members.length - 1) / 2) - lost
     return members.slice(0, Math.max(0, spare))
@@ -393,10 +392,7 @@ class Run {
   }
 }
 
-/**
- * Whether the cluster has converged. Every remaining node must be a member, and must have durably merged all chosen
- * slots.
- */
+/** Whether all removed nodes have left, and every member has durably applied all chosen decrees. */
 function hasConverged(machines: readonly Machine[], truth: Truth): boolean {
   if (!truth.areMembersSettled) return false
   const present = remainingMachines(machines, truth)
@@ -407,9 +403,10 @@ function hasConverged(machines: readonly Machine[], truth: Truth): boolean {
 }
 
 /**
- * Returns the machines that are still part of the cluster. A node that was removed while it was down may never learn of
- * its removal, for example because it knows no current member. Such a node keeps requesting votes forever, and is
- * excluded from the result.
+ * Returns the machines that have not yet left the cluster.
+ *
+ * A node that was removed while it was down may never find out, e.g. because it knows no current member. It would
+ * request votes forever, so we treat it as having left.
  */
 function remainingMachines(machines: readonly Machine[], truth: Truth): readonly Machine[] {
   const { config } = truth

@@ -67,8 +67,8 @@ const BLOCK = 'blocked = append(blocked, next);'
 
 const PLAIN = forEachUnchanged(put())
 /**
- * The program that writes entries with expiry times. Batches without expiry times use a separate program, so that they
- * also work on older servers that lack `ttl`.
+ * The program for batches that contain expiring entries. Older servers do not support `ttl`, so we use this program
+ * only when necessary.
  */
 const EXPIRING = forEachUnchanged(`
   end = $ends[next];
@@ -117,8 +117,8 @@ export async function writeOwned(request: Request, writes: readonly Write[], che
     if (!(error instanceof DecreeError) || error.outcome !== 'none') throw error
     const isForbidden = error.code === 'not_allowed'
     const hasOneOwner = writes.every(({ owner }) => owner === writes[0]?.owner)
-    // Detect a storage engine or node that does not support owners. It rejects the program as a whole, so the error has
-    // no source position. An error caused by a single statement would have one.
+    // A server without support for owners rejects the whole program rather than one statement. We recognize that error
+    // by its missing source position.
     const { position } = error.cause instanceof DecreeError ? error.cause : error
     const isUnsupported = position === undefined && ['invalid_argument', 'version_mismatch'].includes(error.code)
     if ((isForbidden && hasOneOwner) || isUnsupported) return { written: 0, blocked: writes }

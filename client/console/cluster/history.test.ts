@@ -5,9 +5,7 @@ import type { Top, TopNode } from './top.ts'
 const RATES = { committed: 0, aborted: 0, p50Ms: null, p99Ms: null }
 const HELD = { diskMs: null, usedBytes: null, memoryBytes: null, clients: 0 }
 
-/**
- * Builds a sample from node states, keyed by address. A numeric state means a follower that lags by that many slots.
- */
+/** Builds a cluster status. In `{ a: 'leader', b: 3 }`, node `b` is a follower that is 3 slots behind. */
 function topOf(nodes: Readonly<Record<string, 'leader' | 'lost' | number>>): Top {
   const list = Object.entries(nodes).map(([address, state]): TopNode => {
     if (state === 'lost') return { address, reached: false, why: 'connection refused' }

@@ -70,8 +70,8 @@ function leftmostOperation(node: Expression): Operation | undefined {
 }
 
 /**
- * Detects a map or list used as a condition. For example, `if coupon ?? false` is reported if the program also reads
- * `coupon.percent`, which shows that `coupon` is a map.
+ * Detects `if coupon ?? false` where `coupon` is a map or list. A condition must be a bool, so the author needs `coupon
+ * != null`. We infer the type from other uses, such as `coupon.percent`.
  */
 function truthiness(condition: Expression | null, operator: '==' | '!=', context: Context): void {
   if (condition?.type !== 'logic' || condition.operator !== '??') return
@@ -114,9 +114,7 @@ function constantComparison({ left, operator, right, at }: Comparison, { scope, 
   })
 }
 
-/**
- * Detects a lost remainder when one int literal is divided by another. For example, `price * (90 / 100)` is always 0.
- */
+/** Detects accidental integer division of two literals. For example, `price * (90 / 100)` is always 0. */
 function integerDivision({ first, terms: [next] }: Product, context: Context): void {
   if (next?.operator !== '/' || first.type !== 'literal' || next.operand.type !== 'literal') return
   const { slot } = next.operand

@@ -47,8 +47,7 @@ describe('a store whose files are deleted while it is open', () => {
     const store = await openLmdbStore(directory)
     expect(await hashOf(store)).toBe(hash)
     expect(store.restored).toMatchObject({ identity: IDENTITY, marks: { applied: 1 } })
-    // The promise for ballot 8 was written too late to be acknowledged, so it may or may not have survived, just as
-    // after a crash.
+    // The store never acknowledged the promise for ballot 8, so it is allowed to lose that write.
     expect([promise(7).ballot, promise(8).ballot]).toContainEqual(store.restored.promised)
     // Check that the write-ahead log still accepts writes.
     await store.write([merge(2, { entries: { b: 'B' } }), marks(2)])

@@ -24,7 +24,7 @@ const REPLICA_MESSAGE = 'It comes from a replica, which may lack writes that wer
 const STALE_SNAPSHOT_MESSAGE =
   'Redis was started without its append-only file, and may lack writes that were confirmed.'
 
-/** The fields of `decree:head`; empty if there is no data. */
+/** The store's metadata, such as its owner and format, from the Redis hash `decree:head`. Empty for a new store. */
 export type Head = ReadonlyMap<string, string>
 
 /**
@@ -48,11 +48,9 @@ export async function takeOver(connection: Connection, instance: Instance): Prom
     `${REDIS_FORMAT}`,
   )
   if (taken !== 1) throw lockedBy(place, 'another node')
-  // Check for other nodes again, because the previous owner may have reconnected in the meantime. That node will not
-  // notice the takeover until its next periodic ownership check.
+  // The previous owner may have reconnected since our first check. Give it time to notice the takeover and disconnect.
   await waitForExclusiveUse(connection, TAKEOVER_WAIT_MS_MAX)
-  // Read `decree:head` again, because our copy may be stale. If the previous owner was only frozen, it may have resumed
-  // writing just before we took over.
+  // The previous owner may have woken up and written just before we took over, so read the metadata again.
   return headOf(connection)
 }
 
@@ -65,8 +63,8 @@ export async function resumeOwnership(connection: Connection, instance: Instance
 }
 
 /**
- * Marks the data as unusable if Redis was restarted with its append-only file disabled. In that case Redis has loaded
- * its latest snapshot, which may be stale. Enabling the append-only file later would only persist the stale data.
+ * Marks the data as unusable if Redis was restarted with its append-only file disabled. Redis then loads its last
+ * snapshot, which may be missing recent writes. Turning the file back on does not recover them.
  */
 export async function invalidateIfStale(connection: Connection, { info, settings }: Instance): Promise<void> {
   if (settings.get('appendonly') === 'yes' || info.get('role') !== 'master') return

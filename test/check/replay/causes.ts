@@ -5,10 +5,10 @@ import type { Mismatch, Sequence } from './sequence.ts'
 /** The possible causes of a mismatch between a replayed result and the reported result. */
 export interface Causes {
   /**
-   * Where to try inserting a program whose outcome is unknown. For each suspect key, the map lists the replay positions
-   * at which a write could correct the key's value, most promising first.
+   * For each key that may have the wrong value, the positions in the replay where a write may be missing. The checker
+   * tries inserting unknown-outcome programs there, in the listed order.
    *
-   * Null if the cause could not be narrowed down. Every position before the mismatch is then a candidate.
+   * Null if the write could be missing anywhere before the mismatch.
    */
   readonly places: ReadonlyMap<string, readonly number[]> | null
   /** The unknown-outcome programs that are already in the replay sequence and may have caused the mismatch. */
@@ -16,14 +16,14 @@ export interface Causes {
 }
 
 /**
- * Finds the possible causes of a replay mismatch by tracing each key back to its last writer.
+ * Finds the guesses that may have caused a replay mismatch.
  *
- * Some programs have an unknown outcome, so the checker has to guess whether and where to insert them into the replay.
- * By contrast, if a committed program reported everything that it read, we know exactly what it wrote. So if a key has
- * the wrong value after such a write, a guess must be wrong in one of two ways:
+ * If a program's outcome is unknown, the checker must guess whether and where it belongs in the replay. A bad guess
+ * leaves some key with the wrong value. Either a write is missing, or an inserted program ran at the wrong position or
+ * on the wrong state.
  *
- * - A program overwrote the key, but is missing from that point in the replay.
- * - A program is in the replay, but wrote the wrong value because it ran at the wrong position or on the wrong state.
+ * We trace each such key back to its last known write, and suspect the guesses made since then. A write is known if its
+ * program committed and reported all of its reads.
  */
 export function causesOf(mismatch: Mismatch, sequence: Sequence): Causes {
   return new CauseTracer(sequence).trace(mismatch)
@@ -33,7 +33,7 @@ class CauseTracer {
   readonly #sequence: Sequence
   readonly #places = new Map<string, Set<number>>()
   readonly #placed = new Set<Entry>()
-  /** The keys whose last writer we still have to find. Each search goes backward from `groups[at]`. */
+  /** The keys that remain to be traced back to their last write. `at` is the replay position to start from. */
   readonly #waiting: { readonly key: string; readonly at: number }[] = []
   readonly #known = new Map<string, number>()
   #isEveryKeySuspect = false
@@ -43,8 +43,8 @@ class CauseTracer {
   }
 
   trace({ at, entry, keys, settled }: Mismatch): Causes {
-    // Suspect any unknown-outcome program that was inserted directly before the mismatch. Each revision has only one
-    // writer, so the inserted program may have taken a revision that belongs to a committed program.
+    // Only one program can write at each revision. If we inserted a program just before the mismatch, it may be
+    // occupying a committed program's revision.
     for (const placed of this.#sequence.placed[at] ?? []) this.#placed.add(placed)
     const looked = keys ?? entry.reach.keys
     const rival = this.#sequence.writers[at]
@@ -60,8 +60,8 @@ class CauseTracer {
     }
     const all = this.#sequence.placed.flat()
     if (this.#isEveryKeySuspect) return { places: null, placed: new Set(all) }
-    // Also suspect every inserted program that uses a traced key, wherever in the replay the program was inserted.
-    // Moving such a program might fix the mismatch.
+    // We may also have inserted the right program in the wrong place. So suspect every inserted program that uses one
+    // of the suspect keys.
     for (const placed of all) {
       for (const key of this.#known.keys()) if (mayAccess(placed.reach, key)) this.#placed.add(placed)
     }
@@ -76,7 +76,7 @@ class CauseTracer {
     this.#waiting.push({ key, at })
   }
 
-  /** Marks every key that `entry` uses as a possible cause. */
+  /** Treats every key that a program uses as possibly wrong, and queues it for tracing. */
   #suspectKeysOf(entry: Entry, at: number): void {
     if (entry.reach.keys === null) this.#isEveryKeySuspect = true
     else for (const key of entry.reach.keys) this.#enqueue(key, at)
@@ -86,7 +86,7 @@ class CauseTracer {
     const { groups, placed, wrote } = this.#sequence
     const recent: number[] = []
     const earlier: number[] = []
-    // Whether the backward search has reached a committed program that read the key's expected value.
+    // Becomes true when we reach the last committed program that may have used the key.
     let isFound = false
     for (let at = last; at >= 0; at -= 1) {
       const group = groups[at]
@@ -106,9 +106,9 @@ class CauseTracer {
     }
     const places = this.#places.get(key) ?? new Set()
     this.#places.set(key, places)
-    // First try the positions after the key's last correct read (`recent`), then those before that read (`earlier`).
-    // Within each list, start with the position closest to the read. This order leaves the most positions available for
-    // other programs.
+    // The key looked correct to the last committed program that used it, so the missing write probably came later. Try
+    // those positions first. In both directions, work outward from that program, to leave the most room for other
+    // insertions.
     for (const at of [...recent.reverse(), ...earlier]) places.add(at)
   }
 }
