@@ -17,10 +17,7 @@ afterEach(closeAll)
 
 const textOf = ({ kind }: ReceivedRequest['request']) => (kind?.$case === 'program' ? kind.value.text : '')
 
-/**
- * Simulates a server on which every stored program can write. A client may not declare such a program read-only, so the
- * server rejects every call that is marked `readonly`.
- */
+/** Simulates a server whose stored programs can all write, so it rejects every call marked `readonly`. */
 function withWriters(behave: Behaviour): Behaviour {
   return programs((met) =>
     textOf(met.request).startsWith('readonly ') ? met.reply(failed('protocol_error', 'it can write')) : behave(met),
@@ -100,7 +97,7 @@ test('batched changes are not retried if the outcome of their write is unknown',
   const write = failingRetry('syntax_error')
   const absent = committed({}, encodeValue(0, 'the revision'))
   const db = await join(await serve((met) => (textOf(met.request).startsWith('get') ? met.reply(absent) : write(met))))
-  // Start a change that writes nothing, so that the next two changes queue up behind it.
+  // The first call only keeps the key busy, so that the next two queue up and are sent as one batch.
   const first = db.change('k', () => null)
   const errors = await Promise.all([1, 2].map((value) => failure(db.change('k', () => value))))
   await first

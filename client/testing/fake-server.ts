@@ -48,14 +48,14 @@ export class FakeServer {
   behaveWatched: WatchBehaviour | undefined
   /** Whether the server announces that it forwards requests. */
   passesOn = false
-  /** Whether the server announces that clients may ask it to forward their requests. */
+  /** Whether the server offers to forward requests on demand. */
   canPassOn = false
   /** The member addresses that the server announces, if any. */
   members: readonly string[] = []
   /** Whether the server behaves like an older one, which needs a session for every program. */
   isOld = false
   status: StatusResponse | undefined
-  /** Whether the server responds to a status request that asks for a hash. */
+  /** If false, status requests that ask for a hash of the data fail. */
   canHash = true
   /** All status requests, in order. */
   readonly statusRequests: StatusRequest[] = []

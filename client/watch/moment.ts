@@ -7,9 +7,9 @@ import type { Connection } from '../session/connection.ts'
 import { type Feed, openFeed } from './feed.ts'
 import { BatchAssembler, type WholeBatch } from './parts.ts'
 
-/** The limit on a snapshot's estimated size, in bytes. Actual memory use is about four times the estimate. */
+/** The most data that `snapshotEntries` will collect, in estimated bytes. It takes about four times as much memory. */
 const BYTES_MAX = Math.min(256 * 2 ** 20, Math.floor(getHeapStatistics().heap_size_limit / 8))
-/** The longest allowed wait for the next entry, in ms. */
+/** A snapshot times out if no entry arrives for this many ms. */
 const SILENT_MS_MAX = 30_000
 
 /**
@@ -25,8 +25,8 @@ export async function snapshotEntries(
   const answer = await request({ text: '', parameters: [] })
   if (answer.$case !== 'committed') throw unexpectedResponse('an empty program')
   const feed = openFeed(session)
-  // The empty program returned the cluster's current revision. The node that serves the watch may lag behind, so retry
-  // until the snapshot is at least as new as that revision.
+  // The watch may be served by a lagging node. We ran an empty program above to learn the cluster's current revision,
+  // so retry until the snapshot has reached it.
   for (;;) {
     const { revision, changes } = await firstBatch(feed, prefix)
     if (revision < answer.value.revision) continue

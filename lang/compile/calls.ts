@@ -6,10 +6,7 @@ import type { Frame } from '../runtime/frame.ts'
 import type { Value } from '../value.ts'
 import type { Compile, Evaluate, Routine } from './evaluate.ts'
 
-/**
- * Programs in a module can call each other, so `abort` throws this error to exit all nested calls at once. The value
- * given to `abort` is stored in `frame.value`.
- */
+/** Thrown by `abort` to unwind nested calls between a module's programs. The abort value is in `frame.value`. */
 export const ABORTED = new Error('the program has aborted')
 
 /** Compiles a call to another program in the same module. */
@@ -34,9 +31,10 @@ export function compileRoutineCall({ args, at }: CallExpression, routine: Routin
 }
 
 /**
- * Checks an argument's type. Each call site remembers the arguments that it checked last, so that a loop does not check
- * the same list or map repeatedly. This cache cannot go stale, because a value is never mutated after being passed as
- * an argument. Later updates work on a copy.
+ * Checks an argument's type.
+ *
+ * A loop may pass the same large list or map on every iteration, so each call site caches its last check. Comparing by
+ * identity is safe: once a value has been passed as an argument, it is copied on write.
  */
 function checkArgument(value: Value, expectation: Expectation, frame: Frame): Value {
   if (typeof value !== 'object' || value === null) return conform(value, expectation, frame.spend)

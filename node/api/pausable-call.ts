@@ -1,9 +1,7 @@
 import { EventEmitter } from 'node:events'
 import { setImmediate } from '../../proto/util/timers.ts'
 
-/**
- * The server side of a call that does not use a socket. Frames from the client are buffered while the call is paused.
- */
+/** The server side of a call from within the same process. Buffers the client's frames while the call is paused. */
 export abstract class PausableCall extends EventEmitter {
   /** Frames that the client has sent and the server has not yet received. */
   readonly #frames: Buffer[] = []

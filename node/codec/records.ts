@@ -31,8 +31,8 @@ const CHANGE_FORMAT = 2
 // data from a peer or the disk.
 
 /**
- * Decodes a ballot. A missing ballot is an error, because even `NO_BALLOT` is encoded explicitly, with counter 0.
- * `what` names the ballot in error messages.
+ * Decodes a ballot, or throws if the field is missing. "No ballot" has its own encoding, with counter 0. `what` names
+ * the field in error messages.
  */
 export function decodeBallot(record: RecordBallot | undefined, what = 'ballot'): Ballot {
   if (record === undefined) throw new ProtocolError(`The ${what} is missing.`)
@@ -159,7 +159,7 @@ export function isSameDecree(a: Decree, b: Decree): boolean {
   return Buffer.compare(bytesOf(a), bytesOf(b)) === 0
 }
 
-/** Decodes an `accepted` record and combines it with `decree`, the decree stored for the record's slot. */
+/** Decodes the record of an accepted proposal. The decree is stored separately, so the caller supplies it. */
 export function decodeAccepted(record: Pick<RecordAccepted, 'ballot' | 'slot' | 'origin'>, decree: Decree): Accepted {
   const ballot = decodeBallot(record.ballot, 'ballot of the accepted decree')
   const origin = decodeBallot(record.origin, 'origin of the accepted decree')

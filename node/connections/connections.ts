@@ -15,12 +15,12 @@ import { detectProtocol } from './opening.ts'
 import { type ListenerTlsOptions, SecureListener, type Serve } from './secure-listener.ts'
 import { TaskQueue } from './task-queue.ts'
 
-/** The interval in ms at which the server checks whether each connection needs a keepalive and is still trusted. */
+/** How often the server sends any keepalives that are due, and closes TLS connections that it no longer trusts. */
 const ACTIVITY_CHECK_MS = 500
 
 /**
- * The methods that other nodes call. These calls are served immediately. Once the caller has proved that it is a node,
- * its connection no longer counts towards the client limit.
+ * The methods that other nodes call. They bypass the queue in which client calls wait. Once a caller has proved that it
+ * is a node, its connection no longer counts towards the client limit.
  */
 const PEER_METHODS: ReadonlySet<string> = new Set([PeerService.exchange.path, ForwardService.pass.path])
 
@@ -100,10 +100,7 @@ interface IncomingCall {
   readonly path: string
   serve(): void
   refuse(why: Status): void
-  /**
-   * Calls `accepted` when the service starts to respond. A rejection that consists only of a gRPC status does not count
-   * as a response.
-   */
+  /** Calls `accepted` when the service starts to respond, unless it rejects the call outright. */
   onAccepted(accepted: () => void): void
 }
 
@@ -125,7 +122,7 @@ function route(call: IncomingCall, tcpSocket: Socket, { admission, tasks, client
   tasks.run(call.serve)
 }
 
-/** Serves a connection without grpc-js. The connection stays in the `open` set until it closes. */
+/** Serves a connection with our own HTTP/2 code instead of grpc-js. Keeps it in `open` until it closes. */
 function serveDirect(
   server: NodeServer,
   socket: Socket,

@@ -25,9 +25,7 @@ const CALLS_MIN = 10
  * trip to the leader plus the leader's round trip to a majority.
  */
 export class Placement {
-  /**
-   * For each node, the total round-trip time that the recent calls would have had if they had been sent to that node.
-   */
+  /** For each node, the round-trip time between the caller and that node, summed over all recent calls. */
   #sums = new Map<NodeId, number>()
   #calls = 0
   #candidate: NodeId | null = null
@@ -74,8 +72,8 @@ export class Placement {
   }
 
   /**
-   * Discards the statistics. Call this while this node is a follower. A follower's statistics would be misleading,
-   * because they omit the clients that call the leader.
+   * Discards the statistics. Call this on followers: they do not hear from the leader's clients, so their numbers would
+   * be skewed.
    */
   reset(): void {
     this.#sums.clear()

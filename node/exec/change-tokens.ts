@@ -16,15 +16,15 @@ type Context = Omit<ChangeContext, 'shortage'>
  * change, and is read in full whenever a token is used for the first time.
  */
 const TOKENS_BYTES_MAX = 256 * 1024
-/** How long the client should wait before retrying if the updated token list does not fit into the next decree. */
+/** The retry delay that we suggest to the client when the current batch has no room for the token list. */
 const RETRY_DELAY_MS = 50
 
 /**
- * Lists, adds or revokes tokens. An addition or revocation applies to all requests executed afterwards. The response is
- * a committed result whose value is the current set of tokens, as encoded by `Tokens.encode`.
+ * Lists, adds or revokes tokens, and responds with the resulting token list (see `Tokens.encode`). A change applies to
+ * all requests executed afterwards.
  *
- * Requests are safe to repeat. Adding an existing token (same name and hash) succeeds and has no effect. Revoking an
- * already revoked token fails with `invalid_argument`.
+ * Repeating a request changes nothing. A repeated addition (same name and hash) succeeds, and a repeated revocation
+ * fails with `invalid_argument`.
  */
 export function changeTokens(
   term: Term,

@@ -14,8 +14,10 @@ const BUCKETS = [0.0001, 0.00025, 0.0005, 0.001, 0.0025, 0.005, 0.01, 0.025, 0.0
 export type Exporter = Awaited<ReturnType<typeof createExporter>>
 
 /**
- * Callbacks that record events as they happen. All durations are in ms. If a value can be read on demand, add it to the
- * node's status instead, where it costs nothing between scrapes.
+ * Callbacks that record events as they happen. All durations are in ms.
+ *
+ * Prefer deriving a new metric from the node's status. A callback runs on every event, whereas the status costs nothing
+ * between scrapes.
  */
 export type Measurements = Exporter['measurements']
 
@@ -100,12 +102,11 @@ export async function createExporter() {
   }
 }
 
-/** Replaces all values of a metric, so that removed members leave no stale series. */
+/** Replaces all samples of a metric. Old labels, such as a removed node's address, disappear. */
 function replaceSamples(target: Counter | Gauge, label: string | undefined, value: Value): void {
   target.reset()
   if (value === null) {
-    // The metric has no value, so it must not report one. `reset` merely sets an unlabelled gauge to 0, so remove the
-    // sample explicitly.
+    // `reset` leaves an unlabelled gauge at 0, which would look like a real measurement. Remove the sample.
     if (label === undefined) target.remove()
   } else if (typeof value === 'number') target.inc(value)
   else for (const [name, one] of value) target.inc({ [label ?? '']: name }, one)

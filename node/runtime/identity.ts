@@ -18,8 +18,8 @@ export function sha256(text: string): string {
 /**
  * Checks `--node-ips` against the membership stored in the data directory. `self` is this node's stored member record.
  *
- * If the flag contains an address that belongs to no member, the node logs a warning and uses the stored membership.
- * Throws an Error instead if the mismatch shows that the data belongs to another cluster.
+ * Throws an Error if the data appears to belong to another cluster. Otherwise the stored membership wins, and unknown
+ * addresses cause only a warning.
  */
 export function checkMembership(
   { members }: Config,

@@ -172,8 +172,8 @@ describe('a recorder', () => {
     const [records, checkpoints] = read(() => 'hot')
     expect(records).toBeLessThan(150)
     expect(checkpoints).toBeGreaterThan(5)
-    // If each record changes a different row, the recorder takes no early checkpoint. A checkpoint would save no work,
-    // because it would write as many rows as recovery would replay.
+    // Now write a different key each time. A checkpoint would have to write as many rows as recovery would replay, so
+    // there is nothing to gain from taking one.
     expect(read((slot) => `k${slot}`)).toEqual([1_000, 0])
   })
 

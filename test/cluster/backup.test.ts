@@ -101,7 +101,7 @@ class RecordedLoad {
     return [...entries]
       .sort(([a], [b]) => (a < b ? -1 : 1))
       .map(([key, { text, version, revision, created }]) => {
-        // For a key that has been written only once, `created` is stored as 0, because it would equal `revision`.
+        // The store records a key's creation revision only once the key is overwritten. Until then, the field is 0.
         const known = version === 0 ? 0 : created
         return { key, value: encodeValue(text, key), version, revision, expiresMs: 0, created: known, owner: '' }
       })
@@ -292,9 +292,8 @@ describe('client restore', () => {
   it('makes the cluster reject programs until it completes, and can be undone', () =>
     withCluster([], async (cluster, db) => {
       await beginRestore(cluster, file)
-      // Make the calls sequentially, starting with the write, so that both get the server's error message. If they ran
-      // concurrently, one call could still be waiting for a session when the other was rejected. The client would then
-      // fail the waiting call locally.
+      // We want the server's error for both calls, so make them one at a time, starting with the write. Otherwise one
+      // rejection could make the client fail the other call while it is still waiting for a session.
       const options = { timeoutMs: 500 }
       for (const call of [() => db.put('k', 1, options), () => db.get('key 000000001', options)]) {
         const why = `^no program can run until the restore of a backup is completed, 1000 of ${COUNT} entries are restored`

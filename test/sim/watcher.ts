@@ -29,17 +29,19 @@ interface Connection {
   arrivesAt: number
   heardAt: number
   /**
-   * Whether a batch has arrived on this connection. Before the first batch, the client must not treat a response's
-   * revision as a progress report.
+   * Whether a batch has arrived on this connection. Responses report the revision up to which all changes have been
+   * sent, but that applies to a watch only after its first batch.
    */
   hasBegun: boolean
   close: () => void
 }
 
 /**
- * A client that watches a prefix during fault injection, and reconnects to different nodes. It checks everything that
- * it receives against the chosen decrees. Each transaction must arrive complete, in order and exactly once. As an
- * exception, a node may skip ahead by sending the exact state at a later revision.
+ * A client that watches a prefix while faults are injected, moving from node to node. It checks what it receives
+ * against the chosen decrees.
+ *
+ * Each transaction must arrive whole, in order and exactly once. A node may also combine several transactions, as long
+ * as the client ends up with the correct state.
  */
 export class Watcher {
   readonly #name: string
@@ -52,8 +54,8 @@ export class Watcher {
   /** The revision that the client has caught up to, or null until the first batch arrives. */
   #revision: number | null = null
   /**
-   * The client's position in the expected history (`WatchTruth`). Each step in that history is normally one
-   * transaction.
+   * How many steps of the expected history the client has seen. A step is one transaction, or a whole decree if the
+   * decree cannot be split into transactions.
    */
   #steps = 0
   /** Buffers the parts of the current batch. A batch can span several responses. */
@@ -77,7 +79,7 @@ export class Watcher {
     this.#random = random
   }
 
-  /** Simulates a client that watched the backup's source cluster and now resumes on the restored cluster. */
+  /** Pretends that the client was watching another cluster, which was lost and is now being restored from a backup. */
   resumeFromLostCluster(revision: number): void {
     this.#isForeign = true
     this.#revision = revision
@@ -131,7 +133,8 @@ export class Watcher {
     this.#isResumed = this.#revision !== null
     this.#parts = []
     /**
-     * Runs `act` on the client after a network delay. `arrive` itself must not throw, because the node's code calls it.
+     * Runs `act` on the client after a network delay. A failed check in `act` therefore cannot throw into the sending
+     * node's code.
      */
     const arrive = (act: () => void): void => {
       connection.arrivesAt = Math.max(connection.arrivesAt, schedule.now + this.#random.between(0, 3))
@@ -210,7 +213,7 @@ export class Watcher {
     const { watches } = this.#world.truth
     const { revision, merged, reset } = batch
     if (this.#isForeign) {
-      // Ignore empty batches, which the new cluster sends before the backup has been restored.
+      // Until the backup is restored, the cluster has no entries and sends empty batches. Ignore them.
       if (!reset && parts.every(({ changes }) => changes.length === 0)) return
       if (!reset) this.#fail(`received changes at revision ${revision} without a reset after the restore`)
       this.#isForeign = false
@@ -223,8 +226,8 @@ export class Watcher {
     this.#recordCoverage(parts, before)
     this.#revision = revision
     const from = this.#steps
-    // A node sends the existing entries only in a reset batch. If a new watch starts without a reset, copy the initial
-    // entries from the expected state.
+    // A new watch may receive only future changes, without the existing entries. Later checks need those entries, so
+    // copy them from the expected state.
     const isBeginning = before === null && !reset
     if (isBeginning) {
       if (changes.length > 0) this.#fail('received changes from before the watch began')
@@ -264,10 +267,7 @@ export class Watcher {
     this.#steps = next + 1
   }
 
-  /**
-   * Checks that each change reports the correct previous value of its key. Assumes that `changes` belong to the
-   * transaction that the client has just received.
-   */
+  /** Checks the previous values reported with the transaction that has just arrived. */
   #checkPrevious(changes: readonly KeyChange[]): void {
     for (const { key, revision, previous } of changes) {
       if (previous === undefined) continue
@@ -296,9 +296,8 @@ export class Watcher {
       else witness.saw(last?.merged === true ? 'watch resumed with latest states' : 'watch resumed from memory')
     } else if (last?.merged === true && parts.length > 1) witness.saw('slow watch got latest states')
     if (parts.length > 1 && last?.merged === false && !last.reset) witness.saw('transaction sent to a watch in parts')
-    // When watches fall behind, the node combines the transactions that they missed into one shared batch. We can
-    // recognize such a batch because all of its parts have the same revision, even if new decrees are chosen while it
-    // is being sent.
+    // Record whether this run exercised catch-up for lagging watches. The node sends them their missed transactions as
+    // one shared batch. Its revision stays fixed across all parts, even while new decrees are chosen.
     const isFixed = parts.length > 1 && parts.every(({ merged, revision }) => merged && revision === last?.revision)
     const { watches } = this.#world.truth
     const steps = watches.countUpTo(last?.revision ?? 0)

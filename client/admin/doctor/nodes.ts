@@ -49,8 +49,8 @@ function missingDataFinding(address: string, view: View): FindingDraft {
 }
 
 /**
- * Reports a node with a TLS problem. The finding advises against a restart for two reasons: a node reloads its
- * certificate automatically, and it cannot start again if the certificate has expired.
+ * Reports a node with a TLS problem, and advises against restarting it. A running node picks up a new certificate by
+ * itself, whereas a stopped node cannot start with an expired one.
  */
 function tlsFailureFinding({ address, why }: NoStatus, since: string, effect: string): FindingDraft {
   return {

@@ -27,8 +27,8 @@ export interface ExportCommandOptions extends SharedOptions {
   /** The fields to export as separate columns. If undefined, one column holds the whole value. */
   readonly columns?: readonly string[]
   /**
-   * Disables formula quoting. By default, the export quotes any text that a spreadsheet would evaluate as a formula.
-   * Set this option if the file is not meant for a spreadsheet, because other software does not expect those quotes.
+   * A spreadsheet would evaluate text such as `=A1` as a formula, so the export normally quotes it. This option turns
+   * that off, for software that does not expect the quotes.
    */
   readonly plain?: boolean
 }

@@ -23,11 +23,10 @@ export function recordChange(key: string, change: Change): void {
 }
 
 /**
- * Undoes a change by restoring the value and expiry from `before`. Remembers the current entry, `now`, so that the undo
- * can itself be undone.
+ * Restores a key's value and expiry from `before`. If the key is no longer at `revision`, someone has changed it again,
+ * so this writes nothing and returns false.
  *
- * `revision` is the key's revision just after the change. If the key has been modified since then, this function writes
- * nothing and returns false.
+ * `now` is the current entry. We save it so that the undo can itself be undone.
  */
 async function undo(
   key: string,
@@ -61,7 +60,7 @@ export function UndoMessage({ name, change, entry, onDone }: UndoMessageProps) {
   const { problem, act } = useAction()
   const place = useRef<HTMLParagraphElement>(null)
   useEffect(() => {
-    // The button that was pressed is gone, so move the keyboard focus here.
+    // Saving or deleting can remove the focused button from the page. If so, move the focus to Undo.
     if (document.activeElement === document.body) place.current?.querySelector('button')?.focus()
   }, [])
   const { done, before, revision } = change

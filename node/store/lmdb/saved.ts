@@ -8,8 +8,8 @@ import { lockDirectory } from '../lock.ts'
 import { beginCopy, DATA_FILE, finishCopy, installCopy } from './compaction.ts'
 
 /**
- * A data file that this process recreated after the original was deleted. Until the store is reopened, the file does
- * not change, and its descriptor stays open so that the data survives a second deletion.
+ * A data file that this process recreated after the original was deleted. We hold it open in case it is deleted again.
+ * Nothing writes to it until the store is reopened.
  */
 interface SavedDataFile {
   readonly descriptor: number
@@ -25,10 +25,11 @@ const RETRY_DELAY_MS = 1_000
 const saved = new Map<string, SavedDataFile>()
 
 /**
- * Protects a recreated data file until the store is reopened. Call this as soon as the file is in `directory`.
+ * A running node recreates its files if they are deleted, but whatever deleted them may strike again. This function
+ * holds the new data file open until the store is reopened. An open file stays readable after deletion, so `openSaved`
+ * can copy it back.
  *
- * If a running node's files are deleted, the node recreates them, but whatever deleted them may do so again. This
- * function holds the new data file open. An open file stays readable after deletion, so `openSaved` can copy it back.
+ * Call this as soon as the file is in `directory`.
  */
 export function keepSaved(directory: string, segment: string, writeLog: () => Promise<void>): void {
   release(directory)
@@ -36,8 +37,8 @@ export function keepSaved(directory: string, segment: string, writeLog: () => Pr
 }
 
 /**
- * Opens a store by calling `open`. If the store's files have gone missing since `keepSaved` was called, restores them
- * and tries again. `failed` receives each error that forces a retry.
+ * Opens a store whose files may have been deleted a second time. If they were, restores them from the descriptor that
+ * `keepSaved` holds open. Retries while the files keep disappearing, and reports each error to `failed`.
  */
 export async function openSaved(
   directory: string,
@@ -57,7 +58,7 @@ export async function openSaved(
         release(directory)
         return store
       }
-      // The files were deleted just before they were opened, so the store started empty.
+      // The files vanished after our check, so `open` created an empty store. Restore them and try again.
       isReplaced = true
       await store.close()
     } catch (thrown) {

@@ -51,7 +51,7 @@ export function entriesOf(operations: readonly Operation[], programs: Programs):
   return { groups: groupsOf(byRevision), unknown, aborted, opaque }
 }
 
-/** Whether the operation may have written anything. Used for operations that cannot be replayed. */
+/** Conservatively judges whether an operation may have written anything, without replaying it. */
 export function mayHaveWritten({ program, ops }: Operation): boolean {
   return (
     program !== null || ops.some((op) => op[0] === 'append' || op[0] === 'w' || (op[0] === 'cas' && op[3] !== false))
@@ -83,8 +83,8 @@ function groupsOf(byRevision: ReadonlyMap<number, readonly Entry[]>): readonly G
       if (!entry.program.canWrite) readers.push(entry)
       else if (!isCertain(entry)) uncertain.push(entry)
       else if (writesOf(entry, viewFromReads(entry)).size > 0) writers.push(entry)
-      // Our rerun of the program wrote nothing, but that does not prove that the real run was read-only. The rerun sees
-      // only the keys that the program read, and the real run may have deleted some other key.
+      // The program may have deleted a key without reading it. That key is absent from the state that we rebuilt from
+      // its reads, so the deletion would not show up as a write.
       else uncertain.push(entry)
     }
     const group = { revision, writers, uncertain, readers, firstFree, lastFree: revision - Math.min(writers.length, 1) }
@@ -93,7 +93,7 @@ function groupsOf(byRevision: ReadonlyMap<number, readonly Entry[]>): readonly G
   })
 }
 
-/** Uses a program's reported reads to reconstruct the state that it saw. */
+/** Builds a view of the store that contains only the values that the program reported reading. */
 function viewFromReads({ operation }: Entry): ProgramView {
   const reads = operation.answer.reads ?? {}
   return {

@@ -35,7 +35,7 @@ export class Collection {
     return client.send('POST', this.path, this.#object({ name, labels: { updates: '0' } }))
   }
 
-  /** Increments the update counter. Fails with 409 if the stored object differs from `known`. */
+  /** Increments the object's `updates` label. Fails with 409 if the object has changed since `known` was read. */
   update(client: KubeClient, known: KubeObject): Promise<KubeObject> {
     const { name, resourceVersion } = known.metadata
     const labels = { updates: String(updatesOf(known) + 1) }

@@ -40,7 +40,7 @@ export async function startPostgres(version: string, callersMax: number): Promis
     // List only the two main processes. Their measured CPU time already includes their children, such as the
     // per-connection backends.
     processes: () => [primary, standby].map(({ pid }) => runningPid(pid)),
-    // PostgreSQL has no progress to report, because the harness measures progress in consensus log slots.
+    // Progress is measured in consensus log slots, which PostgreSQL does not have.
     progress: async () => null,
     stop: async () => {
       await Promise.all([primary.stop(), standby.stop()])
