@@ -66,8 +66,7 @@ export interface Line<Frame = ClientFrame> {
 /** The transport to one server, used for as long as the client is open. */
 export interface Channel {
   /**
-   * If true, the client assumes that the server forwards requests to the leader, even before the server has announced
-   * this. Default false.
+   * Whether to assume that the server forwards requests to the leader, without waiting for its greeting. Default false.
    */
   readonly passesOn?: boolean
   /**

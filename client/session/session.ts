@@ -124,8 +124,8 @@ export class Session implements StreamOwner {
   }
 
   /**
-   * Returns the outcome of a request that this session gave up on. Returns undefined unless the outcome is already
-   * known or a query for it is in progress. Works even after `close`.
+   * Looks up the outcome of a request that this session gave up on, without starting a new query. Returns undefined if
+   * the session is not tracking that request. Works even after `close`.
    */
   trackedOutcome({ session, number }: RequestName, options: CallOptions = {}): Promise<Conclusion> | undefined {
     return this.#unknown.find(`${session}/${number}`, options)
@@ -148,8 +148,8 @@ export class Session implements StreamOwner {
   }
 
   acked(session: number): number {
-    // Acknowledge nothing if the session belongs to another client. Only that client knows which of its requests have
-    // settled.
+    // An outcome query can name another client's session. Never acknowledge results in such a session, because that
+    // client may still need them.
     return session === 0 || this.#cluster.ids.has(session) ? this.#calls.settledBelow : 0
   }
 
@@ -164,8 +164,8 @@ export class Session implements StreamOwner {
     const call = this.#calls.get(response.number)
     const { kind } = response
     if (call === undefined) {
-      // Another server has already answered this call. The duplicate response may still show that the application's
-      // first-choice server (`routes.home`) is responding promptly again. If so, switch back to that server.
+      // The call has already finished, but we may also have sent it to the preferred server as a probe. A prompt
+      // response means that this server has recovered, so switch back to it.
       if (kind?.$case === 'committed' && this.#monitor.isBack(stream, response.number)) this.#onLeaderResponse(stream)
       return
     }
@@ -206,9 +206,8 @@ export class Session implements StreamOwner {
     for (const call of this.#calls) {
       if (!call.stopWaitingOn(stream)) continue
       if (!arrived) call.forgetCopy()
-      // Fail the call once every server has rejected this client, even if an attempt is still in flight. When servers
-      // are slow to reject, each attempt starts before the previous one fails, so some attempt would always be in
-      // flight.
+      // Servers may be so slow to reject this client that the attempts overlap, and one is always in flight. So once
+      // every server has rejected the client, fail the call without waiting for the remaining attempts.
       const isRefused = fatal && call.recordRejection(stream, this.routes.all)
       // Keep waiting if the request is still in flight to another server.
       if (call.isInFlight && !isRefused) continue
@@ -317,7 +316,8 @@ export class Session implements StreamOwner {
   }
 
   #timedOut(call: SessionCall): void {
-    // A timeout indicates overload only if the leader responds to other calls. A silent leader is down or partitioned.
+    // If the leader is answering other calls, take the timeout as a sign of overload. If it answers nothing, it is down
+    // or unreachable, and sending fewer calls would not help.
     if (call.isAdmitted && this.routes.isLeaderKnown && hasRecentResponse(call, performance.now()))
       this.#window.overloaded(call)
     this.#fail(call, timeoutOf(call, this.routes.all))
@@ -337,16 +337,16 @@ export class Session implements StreamOwner {
   }
 
   /**
-   * Releases the call's sequence number if the call is not in flight and has had no effect. Holding the number would
-   * force the cluster to retain the results of all later calls.
+   * Takes back the sequence number of a call that has to wait. Results are acknowledged in sequence, so one waiting
+   * call would otherwise force the cluster to retain the results of all later calls.
    *
-   * Does nothing if `call` is a query for the outcome of an abandoned call. Such a query deliberately holds the
-   * abandoned call's number, so that the cluster does not discard the result.
+   * A call keeps its number if it is in flight or may have taken effect. So does the outcome query for an abandoned
+   * call, because it needs the cluster to retain the result.
    */
   #releaseNumber(call: SessionCall): void {
     if (call.isInFlight || this.#unknown.open.has(call)) return
     if (call.kind.$case === 'program' && outcomeOf(call) === 'unknown') return
-    // The call cannot have written anything, so it can start over regardless of what happened to earlier attempts.
+    // No earlier attempt can have written anything, so it is safe to forget them all.
     call.uncertain = 0
     this.#calls.wait(call)
   }
@@ -377,14 +377,14 @@ export class Session implements StreamOwner {
     // recorded result.
     if (call?.tries === 0) stream.waitMs.add(stream.heardAtMs - call.sentAtMs)
     const { isLeaderKnown, leader, home } = this.routes
-    // Send future calls to the server that responded. However, if the client already treats its preferred server
-    // (`home`) as the leader, stay with that server.
+    // Send future calls to the server that responded, unless we are already using the preferred server (`home`). That
+    // server should be the nearest one, and it forwards calls to the leader anyway.
     if (!isLeaderKnown || (leader !== stream && leader !== home)) this.#follow(stream.address)
   }
 
   /**
-   * Makes the server at `address` the presumed leader. If the leader has changed, resends all calls that are backing
-   * off or waiting for a silent server.
+   * Makes the server at `address` the presumed leader. A new leader immediately receives the calls that are backing off
+   * or stuck on an unresponsive server.
    */
   #follow(address: string, note?: string): Stream {
     const before = this.routes.isLeaderKnown ? this.routes.leader : undefined
@@ -443,8 +443,8 @@ export class Session implements StreamOwner {
   }
 
   /**
-   * Starts an outcome query for an abandoned call that may have taken effect. The query takes over the call's sequence
-   * number, so the cluster retains the call's result for as long as the query is pending.
+   * Asks the cluster whether an abandoned call took effect. The query takes over the call's sequence number. That keeps
+   * the number unacknowledged, so the cluster retains the result until the query finishes.
    */
   #startOutcomeQuery(call: SessionCall): void {
     const question = this.#unknown.createQuery(call)

@@ -6,8 +6,8 @@ import { limitRequestSize } from './unary.ts'
 const NODES_MAX = 64
 
 /**
- * Serves the `Near` service, through which clients report their call count and their round-trip time to each node (in
- * ms, keyed by address). Each report is passed to `near`.
+ * Serves the `Near` service, which helps the cluster place the leader near its clients. Each client reports its call
+ * count and its round-trip time to each node, in ms. The reports are passed to `near`.
  */
 export function serveNear(
   server: Server,

@@ -13,8 +13,8 @@ const CONFIG: Config = {
 const LOG = { debug: () => undefined, info: () => undefined, warn: () => undefined, error: () => undefined }
 
 /**
- * Creates the engine of a founding member. The member has been offline since its first start, and now learns of the
- * cluster from node `b`.
+ * Creates the engine of node `a`. The node agreed to form a cluster, but went offline before the cluster was formed. A
+ * message from node `b` now informs it that the cluster exists.
  */
 async function open(holdsStorage = () => true) {
   const { restored, merged, view } = await openMemoryStore()

@@ -19,10 +19,7 @@ const SOON_MS = 200
 export class KeyExpiry {
   /** The next decree deletes the keys that have expired by this time. Null if no key has expired. */
   #dueMs: number | null = null
-  /**
-   * The revision at which the last `findExpired` call found that no key was about to expire. `isQuiet` reuses that
-   * finding until the revision changes. Null if a key may expire soon.
-   */
+  /** The store's revision at the last `findExpired` call, or null if a key may expire soon. */
   #quietRevision: number | null = null
 
   /** Whether the leader should propose a decree to delete expired keys, even if there are no requests. */
@@ -31,8 +28,8 @@ export class KeyExpiry {
   }
 
   /**
-   * Checks whether any key has expired as of `timeMs`, and updates `isDue`. The leader calls this about every 10 ms.
-   * `timeMs` uses the same clock as decree timestamps, and is null while expiry is suspended.
+   * Checks for expired keys and updates `isDue`. The leader calls this about every 10 ms. `timeMs` comes from the clock
+   * that timestamps decrees. Pass null to suspend expiry, e.g. during a restore.
    */
   findExpired(view: ReadView, timeMs: number | null): void {
     this.#dueMs = null
@@ -43,24 +40,24 @@ export class KeyExpiry {
   }
 
   /**
-   * Whether it is certain that no key will expire soon. The answer normally comes from the last `findExpired` call. If
-   * the view has changed since that call, the answer is false, unless the store has never used expiry times or owners.
+   * Whether we know that no key is about to expire. Any write may set an expiry time, so the result of `findExpired`
+   * holds only until the revision changes.
    */
   isQuiet(view: ReadView): boolean {
     return !view.expires || view.revision === this.#quietRevision
   }
 
   /**
-   * Deletes expired keys and the keys that they own. The deletions form the last transaction of the current batch.
-   * Stops when `budget` is spent; the next `findExpired` call detects any keys that remain.
+   * Deletes expired keys and the keys that they own, as the last transaction of the current batch. Stops when `budget`
+   * is spent, and leaves the rest for a later batch.
    *
-   * Deleting an owner key can take several transactions (see `owner-deletion.ts`). Returns true if this call finished
-   * deleting an owner that an earlier transaction had started to delete.
+   * Programs may be waiting for a partly deleted owner to disappear (see `owner-deletion.ts`). Returns true if this
+   * call completed such a deletion, so that the caller can wake them.
    */
   delete(layers: Layers, options: ExecutorOptions, budget: TimeBudget): boolean {
     const dueMs = this.#dueMs
-    // If the store is still merging, leave the deletions to a later call. Reading the expiry index now would force the
-    // merge to finish synchronously.
+    // The store must merge all chosen decrees before it can list the expired keys. A large backlog would block the
+    // event loop, so merge only what the budget allows. If that is not enough, try again in a later call.
     if (dueMs === null || layers.view.mergePending?.(budget.renew()) === false) return false
     this.#dueMs = null
     const { building, markedOwners } = layers
@@ -86,7 +83,7 @@ function deleteExpired(
 ): void {
   const { expiredMax, ownedMax, batchBytesMax } = options
   const { building, view } = layers
-  // Allow more deletions in larger batches, so that expiry keeps up with writes. The time budget still applies.
+  // Scale the deletion limit with the size of the batch, so that expiry keeps up with writes.
   let left = Math.max(expiredMax, 2 * building.count)
   // Skip keys that a pending batch has already deleted or renewed.
   const isOutdated = (key: string): boolean => {
@@ -95,8 +92,8 @@ function deleteExpired(
   }
   for (const key of view.expiring(dueMs, isOutdated)) {
     const toDelete = ownedBy(key, layers, ownedMax)
-    // Delete the owned keys first and the owner last. If that takes several decrees, the owner stays in the expiry
-    // index until all of its keys are gone.
+    // An expired key, such as a lease, may own more keys than one decree can delete. Delete the owner last, so that
+    // later decrees still find it in the expiry index and finish the job.
     if (toDelete.size <= ownedMax) toDelete.add(key)
     let allBytes = 0
     for (const each of toDelete) allBytes += entryBytes(each, null)
@@ -116,8 +113,9 @@ function deleteExpired(
 }
 
 /**
- * Marks an owner key as being deleted. If the deletion may span several decrees, call this before deleting any of the
- * owned keys. Returns false if the batch has no room for the marked entry.
+ * Marks an owner key as being deleted. Programs that access the owner or its keys then wait, so they never see a
+ * half-finished deletion. Call this before starting a deletion that may span several decrees. Returns false if the
+ * batch is full.
  */
 function markOwner(owner: string, layers: Layers, revision: number, batchBytesMax: number): boolean {
   const { building } = layers

@@ -30,7 +30,7 @@ export interface LaneHost extends Pick<BatchOptions, 'stored' | 'logRedacted'> {
   readonly room: WaitingRoom
   answer(answer: HeldResponse): void
   committed(done: BatchResult): void
-  /** Takes over a batch that a read-only lane could not finish because a write turned out to be necessary. */
+  /** Called when a read-only lane finds that a batch needs to write. The host moves the requests to the write lane. */
   onNeedsWrite(works: readonly Work[]): void
   /** Reports an internal error or a non-retryable database error. */
   onError(error: unknown): void
@@ -206,7 +206,7 @@ export function openLane(
 
   return {
     begun: (): number => begun,
-    /** Adds a request for which the caller has reserved space in the `WaitingRoom`. */
+    /** Queues a request. The caller must already have reserved space for it in `host.room`. */
     push: (added: Work): void => {
       queue.push(queued(added))
       work()

@@ -46,7 +46,7 @@ export function postgresWatches(connector: Connector) {
       watches.delete(watch)
       watch.close()
     },
-    // In a Paxos cluster, a watch calls this hook to wait for the next decree. There are no decrees here.
+    // Never called. Only the watches of a Paxos node have to wait for a decree.
     await: () => undefined,
   }
 
@@ -105,7 +105,9 @@ export function postgresWatches(connector: Connector) {
       nextPollMs = 0
       poll()
     },
-    /** Call this about every 20 ms with the monotonic time. */
+    /**
+     * Polls for changes and sends heartbeats when they are due. Call this about every 20 ms with the monotonic time.
+     */
     tick: (nowMs: number): void => {
       if (nowMs >= nextPollMs) {
         nextPollMs = nowMs + POLL_MS

@@ -9,9 +9,9 @@ const MiB = 1024 * KiB
  */
 export const LIMITS = {
   /**
-   * Maximum size of a gRPC message, on both ends of every connection. The limit is twice the size of the largest
-   * decree, so any message with a decree, a value or a result fits. It also bounds the memory that a frame from an
-   * unknown sender can use.
+   * Maximum size of a gRPC message, on both ends of every connection. At twice the size of the largest decree, it
+   * leaves room for any decree, value or result. It also limits how much memory an untrusted sender can tie up with one
+   * frame.
    */
   messageBytesMax: MESSAGE_BYTES_MAX,
   /**
@@ -45,9 +45,8 @@ export const LIMITS = {
    */
   peerFrameBytesMax: 4 * MiB,
   /**
-   * Maximum size of a frame received from a peer. It allows for a decree with its ballots and configuration, plus some
-   * headroom. The limit is lower than gRPC's own limit (`messageBytesMax`), so that an oversized frame reaches the node
-   * and the node can log its sender.
+   * Maximum size of a frame received from a peer: a decree with its ballots and configuration, plus some headroom. Keep
+   * this below `messageBytesMax`. Otherwise gRPC would reject an oversized frame before the node could log who sent it.
    */
   peerMessageBytesMax: 6 * MiB,
   /**
@@ -96,8 +95,8 @@ export const LIMITS = {
    */
   clientBufferBytesMax: 4 * MiB,
   /**
-   * Maximum total size of the responses buffered for a slow client. Beyond this limit, the client is asked to retry its
-   * requests.
+   * Maximum total size of the responses buffered for a slow client. A response that does not fit is dropped, and the
+   * client is asked to retry that request.
    */
   clientBacklogBytesMax: 64 * MiB,
   /** Maximum number of unanswered requests on one stream. Further requests are rejected as `overloaded`. */
@@ -118,7 +117,7 @@ export const LIMITS = {
   requestIdBytesMax: 256,
   /** The default request timeout. */
   requestTimeoutMs: 5_000,
-  /** Upper bound of any request's timeout. It also keeps timers below their limit of 2^31 ms. */
+  /** Maximum request timeout. It must stay below 2^31 ms, the longest delay that a timer supports. */
   requestTimeoutMsMax: 600_000,
 } as const
 

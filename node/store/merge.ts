@@ -46,7 +46,10 @@ function unacknowledgedResults(acked: number, ...parts: readonly Session['result
   return isOrdered ? kept : new Map(sortedResults(kept))
 }
 
-/** Whether merging changed nothing. Recorded results never change, so comparing the result counts is enough. */
+/**
+ * Whether the merge changed nothing. With `acked` and `dropped` unchanged, a merge can only add results, so it is
+ * enough to compare their number.
+ */
 function isSame(held: Session, merged: Session): boolean {
   return (
     held.slot === merged.slot &&

@@ -19,7 +19,10 @@ interface Tables {
  */
 export type MergedRows = ReturnType<typeof mergedRows>
 
-/** Creates a `MergedRows`. The `tables` callback must merge all pending patches before it returns the tables. */
+/**
+ * Creates a `MergedRows`. The store applies writes lazily, so the `tables` callback must bring the tables up to date
+ * before it returns them.
+ */
 export function mergedRows(tables: () => Tables, observe: (observer: MergeObserver) => void) {
   return {
     /** Registers the observer that is notified of merges. There can be only one observer. */
@@ -42,7 +45,7 @@ export function mergedRows(tables: () => Tables, observe: (observer: MergeObserv
     get collectedRevision(): number {
       return tables().collectedRevision
     },
-    /** False if no key has an owner. True means only that some key may have one. A typical owner is a lease. */
+    /** Whether any key may have an owner, such as a lease. False positives are possible. */
     get hasOwners(): boolean {
       return tables().entries.expiries.hasOwners
     },

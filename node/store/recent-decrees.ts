@@ -6,16 +6,16 @@ import { partitionPoint } from '../shared/sorted-keys.ts'
 import type { FrozenRows, RowChange, Snapshot } from './tables.ts'
 
 /**
- * Maximum total size of the chosen decrees in the `journal` table. After a restart, the node sends these decrees, and
- * those in its log, to members that are slightly behind. Members that are further behind get a snapshot. A larger limit
- * makes every checkpoint write more.
+ * Maximum total size of the chosen decrees in the `journal` table. They let a restarted node bring a slightly lagging
+ * member up to date without sending a snapshot. Raising the limit makes every checkpoint write more.
  */
 const JOURNAL_BYTES_MAX = 2 * 2 ** 20
 
 /**
- * Holds a node's accepted decree and its recent chosen decrees. The `journal` table stores the latest chosen decrees by
- * slot, with big-endian keys to keep them in order. The accepted decree has a separate key, because a different decree
- * may have been chosen for its slot.
+ * Holds a node's accepted decree and its recent chosen decrees, and stores them in the `journal` table.
+ *
+ * Chosen decrees are keyed by slot, in big-endian form so that they sort in order. The accepted decree cannot be keyed
+ * by slot, because a different decree may have been chosen for the same slot.
  */
 export class RecentDecrees {
   #accepted: Accepted | null = null
@@ -64,7 +64,7 @@ export class RecentDecrees {
     return restored
   }
 
-  /** Replaces the accepted decree. The previous one is lost, unless it is among the chosen decrees. */
+  /** Records the decree that this node has accepted, replacing the previous one. */
   accept(accepted: Accepted): void {
     this.#accepted = accepted
   }
@@ -78,10 +78,7 @@ export class RecentDecrees {
     this.#changed.set(slot, decree)
   }
 
-  /**
-   * Drops the chosen decrees up to slot `through`. A chosen decree is kept if it has the same slot as the accepted
-   * decree.
-   */
+  /** Drops the chosen decrees up to slot `through`, except for the one in the accepted decree's slot. */
   forget(through: number): void {
     for (const slot of this.#chosen.splice(0, this.#position(through + 1))) {
       if (slot === this.#accepted?.slot) this.#chosen.unshift(slot)
@@ -98,9 +95,11 @@ export class RecentDecrees {
   }
 
   /**
-   * Captures the rows that a checkpoint must write. The `accepted` row must be committed atomically with the state
-   * record, at the end of the checkpoint. The rows in `changes` may be committed earlier, because it is harmless for
-   * the stored chosen decrees to be ahead of the state record.
+   * Captures the rows that a checkpoint must write.
+   *
+   * The checkpoint ends by writing the node's state record, which refers to the accepted decree. Commit the `accepted`
+   * row together with that record, or a crash could leave the two inconsistent. The chosen decrees in `changes` can
+   * safely be committed earlier.
    */
   freeze(): FrozenRows & { readonly accepted: RowChange } {
     const changed = this.#changed

@@ -19,8 +19,8 @@ export const CALL_ERROR_CODES = [
 export type CallErrorCode = (typeof CALL_ERROR_CODES)[number]
 
 /**
- * An error has this `subject` if the access token itself was rejected, but not if a valid token merely lacks permission
- * for the operation.
+ * The `subject` of an error that rejects the access token itself. It distinguishes a bad token from a valid one with
+ * insufficient permissions.
  */
 export const TOKEN_SUBJECT = 'token'
 

@@ -1,13 +1,13 @@
 import { Failure } from './failure.ts'
 
 /**
- * The outage threshold, in ms. If the cluster has no leader for longer than this, every node must detect an outage. The
- * value includes a margin, because nodes may keep following a dead leader for a while, and their clocks may be slow.
+ * After this many ms without a leader, we expect every node to have noticed the outage. The value is generous, because
+ * a node may have a slow clock or keep following a dead leader for a while.
  */
 const OUTAGE_MS = 3_000
 /**
- * A node may start the post-outage grace period up to this many ms too early. That happens when a delayed duplicate
- * heartbeat makes the outage appear to be over.
+ * A delayed duplicate heartbeat can convince a node that an outage is already over. Its grace period then starts and
+ * ends too early. The check tolerates an error of this many ms.
  */
 const TOLERANCE_MS = 1_300
 /** The highest clock rate of any node. */
@@ -35,9 +35,7 @@ export class TrueUptime {
     this.#lateMs = lateMs
   }
 
-  /**
-   * Called when the first slot is chosen. Earlier outages need no grace period, because there were no keys to renew.
-   */
+  /** Called when the first slot is chosen. Cancels any grace period, because a new cluster has no keys to protect. */
   founded(): void {
     this.#sinceMs = Number.NEGATIVE_INFINITY
   }

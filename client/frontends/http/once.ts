@@ -40,9 +40,9 @@ export interface WaitOptions {
 }
 
 /**
- * The program that claims an idempotency key. It runs with a request id derived from the key, and returns the digest of
- * the HTTP request. The cluster records the result under that id, so later claims on the same key receive the first
- * request's digest.
+ * The program that reserves an idempotency key for one HTTP request. It just returns the request's digest. All claims
+ * on a key share one request id, so the cluster runs the first and replays its result to the rest. If a different
+ * digest comes back, the key is already taken.
  *
  * The cluster records results only for writes. The `delete` never runs, but makes the program count as a write.
  */
@@ -50,10 +50,9 @@ const CLAIM = 'for key in [] { delete key; } return $request;'
 
 /**
  * Executes a program under the caller's `Idempotency-Key`. For ten minutes, any node answers a retry with the original
- * result, provided that the program, token and key are the same.
+ * result. A retry must have the same access token, key, `name` and program parameters.
  *
- * Throws an `HttpError` if a different request has already used the key. Otherwise the caller would receive the wrong
- * request's result. Two requests count as the same if they have the same `name` and the same program parameters.
+ * Throws an `HttpError` if the key was already used for a different request, rather than return that request's result.
  */
 export async function executeOnce(
   pooled: PooledSession,
@@ -75,8 +74,8 @@ export async function executeOnce(
       'Another request has used this Idempotency-Key within the last ten minutes. Each request needs a new one.'
     throw new HttpError('key_reused', 422, detail)
   }
-  // Include the request's digest in the request id, so that a different request can never receive this result. The
-  // check above is not enough, because the idempotency key becomes reusable before the stored result expires.
+  // The claim is recorded first, so it expires before this program's result does. A different request could claim the
+  // key in between. Add the digest to the id, so that such a request cannot receive our result.
   return execute(program, `${id}.${request}`)
 }
 
@@ -117,12 +116,11 @@ export function retryingExecutor({ session, credentials }: PooledSession, { time
   return async (program: Program, requestId: string): Promise<ProgramResult> => {
     let lastFailure = 'there is no leader'
     let wasRedirected = false
-    // A compile error normally proves that the request had no effect. But in a mixed-version cluster, one leader may
-    // run the request, and a leader on an older version may then fail to compile the retry. So track whether any
-    // attempt may have run.
+    // Whether an earlier attempt may have run. If so, even a compile error leaves the outcome unknown: one leader may
+    // have run the program before a leader on an older version rejected the retry.
     //
-    // For a module, the flag starts as true, because the HTTP request may itself be a retry. Modules are validated
-    // before they are sent, so a version difference is the likely cause of any compile error.
+    // Modules are validated before they are sent, so a compile error in one suggests exactly such a mix of versions.
+    // Assume the worst for them from the start, because the HTTP request may itself be a retry.
     let mayHaveRun = isModule(program.text)
     for (;;) {
       const leftMs = untilMs - performance.now()
@@ -159,8 +157,8 @@ export function retryingExecutor({ session, credentials }: PooledSession, { time
 async function waitBeforeRetry(failed: Failed, untilMs: number, mayHaveRun: boolean) {
   const { code: name, message, unknown, position, retryAfterMs, readable } = failed
   const code = errorCode(name)
-  // A compile error does not prove that an earlier attempt had no effect. A leader running an older version rejects
-  // newer syntax without checking for a stored result.
+  // A leader on an older version rejects newer syntax before it looks for a recorded result. It can therefore report a
+  // compile error for a request that the previous leader already ran.
   const outcome = unknown || (mayHaveRun && isCompileError(code)) ? 'unknown' : 'none'
   if (!TRANSIENT_ERRORS.has(code)) {
     const subject = failed.subject ?? legacySubject(code, message)
