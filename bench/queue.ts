@@ -31,7 +31,7 @@ const TIMEOUT_MS = 30_000
 /** How long to pause so that the nodes can merge recent writes into their storage tables. */
 const SETTLE_MS = 500
 
-/** The measurements for one period of the run. Each period processes a portion of the jobs. */
+/** The run is divided into periods with equal numbers of jobs. These are the measurements for one period. */
 interface Period extends ResourceUsage {
   readonly jobs: number
   readonly perSecond: number

@@ -156,7 +156,7 @@ export class Stage {
   async #startComparison(name: Peer): Promise<readonly Contestant[]> {
     switch (name) {
       case 'etcd': {
-        // Skip etcd here if `etcd-clients` is also selected, because that comparison already includes it.
+        // The `etcd-clients` comparison includes this setup, so do not start it twice.
         const light = this.#options.compare.includes('etcd-clients') ? null : await this.etcd()
         return light === null ? [] : [light]
       }
@@ -323,7 +323,7 @@ export class Stage {
 
   async #withCleanup<T>(starting: Promise<T>, end: (started: T) => Promise<void>): Promise<T> {
     const ending = starting.then((started) => () => end(started))
-    // Avoid an unhandled rejection. The caller still receives the error through `starting`.
+    // If startup fails, both promises reject. The caller handles only `starting`, so silence the other one.
     ending.catch(() => undefined)
     this.#cleanups.push(ending)
     return starting

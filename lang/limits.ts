@@ -33,8 +33,8 @@ export const limits = {
   /** Maximum number of programs in a call chain, including the first. Each call uses stack space. */
   callDepthMax: 16,
   /**
-   * Maximum sum of the syntax tree depths of all programs in a call chain. Each tree level uses stack space at run
-   * time.
+   * Maximum total nesting in a call chain. Each level of a syntax tree uses stack space at run time, so the depths of
+   * callers and callees add up.
    */
   callNestingMax: 600,
   /**
@@ -87,15 +87,13 @@ export const costs = {
   step: 1,
   /** The fixed cost of a function call, excluding work that grows with its arguments. */
   call: 4,
-  /**
-   * The cost of calling another program grows with its number of parameters and variables. One cost unit covers this
-   * many of them.
-   */
+  /** When one program calls another, setting up this many of the callee's parameters and variables costs one unit. */
   variablesPerUnit: 8,
   /**
-   * The cost of reading a key with `get`, `exists`, `version`, `revision` or `expires`. A `get` whose key is a literal
-   * or a parameter is charged even in a branch that does not run, because the transaction's result always reports the
-   * value of such a key.
+   * The cost of reading a key with `get`, `exists`, `version`, `revision` or `expires`.
+   *
+   * Outside modules, `get "k"` and `get $key` are charged even in a branch that is not taken. The key is read anyway,
+   * because the result must report its value.
    */
   get: 25,
   /**
@@ -115,11 +113,11 @@ export const costs = {
   /** Reading this many bytes of a stored value costs one unit. */
   bytesReadPerUnit: 256,
   /**
-   * The cost of decoding a stored list or map, as a multiple of the cost of reading it. Each nesting level is decoded
-   * and charged separately.
+   * Decoding a stored list or map costs this many times as much as reading it. Each nesting level is charged
+   * separately.
    *
-   * Earlier releases charged 4 times the read cost in total, which leaves 3 for decoding. With a higher weight,
-   * programs that ran on those releases could exceed `costMax`.
+   * Do not raise this weight, or existing programs could exceed `costMax`. Earlier releases charged 4 times the read
+   * cost for reading and decoding together.
    */
   openedWeight: 3,
 } as const

@@ -14,16 +14,16 @@ export function valueBytes(value: Value, bytesMax: number = limits.resultBytesMa
 }
 
 /**
- * Like `valueBytes`, but encoded lists and maps count as if they were decoded. The value size limit uses this measure,
- * so that decoding a value cannot push it over the limit.
+ * Returns what `valueBytes` would return if the value were fully decoded. The value size limit uses this measure, so
+ * that decoding a value cannot push it over the limit.
  */
 export function decodedBytes(value: Value, bytesMax: number): number {
   return addValueBytes(0, value, 0, bytesMax, true)
 }
 
 /**
- * An upper bound for the ratio of `decodedBytes` to `valueBytes`. For example, a map entry with an empty key and a
- * small int counts as 29 bytes decoded and 6 bytes encoded.
+ * `decodedBytes` exceeds `valueBytes` by at most this factor. The gap arises because `decodedBytes` assumes the longest
+ * encoding of every field. For example, it counts 29 bytes for the map entry `"": 1`, which really takes 6.
  */
 export const DECODED_RATIO_MAX = 5
 
@@ -52,7 +52,8 @@ function addValueBytes(bytes: number, value: Value, depth: number, bytesMax: num
       if (value instanceof Uint8Array) return bytes + FIELD_BYTES + value.byteLength
       if (depth >= limits.valueNestingMax && !isEmpty(value)) return Number.POSITIVE_INFINITY
       if (isList(value)) return addListBytes(bytes + FIELD_BYTES, value, depth + 1, bytesMax, asDecoded)
-      // Parameters are measured before they are validated, so `value` may be an object that is not a valid `Value`.
+      // Parameters are measured before they are validated, so this may be an arbitrary object. If so, count it as
+      // empty.
       return isMap(value) ? addMapBytes(bytes + FIELD_BYTES, value, depth + 1, bytesMax, asDecoded) : bytes
   }
 }
@@ -87,10 +88,10 @@ function addMapBytes(
 }
 
 /**
- * Charges the program for reading a value from the store, and returns the value that the program should use.
+ * Charges the program for reading a value from the store. The program must use the returned value in place of `value`.
  *
- * An encoded list or map initially costs as much as a string of the same size. It is decoded on demand, one nesting
- * level at a time, and each level adds a further charge.
+ * An encoded list or map initially costs as much as a string of the same size. The returned wrapper then charges for
+ * each nesting level that the program decodes.
  */
 export function spendRead(value: Value, spend: Spend): Value {
   if (!(value instanceof Encoded)) {

@@ -38,7 +38,7 @@ export function definedArguments(args: object): Parameters {
   return Object.fromEntries(Object.entries(args).filter(([, value]) => value !== undefined)) as Parameters
 }
 
-/** Adds the program's name to a `DecreeError`, if `text` is a named program. */
+/** Adds the program's name to a `DecreeError`. Only stored programs and programs in modules have a name. */
 export function withProgramName(error: unknown, text: string): unknown {
   const program = programName(text)
   return error instanceof DecreeError && program !== undefined ? copyError(error, { program }) : error

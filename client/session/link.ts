@@ -102,8 +102,9 @@ export class Link {
   }
 
   /**
-   * Starts the reconnect backoff. `failure` describes why the connection attempt failed. It is undefined if an
-   * established connection was lost, in which case a new call may reconnect without waiting for the backoff.
+   * Starts the reconnect backoff. After a failed connection attempt, pass the reason as `failure`, and calls will fail
+   * with it until the backoff ends. After losing an established connection, pass undefined, so that the next call can
+   * reconnect immediately.
    */
   #startBackoff(failure: string | undefined): void {
     if (this.#isClosed) return

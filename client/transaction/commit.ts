@@ -33,9 +33,9 @@ export async function commit(request: Request, reads: ReadSet['check'], writes: 
   } catch (error) {
     const isOlder = latest !== PUT_PRESERVING_EXPIRY[0]
     if (!isOlder || !(error instanceof DecreeError) || error.code !== 'limit_exceeded') throw error
-    // The server is too old for `ttl keep`, so the failed program preserved expiry times by reading them key by key.
-    // Those extra reads may have pushed the commit over a limit. Retry with fewer reads: first find out which keys have
-    // an expiry time, then use plain puts for the keys that have none.
+    // Older servers have no `ttl keep`, so the commit had to read each key's expiry time in order to preserve it. Those
+    // reads may be what exceeded the limit. Look up separately which keys expire, then retry with plain puts for all
+    // the others.
     const expiring = await findExpiringKeys(request, writes)
     return send(PUT_PRESERVING_EXPIRY.at(-1) ?? '', (key) => expiring.has(key))
   }
@@ -44,8 +44,7 @@ export async function commit(request: Request, reads: ReadSet['check'], writes: 
 /**
  * Builds a program that validates a transaction's reads and then applies its writes.
  *
- * @param keeping a program fragment that writes keys without changing their expiry times, or an empty string if expiry
- * times need not be preserved
+ * @param keeping the variant of `PUT_PRESERVING_EXPIRY` to use, or an empty string to use plain puts instead
  */
 function buildCommitProgram(
   reads: ReadSet['check'],
@@ -60,19 +59,16 @@ function buildCommitProgram(
   const deleted = new Set<string>()
   for (const { key: name, value, ttlMs } of writes) {
     if (isNull(value)) deleted.add(name)
-    // The program applies the lists one after another: `lasting` (no expiry), `kept` (unchanged expiry), then `timed`
-    // (new expiry). Writes therefore keep their original order only within a list. Two kinds of write go in `kept` just
-    // to stay in order:
-    // - Deletes. Deleting a key also deletes the keys that it owns, and a put in `kept` might write one of those keys.
-    // - Puts that recreate a deleted key. They must run after the delete.
+    // Splitting the writes into three lists reorders them: `lasting` runs first, then `kept`, then `timed`. But a
+    // delete must not overtake a put in `kept`, because deleting a key also deletes the keys that it owns. So deletes
+    // go in `kept` too. A put that recreates a deleted key goes there as well, so that it still runs after the delete.
     const staysInOrder = keeps && deleted.has(name)
     const key = encodeValue(name, 'key')
     if (typeof ttlMs === 'number') timed.push([key, value, encodeValue(ttlMs, 'ttlMs')])
     else if ((ttlMs === undefined || staysInOrder) && isKept(name)) kept.push([key, value])
     else lasting.push([key, value])
   }
-  // Include the code for `kept` and `timed` only when needed. That code uses `ttl` or `expires`, which older servers
-  // reject.
+  // Older servers cannot compile code that mentions `ttl` or `expires`, so omit those loops when their lists are empty.
   const parts = [
     reads,
     withRows(PUT_WITHOUT_EXPIRY, 'lasting', lasting),

@@ -110,8 +110,7 @@ function adviceOnBool(value: Value, role: string): string {
 
 /** Compiles an expression that is used as a key. */
 export function compileKey(key: Expression, scope: Scope): EvaluateKey {
-  // Literal and parameter keys need no validation here. `bind` validates literals, and parameters are validated before
-  // the program runs.
+  // Literal and parameter keys are validated before the program runs, so only computed keys need a check here.
   if (key.type === 'literal') {
     const { slot } = key
     return (frame) => frame.literals[slot] as string
@@ -132,7 +131,7 @@ export function slotOf(name: string, { variables }: Scope): number {
   return slot
 }
 
-/** Returns the frame slot of the comprehension variable at token `at`. The token must be listed in `Facts.locals`. */
+/** Returns the index in `frame.variables` of the comprehension variable at token `at`. */
 function localSlot(at: number, { variables, locals }: Scope): number {
   const index = locals.get(at)
   if (index === undefined) throw new Error(`the checker assigned no slot to the variable at token ${at}`)
@@ -141,11 +140,9 @@ function localSlot(at: number, { variables, locals }: Scope): number {
 
 function compileComparison(comparison: Comparison, scope: Scope): Evaluate {
   const { left, right } = comparison
-  // Outside modules, `null == ""` is true. This is a trap: `get "code" == $code` passes if the key is missing and the
-  // caller sends an empty string. If an operand may come from a parameter, we therefore warn at run time when null
-  // matches an empty string.
-  //
-  // Comparing a stored value with a literal `null` or `""` is the usual test for a missing key, and needs no warning.
+  // Outside modules, `null == ""` is true. So if the key is missing, a caller can pass the check `get "code" == $code`
+  // by sending an empty string. We warn about such a match at run time, but only if a parameter may be involved.
+  // Comparing a stored value with a literal `null` or `""` is just the usual test for a missing key.
   const isComputed = ({ type }: Expression) => type !== 'literal' && type !== 'constant'
   const hasParameter = left.type === 'parameter' || right.type === 'parameter'
   const comparesInput = hasParameter || (scope.parameters.size > 0 && isComputed(left) && isComputed(right))
@@ -153,8 +150,8 @@ function compileComparison(comparison: Comparison, scope: Scope): Evaluate {
 }
 
 /**
- * Compiles an expression whose value is inspected but not retained. A variable read this way can still be updated in
- * place, because no reference to its list or map escapes.
+ * Compiles an expression whose value is only inspected, such as `x` in `x == y`. No reference to the value survives, so
+ * the next update of `x` need not copy it.
  */
 function compileBorrowed(expression: Expression, scope: Scope): Evaluate {
   return expression.type === 'variable'
@@ -163,8 +160,8 @@ function compileBorrowed(expression: Expression, scope: Scope): Evaluate {
 }
 
 /**
- * Compiles a variable read. Set `isShared` if the program updates the variable in place and this read may retain a
- * reference to its value. The next update then makes a copy.
+ * Compiles a variable read. After `y = x`, updating `x` in place would also change `y`. Set `isShared` for such a read,
+ * so that the next update copies the value first.
  */
 function compileVariable({ name, at }: Variable, scope: Scope, isShared: boolean): Evaluate {
   const slot = scope.locals.has(at) ? localSlot(at, scope) : slotOf(name, scope)

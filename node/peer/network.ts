@@ -24,8 +24,8 @@ export interface NetworkEvents {
   /** Delivers a message to the node. The node keeps the bytes, so they must not be modified afterwards. */
   received(bytes: Uint8Array): void
   /**
-   * Reports that a peer is unreachable. This applies only to peers that this node has sent messages to. Report each
-   * outage only once. The report lets nodes detect the leader's exit without waiting for a timeout.
+   * Call this once per outage when a peer becomes unreachable. It lets the node detect the leader's exit without
+   * waiting for a timeout. Report only peers that the node has sent messages to.
    */
   unreachable(address: string): void
 }

@@ -16,8 +16,8 @@ const history = fc.array(fc.dictionary(fc.constantFrom(...KEYS), fc.boolean(), {
 })
 
 /**
- * Generates an event that occurs between two decrees. `turns` is how many event loop turns a running checkpoint is
- * given to make progress.
+ * Generates an event that occurs between two decrees. `go on` and `crash` first start a checkpoint and let it run for
+ * `turns` turns of the event loop, so they may catch it half done.
  */
 const event = fc.oneof(
   fc.record({ type: fc.constantFrom('look', 'collect', 'checkpoint') }),

@@ -52,7 +52,7 @@ export interface Operation {
   readonly line: number
   readonly process: number | string
   readonly workload: string | null
-  /** The lines on which the operation began and ended. `completed` is infinite if it never ended. */
+  /** When the operation began and ended, as line numbers in the history. `completed` is infinite if it never ended. */
   readonly invoked: number
   readonly completed: number
   /**
@@ -60,7 +60,9 @@ export interface Operation {
    * operation may or may not have taken effect.
    */
   readonly outcome: 'committed' | 'aborted' | 'refused' | 'unknown'
-  /** The operation's steps. If `sees` is true, they include the values that were read. */
+  /**
+   * The operation's steps. They include the values read only if it committed and reported them, as `sees` indicates.
+   */
   readonly ops: readonly MicroOperation[]
   readonly sees: boolean
   readonly program: SentProgram | null

@@ -7,7 +7,9 @@ import { messageText } from './texts.ts'
 export class MessageTable {
   readonly #all: Message[] = []
   readonly #to: number[] = []
-  /** The message hashes under each permutation of the node names, stored as two 32-bit numbers per message. */
+  /**
+   * One array of hashes per permutation of the node names. The 64-bit hash of message n is at indexes 2n and 2n + 1.
+   */
   readonly #hashes: number[][] = RENAMED.map(() => [])
   readonly #byText = new Map<string, number>()
 

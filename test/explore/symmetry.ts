@@ -3,21 +3,20 @@ import { IDS, RENAMINGS, type Renaming } from './names.ts'
 import type { Spent } from './spent.ts'
 
 /**
- * Finds the ways to permute the node ids without changing how a state behaves. Such a permutation is called a renaming.
- * If two states differ only by a valid renaming, only one of them needs to be explored.
+ * Finds the ways to permute the node ids without changing how a state behaves. We call such a permutation a renaming.
+ * If two states differ only by a renaming, it is enough to explore one of them.
  *
- * Ids matter only because they break ties between ballots with the same counter. If candidate A has a lower id than
- * candidate B, it must therefore still have the lower id after the renaming. A candidate is any node that has stood for
- * election or may still do so within the search bounds. Other nodes can be renamed freely.
+ * Ids break ties between ballots, so a renaming must keep the candidates in the same order. A candidate is any node
+ * that has stood for election or may still do so. The other nodes can be renamed freely.
  *
- * Real nodes also use ids to choose which peer to sync from next, but the explorer does not model that (see `main.ts`).
+ * Real nodes also use ids to choose a peer to sync from, but the explorer does not model that (see `main.ts`).
  */
 export class Symmetry {
   readonly #bounds: Bounds
   readonly #duringElections: readonly number[]
   /**
-   * The renamings that are valid once the bounds allow no more elections. The array index is a bit set of the nodes
-   * that have stood for election.
+   * The valid renamings once the search has used up its elections. From then on, only the nodes that actually stood for
+   * election must keep their order. The array is indexed by the bit set of those nodes.
    */
   readonly #afterElections: readonly (readonly number[])[]
 

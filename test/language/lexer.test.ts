@@ -29,8 +29,8 @@ const PUNCTUATION: ReadonlySet<string> = new Set(['(', ')', '[', ']', '{', '}', 
 const STRAY: ReadonlySet<string> = new Set(['&', '|', '$'])
 
 /**
- * Extends the grammar with start rules for the literal parts of a template string. These rules are needed because the
- * text after an interpolation is a valid token only inside a template.
+ * The scanner splits a template string into several tokens, but the grammar matches only whole templates. These extra
+ * rules let the tests match each piece on its own.
  */
 const templateGrammar = ohm.grammar(
   String.raw`Texts <: Decree {

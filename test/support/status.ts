@@ -54,5 +54,5 @@ export async function areFullyConnected(addresses: readonly string[], access?: C
   })
 }
 
-/** The longest expected interval between two messages from a member. */
+/** A peer counts as disconnected once it has been silent for this long. */
 const SILENCE_MS_MAX = 1_500

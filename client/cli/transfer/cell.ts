@@ -59,8 +59,8 @@ export function formatCell(value: WireValue | undefined, isUnsafe: (text: string
 }
 
 /**
- * Formats a string as a table cell that `parseText` can read back. Numeric text such as `-1` stays unquoted even if
- * `isUnsafe` flags it, because spreadsheets do not treat numbers as formulas.
+ * Formats a string as a table cell that `parseText` can read back. `isUnsafe` selects extra strings to quote, such as
+ * spreadsheet formulas. A number such as `-1` only looks like a formula, so it stays unquoted.
  */
 export function formatText(text: string, isUnsafe: (text: string) => boolean): string {
   const needsQuotes = breaksRoundTrip(text) || (isUnsafe(text) && typeof parseCell(text) === 'string')

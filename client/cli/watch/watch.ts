@@ -81,11 +81,8 @@ function changeText({ key, value, revision }: KeyChange): string {
 const OUTAGE_REPORT_DELAY_MS = 1_000
 
 /**
- * Tells the user about watch outages. An outage is any period in which no node is serving the watch, including the
- * initial wait for a node to respond.
- *
- * The reporter calls `examine` to find the cause, and prints it with `say`. It prints a second message when the outage
- * ends.
+ * Warns the user when no node is serving the watch, even at startup, and reports when service resumes. `examine`
+ * diagnoses the outage, and `say` prints a message.
  */
 export function createOutageReporter(examine: () => Promise<Health>, say: (sentence: string) => void) {
   let timer: NodeJS.Timeout | undefined
@@ -98,8 +95,7 @@ export function createOutageReporter(examine: () => Promise<Health>, say: (sente
   const report = async () => {
     const reported = timer
     const { isHealthy, summary } = await examine()
-    // Each outage has its own timer. If `timer` changed during the health check, this outage is over and no longer
-    // needs a report.
+    // The outage may have ended during the health check. If so, its timer has been cleared or replaced.
     if (timer !== reported) return
     isReported = true
     say(`No node is sending changes${isHealthy ? '' : `: ${summary}`}. Waiting for one.`)

@@ -2,11 +2,9 @@ import { follow } from '../api/follow.ts'
 import { read } from '../api/read.ts'
 
 /**
- * A watch becomes stale after this many ms without an event, for example because it was paused while the page was
- * hidden.
- *
- * Resuming a stale watch from its last revision could make the node resend all entries. To avoid that cost, a stale
- * watch with an `onGap` callback skips to the current revision.
+ * A watch can fall far behind, e.g. while the page is hidden. To catch it up, the node might have to resend all
+ * entries. So after this many ms without an event, a watch that accepts gaps (see `onGap`) skips to the current
+ * revision instead.
  */
 const SILENCE_MS_MAX = 60_000
 
@@ -24,8 +22,8 @@ interface Watch {
   /** Called when the connection is lost, before reconnecting. */
   readonly onLost?: (why: string) => void
   /**
-   * Setting this callback allows the watch to skip to the current revision when it reconnects after a long
-   * interruption. The callback is then called to report that changes may have been missed.
+   * Called when the watch skips to the current revision after a long interruption, and may have missed changes. Without
+   * this callback, the watch never skips.
    */
   readonly onGap?: () => void
   readonly signal: AbortSignal
@@ -45,8 +43,8 @@ export async function followKeys({ prefix, after, hear: onData, onOpen, onLost, 
         lastEventMs = performance.now()
         onGap()
       }
-      // The watch needs a revision to resume from, or it would miss changes if the connection broke before the first
-      // event. If `at` is unset, run an empty program to get the cluster's current revision.
+      // Always start from an explicit revision. Otherwise, if the connection broke before the first event, we would not
+      // know where to resume. Running an empty program returns the current revision.
       at ??= Number((await read('', {}, signal)).get('revision'))
       return `v1/watch?${new URLSearchParams({ prefix, after: String(at) })}`
     },

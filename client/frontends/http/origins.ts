@@ -28,8 +28,8 @@ export function guardOrigins(app: FastifyInstance, { address, servers, origins }
   const isOwnHost = (host: string): boolean => {
     if (host === known) return true
     const name = nameOf(host)
-    // Reject only unknown host names. A request without a `Host` is safe because it cannot come from a browser. An IP
-    // address is safe because DNS rebinding requires a name.
+    // DNS rebinding needs a browser and a host name. So an IP address is safe, and so is a missing `Host`, because
+    // browsers always send one.
     if (name !== '' && isIP(name) === 0 && !hosts.has(name)) return false
     known = host
     return true
@@ -40,8 +40,8 @@ export function guardOrigins(app: FastifyInstance, { address, servers, origins }
       const remedy = `add --http-origin ${request.protocol}://${host} if this name belongs to the node`
       throw new HttpError('not_allowed', 421, `This node is not known as ${host}; ${remedy}.`)
     }
-    // Serve the console's assets to any origin, because they are not secret. This matters behind a proxy whose origin
-    // has not been allowed yet: the console must still load, so that it can explain why its API requests are rejected.
+    // An operator may put the console behind a proxy and forget `--http-origin`. The console must still load, so that
+    // it can explain the problem. Its assets are not secret, so serve them to any origin.
     if (request.url.startsWith(ASSETS)) return done()
     const isOwn = origin === `${request.protocol}://${host}`
     if (origin === undefined ? isEmbedded(request) : !isOwn && !allowed.has(origin)) {

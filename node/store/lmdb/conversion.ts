@@ -25,8 +25,7 @@ export function conversionOf(tables: LmdbTables, onConversion: OnConversion): Co
   if (stored === undefined || verifyChecksum('state', STATE_KEY, stored) !== null) return null
   const state = tryDecodeState(stored)
   if (state?.format !== OLDER_FORMAT) {
-    // Only `OLDER_FORMAT` has no checksums. This state row is not in that format and has no valid checksum, so report
-    // it as damaged.
+    // Every other format has checksums, and this row failed verification above. Verify it again to throw the error.
     verifyOrThrow(tables.place, 'state', STATE_KEY, stored)
     return null
   }
