@@ -269,9 +269,9 @@ function unknownCommandMessage(word: string, { commands }: Command): string {
 /**
  * Lets users separate server addresses with spaces, by rewriting `--server-ip a:1 b:2` as `--server-ip a:1,b:2`.
  *
- * Each additional address must contain a dot or a colon. This rule keeps a command name, even a misspelled one, from
- * being mistaken for a host. Nothing is joined after a command such as `get`, because its operands can look like
- * addresses.
+ * The difficulty is knowing where the list ends. Extra addresses must contain a dot or a colon, so that a command name
+ * ends the list even if it is misspelled. After a command such as `get`, we rewrite nothing, because a key like
+ * `user:1` looks like an address.
  */
 function joinServers(args: readonly string[]): readonly string[] {
   const joined: string[] = []

@@ -21,8 +21,8 @@ export function compareValues(left: Value, right: Value, at: number, spend: Spen
 }
 
 /**
- * Compares two strings by code point, and reports the cost in bytes to `weigh`. Strings that differ near the start cost
- * little. Strings with a long common prefix are charged for a full comparison in advance, so that `weigh` can throw
+ * Compares two strings by code point, and charges the cost in bytes to `weigh`. A short prefix is compared first, which
+ * is cheap. If that does not decide the order, the full comparison is charged up front, so that `weigh` can throw
  * before the work is done.
  */
 export function compareStrings(left: string, right: string, weigh: (weight: number) => void): number {

@@ -7,7 +7,7 @@ import { LIMITS } from '../shared/limits.ts'
  */
 const REJECTION_GRACE_MS = 1_000
 
-/** After `onFull` fires, it cannot fire again until more than this fraction of the connection capacity is free. */
+/** The node reports being full only once, until more than this fraction of its connection capacity is free again. */
 const REARM_FREE_FRACTION = 0.1
 
 /**

@@ -87,11 +87,12 @@ test('a clock jump counts as an outage, because the machines and their clients w
   expect(uptimeAt(5_000)).toBe(0)
   clockMs += 100
   expect(uptimeAt(5_100)).toBe(100)
-  // A peer that has not noticed the clock jump yet still reports a long uptime, which must be ignored.
+  // A peer reports 60 seconds without an outage. The node must not believe it yet, because the peer may simply not have
+  // noticed the jump.
   receivePongAt(5_200, 60_000, 5_190)
   clockMs += 100
   expect(uptimeAt(5_200)).toBe(200)
-  // After three seconds, the peer would have noticed a real outage. It still reports a long uptime, so this node
+  // Three seconds later, the peer still reports no outage, although it would have noticed one by now. So the node
   // concludes that only its own clock jumped.
   for (let ms = 5_500; ms <= 8_000; ms += 500) ledAt(ms)
   receivePongAt(8_000, 60_000, 7_990)

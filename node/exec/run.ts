@@ -24,8 +24,8 @@ export interface Execution {
   /** Upper bound for the size of the writes in an encoded patch. */
   readonly bytes: number
   /**
-   * Keys that the program deleted, and that still own other keys. Later transactions delete the owned keys. See
-   * `RunResult.deferred`.
+   * Deleting a key also deletes the keys that it owns, but there may be too many for one transaction. These are the
+   * owners whose deletion later transactions must finish.
    */
   readonly deferred?: ReadonlySet<string> | undefined
 }
@@ -88,8 +88,8 @@ function mapValues<T>(map: ReadonlyMap<string, T>, change: (value: T) => T): Rea
 }
 
 /**
- * Returns a failure if a parameter is missing or unexpected, otherwise null. This lets the caller reject the request up
- * front. If the program ran and failed instead, the failure would be recorded in the session as the request's result.
+ * Returns a failure if a parameter is missing or unexpected, otherwise null. This lets the caller reject a bad request
+ * without running it or recording a result in its session.
  */
 export function parameterFailure(program: Program, given: ReadonlyMap<string, Value>): Failure | null {
   try {

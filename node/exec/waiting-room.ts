@@ -4,8 +4,8 @@ interface Share {
 }
 
 /**
- * Limits the number and total size of waiting requests. To keep one session from crowding out the rest, each session is
- * limited to half of the capacity that other sessions are not using.
+ * Limits the number and total size of waiting requests. One session must not crowd out the rest, so it may use only
+ * half of what the others leave free. For example, if they hold 40 of 100 places, it may take 30.
  */
 export class WaitingRoom {
   readonly #countMax: number

@@ -32,7 +32,7 @@ export async function readTokens(connection: Connection): Promise<Tokens | null>
 /** Creates a task that lists or changes the access tokens by calling the executor's `changeTokens`. */
 export function tokensTask(request: TokenRequest, caller: Caller, respond: Respond): Task {
   return {
-    // No keys need to be listed, because every batch already fetches the access tokens.
+    // There is nothing to prefetch, because every batch already fetches the access tokens.
     keys: [],
     change: (term) => changeTokens(term, request, caller, respond, contextOf(term)),
     deadlineMs: performance.now() + TASK_TIMEOUT_MS,
@@ -56,9 +56,8 @@ export function modulesTask(request: ModuleRequest, caller: Caller | undefined, 
  */
 export function restoreTask(piece: RestoreChunk | null, respond: Respond): Task {
   return {
-    // Also prefetch the key that holds the backup's access tokens. Normally, a task that reads an unfetched key is
-    // rerun after the key is fetched. That is not possible here, because the task has already made changes when it
-    // reads this key.
+    // Reading a key that was not prefetched makes a task start over. A restore cannot safely do that once it has
+    // modified the batch, and it reads the backup's access tokens after that point. So always prefetch them.
     keys: [...(piece === null ? [] : keysIn(piece)), RESTORED_ACCESS_KEY],
     restores: true,
     change: (term) => {

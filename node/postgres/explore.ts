@@ -3,9 +3,9 @@ import type { Program, ProgramView, RunOptions, Value } from '../../lang/index.t
 import type { Layers } from '../exec/index.ts'
 
 /**
- * Dry-runs a program to discover which data it needs. Unfetched data is treated as absent, and the view records each
- * miss. The program's result is discarded. Without the dry run, a program that reads a thousand computed keys would
- * need a thousand round trips.
+ * Dry-runs a program to find out what to fetch from the database. Fetching keys on demand would cost one round trip
+ * each. Instead, the dry run pretends that unfetched keys do not exist. Each miss is recorded, so that the keys can
+ * then be fetched together.
  */
 export function explore(
   program: Program,
@@ -44,7 +44,7 @@ export class RepeatableIds {
   #current: string[] = []
   #next = 0
 
-  /** Makes `next` start over with this request's first id. Call this before each run of the request's program. */
+  /** Rewinds to the start of the request's sequence of ids. Call this before each run of its program. */
   begin(request: object): void {
     this.#current = this.#ids.get(request) ?? []
     this.#ids.set(request, this.#current)

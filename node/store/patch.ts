@@ -126,7 +126,7 @@ function readEntry(reader: WireReader, end: number, readValue: ReadValue): Repla
 function readSession(reader: WireReader, end: number, sessions: Map<string, SessionUpdate>): void {
   let [id, dropped, acked] = ['', false, 0]
   const results = new Map<number, Uint8Array>()
-  // Copy the bytes, because a session's results are kept much longer than the decree that contained them.
+  // Results outlive their decree by far. Copy them, so that they do not keep the whole decree in memory.
   const copy = Buffer.from(reader.source.subarray(reader.pos, end))
   const [memory, shift] = [copy.buffer, copy.byteOffset - reader.pos]
   while (reader.pos < end) {
@@ -142,8 +142,8 @@ function readSession(reader: WireReader, end: number, sessions: Map<string, Sess
 }
 
 /**
- * Decodes one request's result and adds it to `results`. The result is a view into `memory`, a copy of the reader's
- * bytes. Adding `shift` to a reader position gives the offset in `memory`.
+ * Decodes one request's result and adds it to `results`. The result points into `memory`, the caller's copy of the
+ * input. The byte at reader position p is at offset `p + shift` in that copy.
  */
 function readResult(
   reader: WireReader,

@@ -103,8 +103,8 @@ describeStores('a store', (subject) => {
       const [empty, store] = [await openMemoryStore(), await openMemoryStore()]
       await subject.store.write([first, marks(1)])
       await store.write([first, marks(1)])
-      // Merging the empty snapshot deletes the keys. The store cannot know in which slot they were really deleted, so
-      // each tombstone keeps the slot of the deleted row, which is 1.
+      // The rows are missing from this newer snapshot, so the store infers that they were deleted. It cannot know when,
+      // so the tombstones keep the rows' old slot, 1. The deletions must still reach the second store.
       await subject.store.write([(await readChunkAsWrite(empty, 0, { upTo: 4 })).write])
       const { write } = await readChunkAsWrite(subject.store, 0, { upTo: 4 })
       await store.write([{ ...write, after: 1 }])

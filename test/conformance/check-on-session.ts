@@ -35,8 +35,8 @@ export async function checkOnSession(session: Session, one: Case, { hasGaps = fa
       hasGaps ? revisions.filter((each) => each < revision).length : revision - start
     const entries = [...(await readStore(session, pageSize))]
     const state = new Map(entries.map(([key, entry]) => [key, { ...entry, revision: ordinal(entry.revision) }]))
-    // If revisions can have gaps, a program that wrote nothing reports an unpredictable revision, so we substitute the
-    // expected one.
+    // A program that writes nothing reports the store's current revision. If the store skips revisions, we cannot
+    // predict that number, so do not check it.
     const revision = ran.revision === undefined || (hasGaps && one.writes.size === 0) ? last : ordinal(ran.revision)
     expect(formatEffects({ ...ran, revision, state }), one.place).toBe(
       formatEffects(expectedOf(withRevisions(one, revisions))),

@@ -46,7 +46,10 @@ export class HistoryReader {
     this.#world.schedule.after(random.between(10, 150), () => this.begin())
   }
 
-  /** Called when fault injection ends. From then on, every node that keeps a history must respond. */
+  /**
+   * Called when fault injection ends. Forgets earlier responses, so that each node must show that it still serves
+   * reads.
+   */
   calm(): void {
     this.#answered.clear()
   }
@@ -64,8 +67,7 @@ export class HistoryReader {
     const machine = this.#random.pick(machines)
     const revisionMin = query.revision || truth.watches.revision
     machine.readRows(query, revisionMin, TIMEOUT_MS, (result) => {
-      // Run the check as a separate event. Inside this callback, the node would catch the exception from a failed
-      // check.
+      // The node catches exceptions from this callback, which would hide a failed check. So check in a separate event.
       schedule.after(0, () => {
         if ('code' in result) return this.#checkRejection(result)
         this.#check(machine, query, revisionMin, result)

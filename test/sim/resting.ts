@@ -14,8 +14,8 @@ interface Server {
 }
 
 /**
- * Delivers ticks to a simulated node. As on a real node, ticks are deferred while the node is idle. Checks that
- * deferring a tick never delays time-critical work.
+ * Delivers ticks to a simulated node. As in production, an idle node sleeps through its ticks and catches up on them
+ * when it wakes. This class checks that the node never oversleeps time-critical work.
  */
 export class RestingTicks {
   readonly ticker: Ticker
@@ -50,8 +50,8 @@ export class RestingTicks {
   sent({ body }: Message): void {
     if (!this.#isTicking || !URGENT.has(body.type)) return
     this.#urgent = body.type
-    // Check that the node set a timer for this time-critical message. If the timer is not due yet, the message was sent
-    // on time only by luck: an unrelated event happened to wake the node.
+    // An idle node must set its timer to wake up for this message. If the timer is not due yet, some other event woke
+    // the node, and the message is on time only by luck.
     if (this.#restMs > ROUNDING_MS) this.#fail(`had set no timer for its ${body.type}`)
   }
 
@@ -71,8 +71,9 @@ export class RestingTicks {
 
   #tick(engine: Engine): void {
     const { now } = this.#world.schedule
-    // Two ticks at the same instant normally mean that the node deferred the first one. Skip the check if the timer is
-    // overdue, because the ticks then piled up while the process was paused, through no fault of the node.
+    // A node that wakes up runs all its missed ticks at the same instant. All but the last are late, so they must not
+    // send anything time-critical. An overdue timer is the exception: the process was paused, which is not the node's
+    // fault.
     if (now === this.#tickedAt && now <= this.#timerDueAt) {
       this.#world.witness.saw('tick postponed')
       if (this.#urgent !== null) this.#fail(`deferred the tick for its ${this.#urgent}`)
@@ -92,8 +93,8 @@ export class RestingTicks {
 }
 
 /**
- * The time-critical message types, which a deferred tick must not delay. Ticks also send `accept` (to drop idle
- * sessions) and `handoff` (after checking the leader's clock), but those messages are allowed to be late.
+ * The messages that an idle node must still send on time. A tick can also cause an `accept` or a `handoff`, but those
+ * may be late.
  */
 const URGENT: ReadonlySet<Message['body']['type']> = new Set(['heartbeat', 'preVote', 'prepare'])
 

@@ -50,8 +50,8 @@ export class Tenants {
   #requests = 0
 
   /**
-   * `mayRepeat` allows requests to be resent. Pass false if clock skew could make recorded results expire early,
-   * because a resent request would then run twice.
+   * `mayRepeat` lets tenants resend requests. Disable it if clock skew could make the cluster forget a result early,
+   * because the resent request would then run twice.
    */
   constructor(world: World, random: Random, mayRepeat: boolean) {
     this.#world = world
@@ -151,7 +151,10 @@ export class Tenants {
     fail(tenant, `wrote at revision ${revision}, but resending the request returned ${JSON.stringify(response.type)}`)
   }
 
-  /** `before` is the token's state when the request was sent. `allowed` lists the states that permit the request. */
+  /**
+   * Checks that a request was allowed or denied correctly. `before` is the token's state when the request was sent, and
+   * `allowed` lists the states that permit the request.
+   */
   #check(tenant: Tenant, before: State, allowed: readonly State[], text: string, response: Response): void {
     const isRefused = response.type === 'failed' && response.code === 'not_allowed'
     const isAllowed = allowed.includes(before === 'asked' ? 'valid' : before)

@@ -21,7 +21,7 @@ import {
 
 /**
  * The maximum number of comparisons in a transaction, and of operations in each branch, as in etcd. A nested
- * transaction may use only the part of this limit that its parent left unused.
+ * transaction shares the limit with its parent: if the parent's longest list has 100 items, only 28 are left.
  */
 const OPERATIONS_MAX = 128
 /**

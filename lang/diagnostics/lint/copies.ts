@@ -7,8 +7,8 @@ import { type Change, DataFlow, type Use } from './data-flow.ts'
 import type { Context, ModuleScope } from './rule.ts'
 
 /**
- * Finds assignments that modify only a copy, where the author probably meant to modify the stored entry or the original
- * value.
+ * Finds changes that are lost because they modify a copy. For example, `u = get k; u.n += 1;` has no effect on the
+ * store without a `put`.
  */
 export function lostChanges(body: Block, { scope, variables, suspect }: Context): void {
   if (variables.size === 0) return
@@ -18,8 +18,8 @@ export function lostChanges(body: Block, { scope, variables, suspect }: Context)
     const { name, steps, at } = change.assignment
     if (reported.has(name)) continue
     const uses = flow.uses.get(name) ?? []
-    // It is normal for the last update of a local counter (`n = 0; … n += 1`) to go unread. Warn only if the program
-    // never reads the counter at all.
+    // A counter (`n = 0; … n += 1`) is often incremented once more after its last use. That is harmless, so report the
+    // lost increment only if the counter is never read.
     if (steps.length === 0 && uses.length > 0 && sourceOf(change)?.type === 'literal') continue
     const observes = ({ from, to }: Use) => from < at && at <= to
     if (!uses.some(observes)) {
@@ -64,8 +64,8 @@ function sourceOf({ origin }: Change): Expression | undefined {
 }
 
 /**
- * Whether the assignment adjusts a field of a value read from the store, as in `u = get k; u.n += 1`. Plain overwrites
- * (`u.n = 1`) and updates repeated in a loop do not count, because programs often use them to build a result.
+ * Whether the assignment looks like an attempt to update a stored value, as in `u = get k; u.n += 1`. We exclude `u.n =
+ * 1` and updates in loops, because programs often use those just to build a return value.
  */
 function isUpdateOfStoredField(change: Change): boolean {
   const { name, steps, operator, value } = change.assignment
@@ -90,7 +90,10 @@ function isReturned({ statement }: Use): boolean {
   return (isField ? value.target : value)?.type === 'variable'
 }
 
-/** Whether another program may call this one. If so, the caller might write the returned value to the store. */
+/**
+ * Whether another program may call this one. A helper may return a change without storing it, because its caller can do
+ * the `put`.
+ */
 function isHelper({ declaration, programs }: ModuleScope): boolean {
   if (!declaration.isExported) return true
   let called = calledNames.get(programs)

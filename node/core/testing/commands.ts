@@ -34,7 +34,7 @@ export class Commands {
   }
 }
 
-/** Maps the settings of the `nodes` command to core options. Values are in the core's units. */
+/** Maps the settings of the `nodes` command to core options. Durations are in ticks. */
 const SETTINGS: Readonly<Record<string, keyof CoreOptions>> = {
   rotate: 'rotateTicks',
   resend: 'resendTicks',

@@ -34,8 +34,7 @@ function addListEdges(graph: GraphBuilder, { list, appends, reads }: Order, unse
   if (last !== undefined) rest.follow(nodeOf(last), WW)
   for (const { operation, elements } of reads) {
     let place = elements.length
-    // The list that this operation read may end with the operation's own appends. Skip those, to find the last append
-    // by another operation.
+    // An operation can read its own appends, but must not depend on itself. Find the last append by another operation.
     while (place > 0 && appends[place - 1]?.operation === operation) place -= 1
     const written = before[place]
     if (written !== undefined) graph.add(nodeOf(written), operation.index, WR, key)
@@ -46,8 +45,8 @@ function addListEdges(graph: GraphBuilder, { list, appends, reads }: Order, unse
 }
 
 /**
- * For each index from 0 to `appends.length`, returns the closest append before that index, skipping undefined elements.
- * To find the closest following append instead, reverse both the input and the result.
+ * Returns the last defined element before each index, up to and including index `appends.length`. For example, `[a,
+ * undefined, b]` yields `[undefined, a, a, b]`.
  */
 function nearest(appends: readonly (Append | undefined)[]): (Append | undefined)[] {
   const found: (Append | undefined)[] = [undefined]
@@ -94,7 +93,7 @@ class UnseenAppends {
     }
   }
 
-  /** Makes the unseen appends depend on the operation that `node` represents. Skips that operation's own appends. */
+  /** Orders the operation `node` before all unseen appends except its own. */
   follow(node: number, kind: number): void {
     const place = this.#places.get(node)
     if (place === undefined) return this.#link(node, this.#onwards[0], kind)
@@ -103,10 +102,10 @@ class UnseenAppends {
   }
 
   /**
-   * Creates a helper node with an edge to `node`, the operation that made an append.
+   * Creates a helper node with an edge to the operation `node`.
    *
-   * Every cycle search must be able to follow this edge, so the edge is labelled `ww`, a kind that all searches
-   * include. The real kind of the dependency is recorded on the edge that `follow` adds.
+   * Some cycle searches ignore certain kinds of edge, but all of them follow write-write edges. So edges from helpers
+   * use that kind. Only the edge that enters the chain carries the real kind of the dependency.
    */
   #helper(node: number): number {
     const helper = this.#graph.helper()
@@ -120,8 +119,10 @@ class UnseenAppends {
 }
 
 /**
- * Adds real-time dependencies, using only a linear number of edges. Points in time are represented by a chain of helper
- * nodes. Each operation has an edge to the point at which it ended, and an edge from the last point before it began.
+ * Orders A before B whenever operation A ended before operation B began.
+ *
+ * An edge for every such pair would take quadratic space. Instead, a chain of helper nodes forms a timeline. Each
+ * operation has an edge into the timeline where it ended, and an edge out of the timeline where it began.
  */
 function addRealTimeEdges(
   graph: GraphBuilder,
@@ -139,8 +140,7 @@ function addRealTimeEdges(
     if (operation.completed !== Number.POSITIVE_INFINITY) events[operation.completed] = operation
   }
   let moment: number | undefined
-  // Whether the next operation to complete can reuse the graph node `moment`. Consecutive completions share a node if
-  // no operation starts between them.
+  // `moment` is the latest node of the timeline. Operations that end can share it until another operation begins.
   let isShared = false
   for (const [line, operation] of events.entries()) {
     if (operation === undefined) continue

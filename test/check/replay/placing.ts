@@ -10,18 +10,19 @@ export type Outcome =
   /** The replay reproduced all reported results. `sequence` shows where the unknown-outcome programs were inserted. */
   | { readonly type: 'agrees'; readonly sequence: Sequence }
   /**
-   * No placement of the unknown-outcome programs reproduces the results. `mismatch` is the furthest point that the
-   * replay reached.
+   * The replay fails wherever the unknown-outcome programs are inserted. `mismatch` comes from the attempt that got
+   * furthest.
    */
   | { readonly type: 'disagrees'; readonly mismatch: Mismatch; readonly sequence: Sequence }
   /** The search gave up before it could explain `mismatch`, because it had run the maximum number of programs. */
   | { readonly type: 'exhausted'; readonly mismatch: Mismatch; readonly sequence: Sequence }
 
 /**
- * Replays the committed programs. If a result differs from the reported one, tries to explain the mismatch by inserting
- * unknown-outcome programs at unused revisions. The search inserts as few programs as possible, and tries only those
- * that could affect the mismatch. If no insertion helps, the search backtracks to the most recent insertion that may
- * have caused the mismatch.
+ * Replays the committed programs and checks that they produce the reported results.
+ *
+ * A mismatch is not necessarily a bug, because a program with an unknown outcome may have committed too. So we try
+ * inserting such programs at the revisions that no known commit accounts for. The search inserts as few as possible,
+ * and backtracks when it gets stuck.
  *
  * `runsMax` limits the number of program runs beyond those needed for one full replay.
  */
@@ -29,10 +30,7 @@ export function place(groups: readonly Group[], unknown: readonly Entry[], runsM
   return new PlacementSearch(groups, unknown, runsMax).search()
 }
 
-/**
- * The unknown-outcome programs whose positions in the sequence may have caused a replay failure. The replay will keep
- * failing until at least one of them is moved or removed.
- */
+/** The inserted programs that may be to blame for a failed replay. At least one of them must be moved or removed. */
 type Conflict = ReadonlySet<Entry>
 
 class PlacementSearch {
@@ -66,8 +64,8 @@ class PlacementSearch {
   }
 
   /**
-   * Runs the replay, inserting unknown-outcome programs as needed. Returns undefined if all reported results are
-   * reproduced. Otherwise returns the previously inserted programs that may have caused the failure.
+   * One recursive step of the search: replays up to the next mismatch, and tries each insertion that might fix it.
+   * Returns undefined on success. On failure, returns the earlier insertions that may be to blame.
    */
   #solve(): Conflict | undefined {
     const mismatch = this.#sequence.run()
@@ -89,7 +87,7 @@ class PlacementSearch {
         if (failure === undefined) return undefined
         this.#sequence.remove(at, place)
         this.#placed.delete(entry)
-        // The failure does not depend on this program, so trying other positions for it is useless.
+        // If this insertion is not to blame for the failure, moving it cannot help. Backtrack further.
         if (!failure.has(entry)) return failure
         for (const other of failure) if (other !== entry) conflict.add(other)
       }
@@ -133,8 +131,8 @@ class PlacementSearch {
   }
 
   /**
-   * Estimates how likely a program is to fix the mismatch if it runs directly before the mismatching program. Lower
-   * ranks are better. This heuristic affects only the speed of the search.
+   * Ranks a program by how closely its write matches the value that the replay failed to reproduce. Lower ranks are
+   * tried first. This heuristic affects only the speed of the search.
    */
   #rank(entry: Entry, { keys, entry: { operation } }: Mismatch): number {
     const key = keys?.[0]
