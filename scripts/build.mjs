@@ -62,8 +62,7 @@ if (!flags.prepare && !ENTRY_POINTS.includes(flags.for)) {
 
 const consoleInputs = [
   ...listFiles(CONSOLE_DIRECTORY, ['.ts', '.tsx', '.css', '.html', '.svg', '.json']),
-  // These files are inputs too, because the console's editor includes the language implementation and the CLI's help
-  // text, and offers the recipes as examples.
+  // The console's editor bundles the language, the REPL's help text and the example programs from the recipes.
   ...listFiles('lang', ['.ts', '.ohm']),
   'client/cli/repl/help.ts',
   'docs/recipes.md',

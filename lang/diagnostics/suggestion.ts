@@ -12,7 +12,7 @@ export function suggestion(name: string, known: Iterable<string>, editsMax = DIS
 export function nearestName(name: string, known: Iterable<string>, editsMax = DISTANCE_MAX): string | undefined {
   const word = name.toLowerCase()
   let nearest: string | undefined
-  // Allow fewer edits than the name has characters. Otherwise a short name could match a completely different one.
+  // Allow fewer edits for short names. Otherwise two edits would make `xy` a suggestion for `ab`.
   let least = Math.min(editsMax, name.length - 1) + 1
   for (const candidate of known) {
     const distance = editDistance(word, candidate.toLowerCase(), least - 1)

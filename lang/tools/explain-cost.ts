@@ -98,13 +98,13 @@ class Estimator {
   readonly #module: ModuleCosts | undefined
   readonly #reasons = new Set<CostReason>()
   /**
-   * The keys that the program reads in the form `get "a"` or `get $key`. `RunResult.reads` includes such a key even if
-   * its `get` never runs.
+   * The keys that are known before the program runs, as in `get "a"` or `get $key`. The result always reports their
+   * values, so each costs a read even if its `get` is skipped.
    */
   readonly #readSetKeys = new Set<string>()
   /**
-   * The key accesses that occur on every execution path up to this point. Every read or write of a key is recorded as
-   * the string `touch KEY`. A `get` is additionally recorded as `get KEY`.
+   * The accesses that every path to this point has made. Holds `touch KEY` for an access of any kind, and also `get
+   * KEY` if it was a `get`.
    */
   #certainAccesses = new Set<string>()
   /** The keys that a `get` may already have read at this point in the program. */
@@ -118,14 +118,9 @@ class Estimator {
   hasOtherGets = false
 
   /**
-   * `isPlain` selects how reads contribute to the minimum cost:
-   *
-   * - If false, every execution path is charged one read per literal key. This is because `get "a"` reads its key even
-   *   in a branch that does not run.
-   * - If true, a path is charged only for the `get` operations that it runs.
-   *
-   * Pass true if the program contains `get $key` or reads a computed key. Such a key might equal a literal key, and the
-   * same read would otherwise be counted twice.
+   * `get "a"` reads its key even in a branch that does not run, so the minimum cost normally adds one read per literal
+   * key. That can overcount if the program also has `get $key` or a computed key, which might turn out to be "a" too.
+   * For such a program, set `isPlain` to charge each path only for the `get` operations that it runs.
    */
   constructor(literals: readonly Value[], isPlain: boolean, module?: ModuleCosts) {
     this.#module = module
@@ -150,7 +145,8 @@ class Estimator {
   }
 
   callee({ declaration, facts }: CheckedProgram): Callee {
-    // Assume that the calling program may already have accessed any key.
+    // A write is cheaper if the transaction has already accessed the key. We do not know what the calling program did,
+    // so assume that it may have accessed any key.
     this.#touch(null)
     const setup = Math.floor((facts.variables.size + facts.localCount) / costs.variablesPerUnit)
     return { ...this.program(declaration.body), setup, canAbort: this.#hasAbort || this.#abortingCalls > 0 }
@@ -182,8 +178,7 @@ class Estimator {
       }
       case 'delete': {
         const key = this.#expression(statement.key)
-        // For `delete scan`, return the estimate of the scan alone. It already includes `costs.step` and the cost of
-        // reading the entries to delete.
+        // In `delete scan`, the scan has already paid for the step and for reading the entries.
         return statement.key.type === 'scan' ? key : sumCosts(costs.step, key, this.#write(statement.key))
       }
       case 'assignment': {
@@ -191,8 +186,7 @@ class Estimator {
         if (steps.length > 0 || operator !== '=') this.#reasons.add('values')
         const own = costs.step * (1 + steps.length + (operator === '=' ? 0 : 1))
         const { least, most } = sumCosts(own, ...this.#indexes(steps), this.#expression(value))
-        // Some calls can update a list or map in place, and then cost `costs.step` instead of `costs.call`. For the
-        // minimum, assume the cheaper case.
+        // `x = f(x, …)` is cheaper if it can update `x` in place. For the minimum, assume that it can.
         return { least: least - (isInPlaceCall(statement) ? costs.call - costs.step : 0), most }
       }
       case 'break':
@@ -229,7 +223,8 @@ class Estimator {
     const reached = new Set<string>()
     for (const branch of branches) {
       conditions = sumCosts(costs.step, conditions, this.#expression(branch.condition))
-      // Only the first condition is guaranteed to run, so key accesses after it do not count as certain.
+      // In an `if … else if` chain, only the first condition always runs. Save the accesses up to here, because none of
+      // the later ones is guaranteed.
       certain ??= new Set(this.#certainAccesses)
       const maybe = new Set(this.#possiblyRead)
       const inside = this.#conditionally(() => taken(branch))
@@ -381,8 +376,8 @@ class Estimator {
     if (name === null || key.type === 'parameter') this.hasOtherGets = true
     const inner = this.#expression(key)
     this.#touch(name)
-    // If the key is computed or the program is in a module, the `get` is charged only if it runs. Otherwise the key is
-    // read even if the `get` is skipped, because the result's `reads` must include it.
+    // Computed keys and keys in modules are simple: each `get` is charged when it runs. Any other key is read even if
+    // its `get` is skipped, so `program` adds the cost of that first read.
     if (name === null || this.#module !== undefined) return sumCosts(costs.get, inner)
     const isPlain = this.#isPlain || key.type === 'parameter'
     const least = isPlain || this.#certainAccesses.has(`get ${name}`) ? costs.get : 0
@@ -402,8 +397,8 @@ class Estimator {
   }
 
   /**
-   * Estimates the cost of fetching the entry that a write replaces. The fetch is free if the program has already
-   * accessed the key. The estimate excludes `costs.step`.
+   * Estimates the extra cost of a write, on top of `costs.step`. A write must fetch the old entry, unless the program
+   * has already accessed the key.
    */
   #write(key: Expression): Cost {
     this.#reasons.add('values')

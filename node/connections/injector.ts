@@ -29,12 +29,13 @@ export function injectorFor(server: Server): Inject {
 }
 
 /**
- * Returns the most recent HTTP/2 server that grpc-js created. This is the only place that reads a private field of
- * grpc-js. The server is needed to enlarge the flow-control windows, because grpc-js has no option for that and does
- * not expose its sessions. With the default windows, a connection uploads only 64 KiB per round trip.
+ * Returns the HTTP/2 server that grpc-js created last. This is our only use of a private grpc-js field.
  *
- * The alternative is to manage the HTTP/2 sessions here and relay each call to grpc-js. However, that halves the
- * throughput of `KV.execute` (from 3,600 to 1,900 calls per second, with 32 callers and one node).
+ * The default flow-control windows limit uploads to 64 KiB per round trip. grpc-js has no option to enlarge them and
+ * does not expose its sessions, so we configure its server directly.
+ *
+ * We could instead manage the sessions ourselves and relay each call to grpc-js, but that halves the throughput of
+ * `KV.execute` (from 3,600 to 1,900 calls per second, with 32 callers and one node).
  */
 function newestHttp2Server(server: Server): Http2Server {
   const { http2Servers } = server as unknown as { readonly http2Servers?: ReadonlyMap<Http2Server, unknown> }

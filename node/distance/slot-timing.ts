@@ -48,16 +48,13 @@ interface Caller {
 /**
  * Decides when the leader begins its next slot in a multi-region deployment.
  *
- * Slots do not overlap, so a request that arrives just after a slot has begun must wait for that slot to finish. This
- * would happen often if each slot began immediately after the previous one, because a caller's next request arrives one
- * round trip after the leader responds.
+ * A caller often sends its next request as soon as it gets a response. If the leader began the next slot right after
+ * responding, that request would just miss it. Slots do not overlap, so the request would wait almost a whole slot.
  *
- * The leader therefore learns how soon each caller usually sends its next request, and may pause between slots. Pausing
- * for a caller saves that caller one slot, but delays the other callers. The leader picks the pause that minimizes the
- * expected total wait. The pause is never longer than half a slot.
+ * The leader therefore learns how quickly each caller comes back, and may pause for up to half a slot. A pause helps
+ * the returning callers but delays the others, so the leader picks the one that minimizes the expected total wait.
  *
- * If the nodes are close to each other, nothing is measured and no slot is delayed. This class has no clock of its own.
- * Its methods take monotonic times in ms.
+ * Timing is off if the nodes are close to each other. All methods take monotonic times in ms.
  */
 export class SlotTiming {
   readonly #callers = new Map<string, Caller>()
@@ -71,10 +68,7 @@ export class SlotTiming {
   #slotMs = 0
   /** Number of requests that have arrived since the last slot began and have no response yet. */
   #waiting = 0
-  /**
-   * The next slot starts at `#untilMs`, or earlier if all the expected requests arrive. `#awaited` counts the ones that
-   * have not arrived yet.
-   */
+  /** The leader delays the next slot until `#awaited` more callers have sent a request, but not beyond `#untilMs`. */
   #untilMs = 0
   #awaited = 0
 
@@ -122,9 +116,8 @@ export class SlotTiming {
   }
 
   /**
-   * Records that the slot is chosen, and calls `answer` to respond to the requests that were waiting for it. Only
-   * responses sent during `answer` are tracked. If a busy leader defers a response to a later turn of the event loop,
-   * the next slot does not wait for that caller.
+   * Records that the slot is chosen, and calls `answer` to send its responses. The next slot may wait for these callers
+   * to send their next requests. It does not wait for callers that a busy leader answers after `answer` has returned.
    */
   onSlotChosen(nowMs: number, answer: () => void): void {
     this.#endedAtMs = nowMs
@@ -166,8 +159,8 @@ export class SlotTiming {
 
   #recordResponse(session: string, number: number, nowMs: number): void {
     const caller = this.#callers.get(session) ?? { answeredAtMs: null, gapMs: null, spreadMs: 0, settledBelow: 0 }
-    // The caller has already received this result from a follower and has sent another request, so there is nothing to
-    // wait for.
+    // A follower that forwarded the request may answer it before we do. If the caller's next request is already here,
+    // do not wait for another one.
     if (number < caller.settledBelow) return
     caller.answeredAtMs = nowMs
     // Reinserting the caller moves it to the end of the eviction order.

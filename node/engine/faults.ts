@@ -5,15 +5,13 @@ import type { Log } from './event-log.ts'
 /** Maximum number of faults that are remembered. */
 const FAULTS_MAX = 100
 
-/** An entry or session that differs between this node and another, or that this node cannot read. */
+/** An entry or session whose local copy is unreadable or differs from a peer's copy. */
 export interface RecordFault {
   /** The record's position, as a snapshot cursor. */
   readonly at: string
-  /** The member whose copy differs; null if the fault is that this node cannot read its own copy. */
+  /** The peer that disagrees with this node about the record, or null if the local copy is unreadable. */
   readonly other: Member | null
-  /**
-   * Rows are compared in chunks. This cursor marks the start of the record's chunk, so that the chunk can be rechecked.
-   */
+  /** The start of the range in which the fault was found. A recheck compares the rows from here again. */
   readonly cursor: string
 }
 
@@ -56,8 +54,8 @@ export class Faults {
   }
 
   /**
-   * Clears the repaired faults in a range that was just compared with the node `other`. `unequal` lists the rows that
-   * still differ.
+   * Called after a range has been checked. Forgets its faults, except for the rows in `unequal`, which are still bad.
+   * `other` is the peer that we compared with, or null in a single-node cluster.
    */
   clearRepaired({ behind, through }: RowRange, other: NodeId | null, unequal: ReadonlySet<string>): void {
     for (const [name, fault] of this.#faults) {

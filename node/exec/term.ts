@@ -12,7 +12,7 @@ import type { Deployment } from './stored-programs.ts'
 
 type Waiting = Pick<HeldResponse, 'respond'>
 
-/** The state of a leader during one ballot. It is discarded with the ballot. */
+/** The state that a leader keeps from winning an election until it steps down. */
 export class Term {
   /**
    * Whether the new leader may send responses. If the leader re-proposed a decree after its election, this stays false
@@ -24,8 +24,8 @@ export class Term {
   /** Unsent responses to transactions whose decrees have been chosen. */
   readonly certain = new Fifo<HeldResponse>()
   /**
-   * Responses to retries of requests that already have a result in the store. They wait here because the leader may not
-   * respond until `established` is true.
+   * A client may retry a request whose result is already in the store. If the leader is not `established` yet, the
+   * response waits here.
    */
   held: HeldResponse[] = []
   /** Approximate memory used by the responses in `held`. */
@@ -46,7 +46,6 @@ export class Term {
   readonly pace: WaitEstimator
   readonly keyExpiry = new KeyExpiry()
 
-  /** `nowMs` is the monotonic time at which the term's `WaitEstimator` starts measuring. */
   constructor(view: ReadView, slot: number, reproposed: Uint8Array | null, nowMs: number) {
     this.layers = new Layers(view, slot, reproposed)
     this.restore = latestRestore(this.layers)
@@ -71,9 +70,8 @@ export class Term {
   }
 
   /**
-   * Whether the leader must start a heartbeat round to confirm its leadership before it answers the waiting reads. No
-   * new round is needed if a round in progress, the decree in flight, or the decree about to be proposed will provide
-   * that confirmation.
+   * Whether the waiting reads need a new heartbeat round. Before a read is answered, a majority must confirm that this
+   * node still leads. Votes for a decree confirm that too, so no round is needed if we are about to propose one.
    */
   get wantsRound(): boolean {
     const { building, flight } = this.layers

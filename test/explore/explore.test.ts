@@ -39,11 +39,9 @@ function exhaust(explorer: Explorer) {
 }
 
 /**
- * Counts how often nodes in the given role fetch a snapshot of the whole store rather than only the recent changes. The
- * result has two fields:
- * - `refused`: how often a node rejected an incremental sync and requested a whole snapshot instead. A node does this
- *   if its peer may have dropped tombstones that the node needs.
- * - `taken`: how often a node finished receiving a whole snapshot.
+ * Counts the syncs that fall back to a whole snapshot, among nodes in the given role. A node falls back if its peer may
+ * have dropped tombstones that it needs. `refused` counts the incremental syncs abandoned, and `taken` the whole
+ * snapshots completed.
  */
 function countWholeSnapshots({ worlds: { nodes } }: Explorer, role: 'follower' | 'leading') {
   let refused = 0
@@ -140,7 +138,7 @@ describe('exhaustive exploration of the core', () => {
     const explorer = new Explorer(study.bounds, study.rules)
     const { violation } = explorer.run()
     if (violation === null) throw new Error('the mutant was not detected')
-    // Replaying the actions directly on three cores, without the explorer's abstractions, must reproduce the violation.
+    // The violation must not be an artifact of the explorer, so reproduce it directly on three Paxos cores.
     const trace = replay(explorer.worlds, violation.actions, study.bounds, study.rules)
     expect(trace.violation).toBe(violation.what)
     expect(trace.lines.length).toBeGreaterThan(violation.actions.length)

@@ -57,11 +57,10 @@ export class Truth {
   readonly #membersChanged: (before: Config, after: Config) => void
 
   /**
-   * The callbacks connect this checker to the rest of the simulation:
-   * - `lookAtClocks` records the machines' clocks whenever a slot is chosen, so that timestamps can be checked against
-   *   them.
-   * - `membersChanged` reports that a slot has added or removed a member.
-   * - `saw` counts cases of key expiry, so that the simulator can verify that it has tested each case.
+   * The callbacks report back to the simulator:
+   * - `lookAtClocks` runs when a slot is chosen. It samples the machines' clocks for the timestamp checks.
+   * - `membersChanged` runs when a slot adds or removes a member.
+   * - `saw` records that the run has covered a scenario, such as "expired key deleted".
    */
   constructor(
     bounds: TruthBounds,
@@ -89,10 +88,7 @@ export class Truth {
     return this.#initialConfig !== null && this.#founders.size === this.#initialConfig.members.length
   }
 
-  /**
-   * Whether the membership is stable: no change is in progress, and the latest slot was chosen under the current
-   * configuration.
-   */
+  /** Whether the last membership change is complete and the new configuration has chosen a slot. */
   get areMembersSettled(): boolean {
     const { config } = this
     const latest = this.#configs.get(Math.max(1, this.slots))
@@ -109,8 +105,8 @@ export class Truth {
   }
 
   /**
-   * Checks that a removed node did not exit too early. It may exit only after a slot has been chosen under a
-   * configuration that excludes it.
+   * Checks that a removed node did not exit too early. An election may still need its promise until the new
+   * configuration has chosen a slot.
    */
   checkRemovedNodeExit(node: NodeId): void {
     const latest = this.#configs.get(Math.max(1, this.slots))
@@ -153,9 +149,9 @@ export class Truth {
           break
         }
         case 'chunk':
-          // A node needs a snapshot of all rows only if its peers have dropped tombstones that it missed. If tombstones
-          // are kept for the entire run, a founding member must therefore never need such a snapshot. Removed nodes are
-          // exempt, because peers do not keep tombstones for them.
+          // If absences never time out in this run, peers keep every tombstone that a member still needs. An
+          // incremental sync must then be enough. This holds only for nodes that have been members all along, because
+          // no tombstones are kept for non-members.
           if (write.whole !== null && this.#bounds.absentTicks >= LONG_TICKS && this.#isFounderAndMember(node)) {
             fail(`${node} needed a whole snapshot, although it was only briefly absent`)
           }
@@ -269,8 +265,8 @@ export class Truth {
     if (compareBallots(ballot, durable.promised) < 0) fail(`${node} accepted in a ballot below its promise`)
     const before = durable.accepted
     if (before !== null && slot < before.slot) fail(`${node} accepted slot ${slot} after ${before.slot}`)
-    // Rule A3: a node must merge the previous slot before it accepts a decree. This is what makes it safe to forget an
-    // accepted decree once the next one is chosen.
+    // Accepting a decree overwrites the previously accepted one. The node must merge the previous slot first, or that
+    // slot's last copy could be lost (rule A3).
     if (slot > 1 && slot - 1 > durable.complete && !durable.merged.has(slot - 1)) {
       fail(`${node} accepted slot ${slot} without having merged ${slot - 1}`)
     }
@@ -309,8 +305,8 @@ export class Truth {
   }
 
   /**
-   * Checks that the decree chosen for `slot` cannot be lost. In every possible majority, at least one member must have
-   * merged or accepted the decree. Only majorities with intact disks are considered.
+   * Checks that any future leader can recover the decree chosen for `slot`. Fails if a majority of the members have
+   * neither merged nor accepted it. Members that lost their disks do not count towards that majority.
    */
   #checkHeld(config: Config, slot: number): void {
     const body = this.#chosen.get(slot)

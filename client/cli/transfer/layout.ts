@@ -80,9 +80,9 @@ function isComplete(line: string): boolean {
 }
 
 /**
- * Detects the top-level structure of a JSON file. If the file holds a single object, each property normally becomes an
- * entry. However, the whole object becomes one entry if it looks like an exported entry, or if the user specified a key
- * field.
+ * Detects the top-level structure of a JSON file. A lone object is ambiguous: `{"a": 1, "b": 2}` holds two entries, but
+ * `{"key": "a", "value": 1}` is a single exported entry. If the user named a key field, the object is always a single
+ * entry.
  */
 function shapeOf(text: string, key: string | undefined): Shape {
   const pieces = new JsonPieces('sequence')

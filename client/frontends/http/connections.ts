@@ -10,11 +10,10 @@ import { within } from '../../session/deadline.ts'
 const SHUTDOWN_GRACE_MS = 1_000
 
 /**
- * Closes connections in two cases:
+ * Closes connections that have been silent for too long, e.g. because the client stopped reading. A client that is just
+ * waiting for its response stays connected.
  *
- * - A connection has had no traffic for too long, for example because the client stopped reading a response. The
- *   connection stays open if the client is waiting for the server.
- * - The server is shutting down. Requests in progress get a grace period, except for event streams, which never finish.
+ * At shutdown, requests in progress get a grace period. Event streams get none, because they never finish.
  */
 export function addConnectionCleanup(app: FastifyInstance): void {
   /** The latest response of each connection. */

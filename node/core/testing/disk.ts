@@ -105,9 +105,11 @@ export class Disk {
   }
 
   /**
-   * Returns a snapshot chunk and the next cursor. The chunk starts after `cursor` and contains up to `count` rows, all
-   * written after slot `after`. Unlike a real chunk, it also includes the merged decree bodies: the body for slot n is
-   * sent along with key n. This lets tests compare merged and chosen decrees after a sync.
+   * Returns the next chunk of a snapshot of the changes since slot `after`, along with a new cursor. A chunk covers up
+   * to `count` keys.
+   *
+   * Unlike a real chunk, it also carries the bodies of the decrees that wrote those keys. Tests need them to check that
+   * a synced node has merged only chosen decrees.
    */
   chunk(after: number, cursor: string, count: number): { chunk: Uint8Array; cursor: string } {
     const behind = Number(cursor)
@@ -131,7 +133,10 @@ export class Disk {
     }
   }
 
-  /** Whether the snapshot chunks received so far already reflect the write to `key` in `slot`. */
+  /**
+   * Whether the snapshot being received has already delivered `key` as of `slot` or later. If so, applying the write
+   * from `slot` could resurrect a deleted key.
+   */
   #isCoveredBySync(key: number, slot: number): boolean {
     return this.sync !== null && slot <= this.sync.upTo && key <= Number(this.sync.cursor)
   }
@@ -162,7 +167,7 @@ export function decodeChunk(chunk: Uint8Array): ChunkContents {
   return JSON.parse(text(chunk)) as ChunkContents
 }
 
-/** The key that a decree deletes; null if there is none. */
+/** Returns the key that a decree deletes, e.g. 3 for the body `d7-3`. Returns null if it deletes nothing. */
 export function deletedBy(body: string): number | null {
   const [, key] = /-(\d+)$/.exec(body) ?? []
   return key === undefined ? null : Number(key)

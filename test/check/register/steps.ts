@@ -132,8 +132,8 @@ class Builder {
         return { type: 'write', value: this.#number(op[2]) }
       case 'cas': {
         const [from, to] = op[2]
-        // A missing result (`op[3]`) means that the compare-and-set succeeded, because failures are always recorded as
-        // `false`.
+        // The success flag, `op[3]`, is optional in a history and defaults to true. It is meaningful only if the client
+        // saw the result.
         const took = sees ? (op[3] ?? true) : undefined
         return { type: 'swap', from: this.#number(from), to: this.#number(to), took }
       }

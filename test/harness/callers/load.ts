@@ -50,7 +50,10 @@ export interface Task {
 export interface LoadResults {
   /** The successful operations as a flat array, with `FIELDS` elements per operation. */
   readonly operations: Float64Array
-  /** The writes with an unknown outcome, as a flat list of (key index, value number) pairs. */
+  /**
+   * The writes with an unknown outcome. Each takes two elements: the key's index, then the id of the written value (or
+   * `ANY` if that is unknown too).
+   */
   readonly doubtful: readonly number[]
   /** Number of failed calls by error code. */
   readonly failures: ReadonlyMap<string, number>
@@ -70,7 +73,7 @@ export interface WatchSample {
   readonly revision: number
 }
 
-/** Number of concurrent statements when filling or reading back keys. */
+/** How many batches of keys `fill` and `readBack` process concurrently. */
 const BATCH_CONCURRENCY = 16
 const EVERY_KEY: Stride = { first: 0, step: 1 }
 
@@ -155,7 +158,7 @@ export class Load {
     return results
   }
 
-  /** Reads the keys in the index range [`from`, `to`), and returns the number embedded in each value. */
+  /** Reads the keys with indexes in [`from`, `to`). Returns the numeric id of each value (see `Keys`). */
   async readBack(from: number, to: number): Promise<Float64Array> {
     const numbers = new Float64Array(to - from)
     const all = groups(from, to)
@@ -231,8 +234,8 @@ export class Load {
   #recordSuccess(operation: Operation, number: number, answer: Answer): void {
     const { revision, read = UNREAD, second = UNREAD } = answer
     const transaction = this.#uniqueId(++this.#lastTransaction)
-    // If the system has no revisions, order by transaction id instead. Callers do not share keys on such systems, so
-    // the transactions on each key execute in call order.
+    // The consistency check needs the order of the operations on each key, but some systems report no revisions. On
+    // those, each key has only one caller, so our own transaction counter provides the order.
     const at = revision ?? transaction
     switch (operation.type) {
       case 'read':
