@@ -13,7 +13,7 @@ export class UntrackedUse {
   #state: 'no collections' | 'watching' | 'warned' = 'no collections'
   #running = 0
 
-  /** Enables the check. Called when the connection creates a collection. */
+  /** Starts looking for calls that bypass a transaction. Called when the connection creates a collection. */
   startWatching(): void {
     if (this.#state === 'no collections') this.#state = 'watching'
   }
@@ -35,8 +35,8 @@ export class UntrackedUse {
   }
 
   async #runWatched<T>(work: () => T | Promise<T>): Promise<T> {
-    // Track whether `work` is still running. Any timers that it starts inherit its async context, but must not trigger
-    // the warning after it has returned.
+    // A timer that `work` starts inherits its async context, and may fire after `work` has finished. The flag prevents
+    // a false warning in that case.
     const call = { isRunning: true }
     this.#running += 1
     try {

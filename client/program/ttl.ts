@@ -57,8 +57,8 @@ export function requireTtlSupport<T>(call: Promise<T>): Promise<T> {
 }
 
 /**
- * Returns a key's TTL after a new write. `last` is the TTL that earlier writes left in effect, and `ttlMs` is the TTL
- * option of the new write.
+ * The client may combine several writes to a key into one. Returns the combined TTL after one more write, where `last`
+ * is the TTL so far.
  */
 export function nextTtl(last: Ttl, value: WireValue, ttlMs: Ttl): Ttl {
   // A delete clears the TTL, so that a later write recreates the key without its old expiry.
@@ -67,9 +67,9 @@ export function nextTtl(last: Ttl, value: WireValue, ttlMs: Ttl): Ttl {
 }
 
 /**
- * Returns two alternative statements that write an entry while preserving its expiry. `key` is a variable or parameter
- * name in the program. The first statement also preserves the entry's owner. The second is a fallback for older
- * servers, which do not support owners.
+ * Returns statements that write an entry without changing its expiry, in order of preference. The first also keeps the
+ * entry's owner. The second is for older servers, which have no owners. `key` names a variable or parameter of the
+ * program.
  */
 export function expiryPreservingPuts(key: string, value: string): readonly string[] {
   // Clamp the remaining TTL to at least 1 ms. The expiry time may already have passed, because an expired key exists

@@ -5,8 +5,8 @@ import { failureOf, type SessionCall } from './call.ts'
 /** On overload, the concurrency limit is reduced to this fraction of the calls currently in flight. */
 const DECREASE_FACTOR = 0.7
 /**
- * How much the concurrency limit grows per window of responses. A window is as long as the current limit. For example,
- * a limit of 700 grows to about 716 after 700 responses.
+ * How fast the concurrency limit recovers. A limit of n grows by about this much over n responses, which is one
+ * "window".
  */
 const INCREASE_PER_WINDOW = 16
 const WINDOWS_UNTIL_RESET = 2
@@ -82,13 +82,13 @@ export class Flow {
 }
 
 /**
- * Whether the call is too close to its deadline to be sent. A response that misses the deadline would leave the outcome
- * unknown. `answerMs` is the expected response time.
+ * Whether the call is too close to its deadline to be sent, given the expected response time `answerMs`. A call that
+ * times out unsent has no effect, but one that times out in flight has an unknown outcome.
  *
- * Two kinds of call are always worth sending:
- * - A call that may already have been executed, because its outcome is unknown anyway.
- * - An outcome query, because it already holds a sequence number. Until the query finishes, the cluster must retain the
- *   results of all later calls.
+ * Two kinds of call are never too late:
+ * - A call that may already have been executed. Its outcome is unknown anyway.
+ * - A query for the outcome of an earlier call. Until it finishes, the cluster must retain the results of all later
+ *   calls.
  */
 export function isTooLate({ kind, uncertain, deadlineMs }: SessionCall, answerMs = 0): boolean {
   return (

@@ -64,8 +64,8 @@ export class Window {
         this.#late.push(call)
         continue
       }
-      // Skip a call whose deadline passed during an outage, so that it times out with no effect. Sending it now would
-      // make its outcome unknown.
+      // The deadline may have passed during an outage. Let the call time out unsent, so that the application knows it
+      // had no effect.
       if (!this.#isAnswering() && performance.now() >= call.deadlineMs) continue
       this.#admit(call)
       return call
@@ -74,9 +74,8 @@ export class Window {
   }
 
   /**
-   * Whether the call would probably miss its deadline because of an overload. A call is late if its remaining time is
-   * less than twice the current response time. However, a call is never late in the first half of its timeout, so that
-   * calls with short timeouts are still sent.
+   * Whether an overload would probably make the call miss its deadline. To be sent, a call needs twice the current
+   * response time left. A short timeout might never allow that, so half of the timeout is always enough.
    */
   #isLate(call: SessionCall): boolean {
     return (

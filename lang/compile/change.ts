@@ -18,8 +18,8 @@ export function compileInPlaceCall(
   return (frame) => {
     const values: Value[] = [null]
     for (const other of others) values.push(other(frame))
-    // Read the variable only after evaluating the other arguments. They may create a second reference to its value,
-    // which rules out an in-place update.
+    // Evaluate the other arguments first. In `x = f(x, x)`, the second argument shares the value, which rules out an
+    // in-place update.
     values[0] = frame.variables[slot] ?? null
     const mayChange = isOwned(frame, slot)
     frame.step(at, mayChange ? costs.step : costs.call)
@@ -41,8 +41,8 @@ export function assignOwned(frame: Frame, slot: number, value: Value): Value {
 }
 
 /**
- * Compiles a variable read that may create a second reference to the value. The read marks the value as shared, so that
- * the next update copies it instead of mutating it.
+ * Compiles a read that may share the variable's value, as in `y = x`. The next update of `x` must then copy the value,
+ * or it would change `y` too.
  */
 export function compileSharingRead(slot: number): Evaluate {
   return (frame) => {

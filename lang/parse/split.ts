@@ -6,9 +6,8 @@ import { languageWords, statementWords } from './words.ts'
 /** A part of a program that can be parsed independently, usually one top-level statement. */
 export interface Segment {
   /**
-   * The segment's tokens, with placeholders for names as well as for literals. A name's placeholder is `_` followed by
-   * its index in `names`, so `a = b;` and `x = y;` both become `_0 = _1;`. Each distinct template needs to be parsed
-   * only once.
+   * The segment with its names and literals replaced by placeholders, so that similar statements are parsed only once.
+   * For example, `a = b;` and `x = y;` both become `_0 = _1;`. The numbers are indexes into `names`.
    */
   readonly template: string
   readonly names: readonly string[]
@@ -18,8 +17,8 @@ export interface Segment {
   /** The number of literals before the segment. */
   readonly firstSlot: number
   /**
-   * True if the segment was split off at a `}` instead of a semicolon. This is valid only if the brace closes an `if`
-   * or `for` block. If it closes a map, as in `x = {a: 1} get k`, a semicolon is missing.
+   * True if we split at a `}` on the assumption that it closes an `if` or `for` block. The parser must verify this,
+   * because the brace could also close a map with a missing semicolon: `x = {a: 1} get k`.
    */
   readonly needsBlock: boolean
 }

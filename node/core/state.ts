@@ -16,8 +16,8 @@ export interface State {
   syncMark: SyncMark | null
 
   /**
-   * The members known to have voted for the `accepted` decree in `accepted.ballot`. Used only while this node is not
-   * the leader. Null if votes are sent only to the leader.
+   * The members that have voted for `accepted`. By counting the votes itself, a follower learns that the decree is
+   * chosen without waiting for the leader. Null if votes go only to the leader.
    */
   votesHeard: Set<NodeId> | null
 
@@ -45,27 +45,29 @@ export interface State {
   leaderHeardAt: number
   /** The highest slot known to be chosen. */
   knownChosen: number
-  /** The version of the newest configuration under which a slot is known to have been chosen. */
+  /**
+   * The newest configuration version that is known to have chosen a slot. Until this reaches `config.version`, an
+   * election may still need a removed member.
+   */
   settledVersion: number
   /** Tick at which a follower becomes a candidate. */
   electionAt: number
   /** Whether the next election skips the pre-vote. Set when this node retries after a failed ballot. */
   skipPreVote: boolean
   /**
-   * Counts the elections that this node starts, to compute the timeout backoff (see `backoffFactor` in roles.ts). The
-   * count returns to 0 when this node sees that a slot has been chosen under some leader.
+   * The number of elections that this node has started since it last saw a working leader. Timeouts back off as it
+   * grows (see `backoffFactor` in roles.ts).
    */
   failedElections: number
   /**
-   * Until this tick, this node refuses pre-votes from candidates that are less up to date than itself (see
-   * `Credentials`). The value is 0 before the first refusal.
+   * This node refuses a pre-vote if it would make a better leader than the candidate. It may be unable to win, though,
+   * so it gives way at this tick. 0 before the first refusal.
    */
   deferUntil: number
 
   /**
-   * The slot up to which tombstones may be dropped. No member needs them to catch up, because all members have durably
-   * merged every slot up to this one. Members that have been absent for too long are not counted. The value never
-   * decreases while this node is running.
+   * Tombstones up to this slot may be dropped, because every member has durably caught up this far. Long-absent members
+   * are ignored. Never decreases while the node runs.
    */
   collectable: number
   /** The leader must keep the tombstones of all slots above this one, because watches may still need them. */
@@ -74,7 +76,10 @@ export interface State {
   collectors: Set<NodeId>
   /** The tick at which each absent member went silent. This node records absences only while it is the leader. */
   absentSince: Map<NodeId, number>
-  /** The highest tombstone floor (`Marks.floor`) reported by any node that this node has synced from. */
+  /**
+   * Peers have reported during syncs that they may have dropped tombstones up to this slot. If this node has not caught
+   * up that far, it needs a whole snapshot.
+   */
   floorMet: number
 
   phase: Phase
@@ -82,8 +87,8 @@ export interface State {
   /** The tick at which this node fell behind, or 0 if it is caught up. */
   behindSince: number
   /**
-   * The tick at which this node began waiting for the latest slot's decree, or 0 if it is not waiting. After catching
-   * up from a snapshot, a node has the slot's data but not the decree itself.
+   * Watches and the history need the latest decree, but a node that caught up from a snapshot does not have it. This is
+   * the tick at which the node began waiting for that decree, or 0 if it is not waiting.
    */
   lacksDecreeSince: number
 }
@@ -106,8 +111,8 @@ export interface Preparing {
   readonly type: 'preparing'
   readonly ballot: Ballot
   /**
-   * The tick at which the candidate's timeout started. The timeout restarts when this node's own promise becomes
-   * durable.
+   * The tick at which the candidate's timeout started. A candidate asks the others only once its own promise is
+   * durable, so the timeout restarts then.
    */
   since: number
   readonly promises: Map<NodeId, ReceivedPromise>
@@ -123,7 +128,10 @@ export interface Leading {
   readonly type: 'leading'
   readonly ballot: Ballot
   readonly promises: ReadonlyMap<NodeId, ReceivedPromise>
-  /** The decree that must be proposed again; null if no slot was ever accepted. */
+  /**
+   * The latest accepted decree that the election turned up, or null if there was none. It may already be chosen, so the
+   * new leader must propose it again.
+   */
   readonly reproposed: Accepted | null
   /**
    * The tick at which the leader's current timer started:
@@ -134,14 +142,16 @@ export interface Leading {
   stage: 'completing' | 'reproposing' | 'established'
   /** The configuration that governs the slot in flight. If no slot is in flight, it governs the next one. */
   ruling: Config
-  /** The heartbeat round during which the current configuration took effect. */
+  /**
+   * The heartbeat round during which `ruling` took effect. A member counts as alive for the next membership change only
+   * if it has answered a later round.
+   */
   rulingSince: number
   /** A configuration requested by the host, to be introduced by the next decree. Null if there is no such request. */
   requested: Config | null
   /**
-   * If no single node has all the slots that a new leader is missing, the leader syncs from every node in its election
-   * quorum. This field lists the nodes that it still has to sync from. Null in the usual case, where one source is
-   * enough.
+   * A new leader usually catches up from one node, and then this is null. If no single node has all the missing slots,
+   * the leader syncs from each node that elected it. These are the nodes that remain.
    */
   union: NodeId[] | null
   /** The latest slot chosen in this ballot; 0 if there is none. */
@@ -150,7 +160,10 @@ export interface Leading {
 
   // Heartbeat rounds and follower tracking.
   round: number
-  /** Maps each recent heartbeat round to the latest slot that was chosen when the round started. */
+  /**
+   * The latest chosen slot at the start of each recent heartbeat round. When a follower answers a round, its lag is
+   * measured against that slot.
+   */
   readonly roundChosen: Map<number, number>
   /** Maps each recent slot to the tick at which it was proposed. */
   readonly flights: Map<number, number>
@@ -172,8 +185,8 @@ export interface Handoff {
 export interface Follower {
   heardAt: number
   /**
-   * The tick at which the member came back after a suspected failure. -Infinity if that has not happened in this
-   * ballot.
+   * The tick at which the member came back after a long silence, or -Infinity if it never did in this ballot. The
+   * leader avoids handing off to a member that has only just returned.
    */
   returnedAt: number
   /** The highest heartbeat round that the member has answered. */
@@ -182,11 +195,17 @@ export interface Follower {
   complete: number
   /** The member's lag at last contact, in slots. */
   lag: number
-  /** The latency of the member's latest vote, in ticks. A failed handoff to the member sets this to Infinity. */
+  /**
+   * The latency of the member's latest vote, in ticks. Slow members are passed over as successors, so a failed handoff
+   * sets this to Infinity.
+   */
   voteTicks: number
   /** Tick at which `voteTicks` was set. */
   timedAt: number
-  /** The latest range of consecutive slots that the member has voted for. */
+  /**
+   * The latest run of consecutive slots that the member has voted for. Between heartbeats, these votes show how far the
+   * member has merged.
+   */
   votedFrom: number
   votedTo: number
   /**
@@ -195,8 +214,8 @@ export interface Follower {
    */
   configVersion: number
   /**
-   * The earliest tick at which an idle leader may resend a decree that the member requested. Until then, the previous
-   * copy may still be in transit.
+   * A member may ask again for a missing decree while our reply is still in transit. An idle leader ignores such
+   * requests until this tick.
    */
   resendAt: number
 }
@@ -218,14 +237,14 @@ export interface Sync {
   readonly nonce: number
   readonly source: NodeId
   /**
-   * Whether to fetch every slot that the source has merged, including those above its `Marks.complete`. For example, if
-   * the source has slots 1 to 5 and slot 8, slot 8 is fetched too. The result can have gaps, so this kind of sync does
-   * not mark any slots as merged on this node.
+   * Whether to fetch data beyond the source's first gap too, e.g. slot 8 from a source that has slots 1 to 5 and 8. A
+   * new leader does this to piece its missing slots together from several nodes. One source's data may be incomplete,
+   * so such a sync does not advance this node's marks.
    */
   readonly everything: boolean
   /**
-   * Whether the request asks for all rows. This is necessary if another node may have dropped tombstones that this node
-   * needs.
+   * Whether to fetch all rows instead of just the changes. Once a peer has dropped tombstones that this node needs,
+   * only a full copy reveals which keys were deleted.
    */
   readonly whole: boolean
   /** The request covers rows written after this slot. It is 0 for a whole snapshot. */

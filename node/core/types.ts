@@ -16,9 +16,9 @@ export interface Ballot {
 export const NO_BALLOT: Ballot = { counter: 0, node: '' }
 
 /**
- * The ballot that a node had promised at the time it forwarded a client's request. A ballot no higher than the leader's
- * proves that the node was not following a newer leader. In that case, the leader needs no heartbeat acknowledgement
- * from the node to serve the request.
+ * A follower's promised ballot, attached to a client request that it forwards. Before a read, a majority must confirm
+ * that the leader still leads. Unless this ballot is higher than the leader's, it counts as the follower's confirmation
+ * and can save a heartbeat round.
  */
 export interface Backing {
   readonly node: NodeId
@@ -102,7 +102,10 @@ export interface Decree {
 export interface Accepted {
   readonly ballot: Ballot
   readonly slot: number
-  /** The ballot in which this decree was first proposed for this slot. Never above `ballot`. */
+  /**
+   * The ballot in which this decree was first proposed; never above `ballot`. The previous slot was already decided by
+   * then, so any decree accepted for it in `origin` or later is the chosen one.
+   */
   readonly origin: Ballot
   readonly decree: Decree
 }
@@ -133,13 +136,13 @@ export interface SyncMark {
   /** Cursor of the last row received. */
   readonly cursor: string
   /**
-   * The slot through which the node will be up to date when the sync finishes. Each chunk's data is complete through
-   * some slot, and `upTo` is the lowest of those slots so far.
+   * The slot that the node will have caught up to when the sync finishes. Chunks are read at different times, so the
+   * least up-to-date chunk determines it.
    */
   readonly upTo: number
   /**
-   * The nodes that supplied the chunks may have dropped tombstones up to this slot. The sync must not finish while
-   * `upTo` is below `floor`, because deletions could be missing.
+   * The sources may have dropped tombstones up to this slot. If that is above `upTo`, a key that we received early may
+   * since have been deleted without a trace, so the sync must start over.
    */
   readonly floor: number
 }

@@ -5,13 +5,12 @@ import { TICK_MS } from '../shared/tick.ts'
 const LATE_TICKS = 2
 
 /**
- * Resends a leader's latest heartbeats when the next ones are overdue, so that followers do not mistake a busy leader
- * for a failed one. The core schedules heartbeats by counting ticks, and a busy node falls behind in that count: it
- * gets at most two ticks per turn of the event loop, and none while a program runs.
+ * Keeps followers from mistaking a busy leader for a failed one. Heartbeats are driven by ticks, and a node gets at
+ * most two ticks per turn of the event loop and none while a program runs. When heartbeats are overdue, this class
+ * resends the previous ones.
  *
- * Resending is safe, because the network may duplicate any message anyway. A resent heartbeat confirms no reads,
- * because it carries an old round number. Resending does not hide real failures either: a leader that is frozen, or
- * stuck outside of a program, sends nothing and is replaced as usual.
+ * That is safe: the network may duplicate messages anyway, and an old round number confirms no new reads. A leader that
+ * is frozen, or hangs anywhere but in a program, still falls silent and is replaced.
  */
 export class KeepAlive {
   readonly #overdueMs: number

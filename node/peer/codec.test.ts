@@ -154,9 +154,8 @@ describe('a message survives encoding and decoding', () => {
 })
 
 /**
- * Asserts that encoding and then decoding a message leaves it unchanged. `toStrictEqual` cannot be used, because the
- * randomly generated objects have no prototype. Byte fields are plain `Uint8Array`s in both the original and the
- * decoded message.
+ * Asserts that a message survives encoding and decoding. The generated objects have no prototype, so `toStrictEqual`
+ * would fail.
  */
 function expectUnchanged(message: PeerMessage): void {
   expect(overTheWire(message)).toEqual(message)

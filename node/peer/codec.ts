@@ -93,7 +93,7 @@ function decodePong(cluster: string, from: NodeId, to: NodeId, pong: WirePong): 
     watched: pong.watched,
     servedMs: pong.servedMs,
     localAdmin: pong.localAdmin,
-    // Nodes at feature level 1 do not send the `level` field. They can be recognized by their `tokens` flag.
+    // Older nodes do not send `level`. If such a node supports access tokens, it is at feature level 1.
     level: Math.max(pong.level, pong.tokens ? 1 : 0),
   }
 }

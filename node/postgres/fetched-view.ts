@@ -24,9 +24,8 @@ export class FetchSet {
 }
 
 /**
- * Thrown when a program reads data that has not been fetched yet. This class extends `StoreError` because the executor
- * passes store errors on to its caller. The program is thus aborted without effect, and can be retried once the data
- * has been fetched.
+ * Aborts a program that reads data we have not fetched yet. The program has no effect, and can run again after the
+ * fetch. Extends `StoreError` so that the executor lets it propagate.
  */
 export class NotFetched extends StoreError {}
 
@@ -40,9 +39,9 @@ interface Page {
 const NOTHING_HELD: RecordCounts = { entries: 0, tombstones: 0, sessions: 0, expiredSessions: 0 }
 
 /**
- * Implements `MemberBelow` for the PostgreSQL backend. Returns null if the backend supports the feature level.
- * Otherwise returns a description of the backend, for use in an error message. Levels above 1 are unsupported, because
- * the tables have no columns for a key's owner or creation revision.
+ * The executor calls this to ask what prevents the use of a feature level. Returns a phrase for the error message, or
+ * null if nothing does. PostgreSQL stops at level 1, because the tables do not store a key's owner or creation
+ * revision.
  */
 export function memberBelow(level: number): string | null {
   return level > 1 ? 'a cluster that keeps its data in PostgreSQL' : null
@@ -63,8 +62,9 @@ export class FetchedView implements ReadView {
   readonly isSecured = false
   readonly isTracked = false
   /**
-   * Always true, which makes the executor skip its check that all cluster members support modules. This backend has no
-   * members to check. Instead, `Statements.useModulesFormat` locks out Decree servers that are too old for modules.
+   * Before the first use of modules, the executor checks that all cluster members support them. This backend has no
+   * members, so claim that modules are already in use. `Statements.useModulesFormat` keeps outdated servers out
+   * instead.
    */
   readonly hasModules = true
   readonly held = NOTHING_HELD
@@ -98,8 +98,7 @@ export class FetchedView implements ReadView {
   }
 
   /**
-   * Like `session`, but returns undefined instead of throwing if the session was not fetched. For example, a session
-   * that this database transaction has just opened was never fetched.
+   * Like `session`, but returns undefined instead of throwing if the session was never fetched, e.g. because it is new.
    */
   sessionIfFetched(id: string): Session | undefined {
     return this.#sessions.get(id)
@@ -165,8 +164,8 @@ export class FetchedView implements ReadView {
   }
 
   /**
-   * Lists only the sessions that record restore progress. That is enough, because only the restore code calls this
-   * method on this view.
+   * A restore records its progress in special sessions. Only the restore code calls this method, so it lists only
+   * those.
    */
   sessionTimes(): Iterable<readonly [string, number]> {
     return this.#restores

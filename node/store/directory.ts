@@ -88,8 +88,8 @@ function permissionHint(thrown: unknown): string {
 }
 
 /**
- * Creates the directory and its parents, one level at a time. Node's `recursive` option would loop forever if a
- * directory exists but reports ENOENT when something is created in it, as /proc does.
+ * Creates the directory and its parents. Node's `recursive` option would loop forever under /proc, where `mkdir` fails
+ * with ENOENT although the parent exists.
  */
 function createDirectories(path: string, mode?: number): void {
   try {

@@ -59,8 +59,8 @@ export function examinationOf(servers: readonly ServerStatus[], findings: readon
 export function findingsOf(view: View): readonly Finding[] {
   const why = assessHealth(view.servers).standstill
   const isCluster = why === null || why === 'no-majority' || why === 'no-leader'
-  // Always apply `standstill`, the rule that explains why a cluster is unavailable. The other rules compare the members
-  // of a cluster, so apply them only if exactly one cluster was found.
+  // Most rules compare the members of one cluster. If we found no cluster, or several, all we can do is report that
+  // with the `standstill` rule.
   const found = [standstill, ...(isCluster ? RULES : [])].flatMap((rule) => rule(view))
   const codes = Object.keys(FINDINGS)
   return found

@@ -19,12 +19,12 @@ import { type Found, hasWritten, type Outcome, responseTo, revisionBefore } from
 const DEFAULT_RANGE_REQUEST = RangeRequest.fromJSON({})
 
 /**
- * Fills in the entries of a transaction's response when there are too many for the transaction's program to return. The
- * entries are read afterwards, from the node's history of recent revisions.
+ * An etcd transaction may read more entries than a program can return. This function fetches them afterwards from the
+ * node's history.
  *
- * Each operation must see the state before the transaction, plus the writes of the preceding operations in the same
- * transaction. If one of those operations deleted a key, the key is omitted. If one put a key, the key is read from the
- * state after the transaction.
+ * Each operation must see the writes of the operations before it, but the history has no states from the middle of a
+ * transaction. So we read the state before the transaction, leave out the keys written so far, and take the ones that
+ * were put from the state after it.
  */
 export async function withEntries(history: History, outcome: Outcome): Promise<Outcome> {
   const before = revisionBefore(outcome)
@@ -60,7 +60,8 @@ export async function withEntries(history: History, outcome: Outcome): Promise<O
       if (operation.$case === 'requestPut' && typeof keys === 'string') putKeys.push(keys)
     }
   } catch (error) {
-    // If the transaction wrote, report its outcome as unknown. Any other error would imply that nothing was written.
+    // The transaction may have committed writes already. An ordinary error would suggest that it had no effect, so
+    // report an unknown outcome in that case.
     throw before < outcome.revision ? resultLost() : asRetryable(error)
   }
   return { ...outcome, found }

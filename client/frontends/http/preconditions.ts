@@ -22,8 +22,8 @@ if !fits || clashes { abort at; }
 `
 
 /**
- * Returns a write's precondition as parameters for `CHECK`: the key must exist at a revision listed in `If-Match`, and
- * must not be at one listed in `If-None-Match`. Throws an `HttpError` for an invalid header.
+ * Converts a write's `If-Match` and `If-None-Match` headers to parameters for the `CHECK` program fragment. Throws an
+ * `HttpError` for an invalid header.
  */
 export function preconditionOf(headers: Readonly<Record<string, unknown>>): { readonly [name: string]: TagRevisions } {
   const named = (name: string): TagRevisions => {
@@ -53,8 +53,8 @@ function parseTags(header: string): '*' | readonly bigint[] | undefined {
   if (header.trim() === '*') return '*'
   if (!/^\s*(?:W\/)?"[^"]*"\s*(?:,\s*(?:W\/)?"[^"]*"\s*)*$/.test(header)) return undefined
   return Array.from(header.matchAll(TAG), ([, tag = '']) => tag).flatMap((tag) => {
-    // A proxy that compresses a response may rewrite the tag `"7"` as `W/"7"` or `"7-gzip"`. Accept these forms too.
-    // This is safe even for If-Match, because every tag that this API issues identifies an exact revision.
+    // A compressing proxy may rewrite the tag `"7"` as `W/"7"` or `"7-gzip"`. If-Match normally rejects weak tags, but
+    // these still identify an exact revision, so accept them.
     const digits = /^(\d{1,18})(?:--?(?:gzip|br|zstd|deflate))?$/.exec(tag)?.[1]
     return digits === undefined ? [] : [BigInt(digits)]
   })
