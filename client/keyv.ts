@@ -35,8 +35,8 @@ const SET = 'for key, item in $items { put key item[0] ttl item[1]; }'
  */
 const SET_ONE = 'put $key $value ttl $ttl;'
 /**
- * Tests whether a key exists and has not expired. This matches Keyv's `get`, which hides an expired key even before the
- * cluster deletes it.
+ * Tests whether a key exists. An expired key may linger until the cluster deletes it. Keyv's `get` hides such a key, so
+ * this program does too.
  */
 const HAS = 'return exists $key && (expires $key == null || expires $key >= now());'
 const DELETE = `

@@ -104,8 +104,8 @@ const PERMANENT_ERRORS: ReadonlyMap<codes, ErrorCode> = new Map([
 ])
 
 /**
- * Makes one RPC, and returns the response or a `Failure`. `address` identifies the node in error messages. The
- * `outcome` option says whether an earlier attempt may have taken effect.
+ * Makes one RPC to the node at `address`, and returns the response or a `Failure`. If an earlier attempt may have taken
+ * effect, pass `outcome: 'unknown'` so that the error says so.
  */
 export async function callNode<R>(
   client: AdminClient,
@@ -131,7 +131,7 @@ export class LeaderClient {
   readonly #access: ClusterAccess
   /** All node addresses discovered so far. The client falls back on these if the seed nodes fail. */
   readonly #known: Set<string>
-  /** The presumed leader, or empty if unknown. Any node can report the current leader. */
+  /** The presumed leader, or empty if unknown. A wrong guess is harmless, because any node can redirect us. */
   #address: string
   /** The gRPC client for the presumed leader. */
   #client: AdminClient | undefined
@@ -154,10 +154,9 @@ export class LeaderClient {
         const [refusal] = servers.flatMap((server) =>
           !server.reached && server.isUnauthenticated ? [`${server.address}: ${server.why}`] : [],
         )
-        // If the leader was not found because nodes rejected the client's credentials, report `not_allowed` instead of
-        // `unreachable`. This can happen even if the cluster looks healthy (`standstill` is null). Just after tokens
-        // are enabled, the leader already rejects the client, but followers still respond until they receive the
-        // tokens.
+        // A leader that rejects our credentials looks like a missing leader, but the right error is `not_allowed`. The
+        // cluster may even appear healthy (`standstill` is null): when tokens are first enabled, the leader enforces
+        // them before its followers do.
         const isLocked = standstill === 'no-access' || standstill === null
         const lock = isLocked ? refusal : undefined
         const code = lock === undefined ? 'unreachable' : 'not_allowed'
@@ -192,8 +191,8 @@ export class LeaderClient {
 }
 
 /**
- * Returns a `Failure` if the response says that the request was not executed. Otherwise returns the response unchanged.
- * `outcome` says whether an earlier attempt may have taken effect.
+ * Converts a rejection to a `Failure`, and returns any other response unchanged. If an earlier attempt may have taken
+ * effect, pass `unknown` as the `outcome` to report with a temporary failure.
  */
 export function checkAdminResponse<R extends Response>(response: R, outcome: Outcome = 'none'): R | Failure {
   const { why, temporary } = response

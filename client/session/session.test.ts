@@ -135,7 +135,7 @@ describe('frames', () => {
       })),
     ).toEqual([
       { hello: { protocolVersion: 1 }, session: 0, acked: 1, numbers: [1] },
-      // `acked` depends on whether the response to request 1 (the greeting) has arrived yet.
+      // The client may send this frame before or after it receives the response to request 1.
       { hello: undefined, session: 0, acked: expect.toBeOneOf([1, 2]), numbers: [2] },
       { hello: undefined, session: 0, acked: 3, numbers: [3] },
       { hello: undefined, session: SESSION, acked: 4, numbers: [4] },

@@ -22,10 +22,10 @@ export function compileScan(scan: Scan, compile: Compile): Evaluate {
 }
 
 /**
- * Compiles a scan's clauses into a function that returns three values:
- * - `range`: the range of keys to scan.
- * - `most`: the maximum number of entries to read. It equals `limit`, except that it is 0 for a scan with `to ""`.
- * - `limit`: the value of the `limit` clause, or null if the clause is omitted.
+ * Compiles a scan's clauses into a function that returns the key range and how many entries to read (`most`).
+ *
+ * `most` is normally the scan's `limit`, or null if it has none. The exception is `to ""`, which must select nothing. A
+ * range treats "" as unbounded, so `most` is 0 in that case.
  */
 export function compileRange(
   scan: Scan,
@@ -51,8 +51,8 @@ export function compileRange(
 const AFTER_OUTSIDE_PREFIX = 'unlike from and to, after takes a whole key, and this key does not begin with the prefix'
 
 /**
- * Evaluates a scan bound and returns `prefix` followed by the bound. As an exception, the bound "" is returned
- * unchanged. Returns null if the bound is omitted or evaluates to null.
+ * Evaluates a scan bound to a full key by prepending `prefix`. Returns null if there is no bound. An empty bound stays
+ * empty, so that the caller can recognize `to ""`.
  */
 type Bound = (frame: Frame, prefix: string) => string | null
 

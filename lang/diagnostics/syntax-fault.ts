@@ -31,8 +31,8 @@ export function syntaxErrorFromMatch(text: string, match: MatchResult, tokens: T
     const sentence = `expected ${describeExpected(expected)}, found ${what}`
     return new TokenError('syntax_error', advice === undefined ? sentence : `${sentence}; ${advice}`, at)
   }
-  // The parser expects "=" here because it treats any unknown word as the start of an assignment. A missing "=" is
-  // rarely the real mistake, so prefer to report the word as an unknown statement.
+  // The parser takes a misspelled keyword, as in `ptu "a" 1`, for the start of an assignment and expects "=". That is
+  // rarely what the user meant, so prefer to report an unknown statement.
   const isAfterFirstWord = expected.has('"("')
   if (isAfterFirstWord && (hint === undefined || /^[\w$"]/.test(found))) {
     const word = abbreviate(written(at - 1))
@@ -46,8 +46,8 @@ export function syntaxErrorFromMatch(text: string, match: MatchResult, tokens: T
 }
 
 /**
- * Converts a token to the form that `syntaxHint` expects. For example, every string becomes `""` and every number
- * becomes `0`. This also works if the literal has already been replaced by a placeholder from `MARKS`.
+ * Simplifies a token for matching against the hint patterns. For example, any string becomes `""` and any number
+ * becomes `0`. A placeholder for a literal is treated like the literal itself.
  */
 function normalize(token: string): string {
   if (token === MARKS.head || /^\$["'].*\{$/s.test(token)) return '"{'

@@ -110,8 +110,8 @@ function candidates(text: string, spans: readonly Span[], isBegun: boolean): rea
   const scope = spans.filter(({ start }) => start >= (current?.start ?? 0))
   const names = namesOf(text, scope, current?.parameters)
   const programs = current === undefined ? [] : programsExcept(current.name, text)
-  // Where a key is expected, the user most likely wants an existing key, so hide the functions until the user starts
-  // typing a word.
+  // The user most likely wants an existing key here. Functions would crowd out the keys, so offer them only once the
+  // user starts typing a word.
   if (expectsKey(text, spans)) return isBegun ? [...KEY_FUNCTIONS, ...programs, ...names] : names
   if (before === ';' || before === '{' || (before === '}' && last.look === 'sign' && !isInList(text, spans))) {
     return [...STATEMENTS, ...programs, ...names.filter(({ kind }) => kind === 'variable')]

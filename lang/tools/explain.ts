@@ -24,8 +24,8 @@ export interface Behaviour extends KeySets {
   /** Whether the program might write. If false, the program is guaranteed to be read-only. */
   readonly canWrite: boolean
   /**
-   * The parameters in source order, without `$`. `isKey` means that the argument must be a valid key, and is checked
-   * before the program runs.
+   * The parameters in source order, without `$`. If `isKey` is set, the argument is validated as a key before the
+   * program runs.
    */
   readonly parameters: readonly { readonly name: string; readonly isKey: boolean }[]
   /** The variables in the order of their first use. */
@@ -37,8 +37,8 @@ export interface Behaviour extends KeySets {
 /** What is known about a program without running it. The explanation of a module combines all its exported programs. */
 export interface Explanation extends Behaviour {
   /**
-   * The canonical form of the program, with `‹string›`, `‹int›` and `‹float›` in place of literals. Programs that
-   * differ only in literals, comments and spacing have the same shape. A server needs to parse each shape only once.
+   * The program's shape: its canonical text, with `‹string›`, `‹int›` and `‹float›` in place of literals. Comments and
+   * spacing do not affect the shape. A server needs to parse each shape only once.
    */
   readonly shape: string
   /** Warnings about probable mistakes, in source order. */

@@ -21,7 +21,7 @@ export interface HistoryHost {
 /** A query that a node answers from its own data. */
 export interface RowsRead {
   readonly query: RowsQuery
-  /** The revision that the node must have merged before it runs the query. */
+  /** The query waits until the node has caught up to this revision. */
   readonly revisionMin: number
   readonly deadlineMs: number
   /** Receives the query's result. It is called once, possibly before `History.read` returns. */
@@ -31,14 +31,13 @@ export interface RowsRead {
 /** Number of rows read per step, which is about a millisecond of work. */
 const ROWS_PER_STEP = 1_000
 /**
- * A read reconstructs a past state by undoing later changes. Undoing this many changes counts as reading one row (see
- * `ROWS_PER_STEP`). Changes are cheaper than rows on average, because a change outside the queried prefix needs very
- * little work.
+ * How many changes can be undone for the cost of reading one row. A read undoes changes to reconstruct a past state.
+ * This is cheap on average, because changes outside the queried prefix need very little work.
  */
 const CHANGES_PER_ROW = 4
 /**
- * The work units that a read reports to its scheduler (`SlicedWork`): `READ_UNITS` for the final step, and `STEP_UNITS`
- * for each earlier step. Rough estimates are enough, because the scheduler also enforces a time limit.
+ * The estimated cost of one step of a read, as reported to the scheduler. A full step costs `STEP_UNITS`, and the
+ * final, partial step costs `READ_UNITS`. Rough figures are enough, because the scheduler also enforces a time limit.
  */
 const STEP_UNITS = 128 * 1024
 const READ_UNITS = 1_024
@@ -62,7 +61,7 @@ export class History {
   readonly #host: HistoryHost
   readonly #rowsPerStep: number
   readonly #work: SlicedWork
-  /** Reads that are waiting for a decree to be merged, or for the number of active reads to drop below `ACTIVE_MAX`. */
+  /** Reads that cannot start yet, because the node is behind or too many other reads are running. */
   readonly #waiting = new Set<RowsRead>()
   #active = 0
   #queriesBytes = 0
@@ -77,9 +76,8 @@ export class History {
   }
 
   /**
-   * Tries to start recording the changes that follow `slot` (see `HistoryWindow.open`). The store must first merge its
-   * pending decrees. If one call to `mergePending` cannot merge them all, recording does not start and the caller must
-   * try again later.
+   * Starts recording history after `slot`, unless the store is still busy merging decrees. In that case `window.isOpen`
+   * stays false, and the caller must try again later.
    */
   open(slot: number, revision: number): void {
     if (this.mergePending()) this.window.open(slot, revision)
@@ -105,7 +103,10 @@ export class History {
     for (const read of this.#waiting) this.#begin(read)
   }
 
-  /** Lets the store merge a limited number of rows from its pending decrees. Returns true if everything is merged. */
+  /**
+   * Does one step of the store's outstanding merge work, and returns true if none remains. A scan would otherwise have
+   * to finish that work in one go, blocking the event loop.
+   */
   mergePending(): boolean {
     let rows = 0
     const budget = {
@@ -153,8 +154,8 @@ export class History {
   }
 
   /**
-   * Runs one step of a read. Returns `later` if more steps are needed, and `waiting` if the read must wait and then
-   * restart from the beginning.
+   * Runs one step of a read. Returns `later` if there is more to do. Returns `waiting` if no consistent state is
+   * available right now; the read then rejoins the queue and starts over.
    */
   #step(query: RowsQuery, progress: Progress): Page | Failure | 'later' | 'waiting' {
     if (!this.mergePending()) return 'later'

@@ -30,8 +30,8 @@ export interface ConnectorOptions {
   /** Receives warnings for operators, as complete sentences. */
   readonly warn?: (warning: string) => void
   /**
-   * For tests only. `revisions` overrides the number of revisions reserved per transaction. `engine` overrides the
-   * detected database engine.
+   * Overrides for tests: how many revision numbers each database transaction reserves, and which database engine to
+   * assume.
    */
   readonly revisions?: number
   readonly engine?: Engine
@@ -49,9 +49,8 @@ const RETRY_DELAY_MS = 100
 /** The connection is dropped if the server takes longer than this to respond. */
 const QUERY_TIMEOUT_MS = 10_000
 /**
- * The safety margin, in transactions, that `raise` adds to the revision counter after the data has moved to a new
- * database server. It is needed because other Decree processes may have seen higher revisions on the old server than
- * this process did.
+ * After the data moves to a new database server, other Decree processes may remember higher revisions than we do. To
+ * stay clear of those, we advance the revision counter by an extra margin: this many transactions' worth of revisions.
  */
 const COUNTER_MARGIN = 100_000
 /** The timeout in ms for the extra connection that `#isShared` opens to test a connection pooler. */
@@ -183,9 +182,9 @@ export class Connector {
   }
 
   /**
-   * Advances the database's revision counter past the revisions that are already in use. The counter can be behind if
-   * the data was copied from another database server. If a stored entry is known to be ahead of the counter, pass its
-   * revision as `seen`.
+   * Advances the revision counter so that no revision is used twice. Data copied from another database server can
+   * contain revisions that this server has not reached yet. If the caller has come across such a revision, it passes it
+   * as `seen`.
    */
   async raise(connection: Connection, seen = 0): Promise<void> {
     const { behind, raise, continueAbove } = connection.statements
@@ -237,8 +236,8 @@ export class Connector {
    * Such a pooler is unusable, because the client would lose its settings and prepared statements.
    */
   async #isShared(client: Client): Promise<boolean> {
-    // Some poolers give a client a dedicated connection once it changes a session-level setting. Such poolers are safe
-    // to use, so change a setting before testing for sharing.
+    // Some poolers stop sharing a connection once its client changes a session setting, which makes them safe to use.
+    // Change a setting first, so that they pass the test.
     await client.query(`SET application_name = 'decree'`)
     const other = this.#newClient(POOLER_MS_MAX, POOLER_MS_MAX)
     const processOf = async (one: Client) => (await one.query('SELECT pg_backend_pid() AS pid')).rows[0]?.pid
@@ -247,8 +246,7 @@ export class Connector {
       await other.connect()
       return (await processOf(other)) === own
     } catch (error) {
-      // The second client could not get a connection, even though the first client's connection was idle. This shows
-      // that the pooler does not share connections.
+      // The second client got no connection. A pooler that shares connections would have lent it our idle one.
       if (sqlStateOf(error) === null) return false
       throw error
     } finally {

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
 import { Contention } from './contention.ts'
 
-/** Commits batches without conflicts until contention is no longer high. Returns the number of batches needed. */
+/** Counts how many batches must commit in a row before contention is no longer high. */
 function countLockedBatches(contention: Contention): number {
   let count = 0
   for (; contention.isHigh; count += 1) contention.committed()

@@ -32,7 +32,8 @@ export function createAdminHandler(engine: Engine, store: Store, log: Log): Admi
       new Promise((resolve) => {
         engine.manageModules(request, caller, (response) => resolve(modulesResponse(leader(), response)))
       }),
-    // The backup includes every transaction that this node has acknowledged to a client.
+    // The store may lag behind the executor. Wait for the executor's revision, so that the backup includes every
+    // transaction that this node has acknowledged.
     backup: (revision = 0) =>
       readBackup(store, engine.config?.cluster ?? '', Math.max(revision, engine.executor.revision)),
     restore: ({ undo, ...piece }) =>

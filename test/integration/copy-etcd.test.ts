@@ -81,8 +81,7 @@ it('reports how many entries were written to etcd during the copy', async () => 
   let reads = 0
   etcd.onRange = () => {
     reads += 1
-    // Write a key while the data is being copied, which happens in the third read from etcd. The first two reads only
-    // fetch etcd's state and check the keys.
+    // The first read fetches etcd's revision, the second validates the keys, and the third copies them.
     if (reads === 3) etcd.put('b', '2')
   }
   expect(await copyError()).toMatch(

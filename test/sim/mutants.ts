@@ -17,7 +17,10 @@ export interface Mutant {
   readonly from?: number
 }
 
-/** Disables the final hash check, so that only the nodes' background comparison can detect divergence. */
+/**
+ * Stops the simulator from comparing the nodes' data at the end of a run. The nodes must then detect any divergence
+ * themselves.
+ */
 const SKIP_FINAL_HASH_CHECK: Edit = {
   file: 'test/sim/run.ts',
   from: 'if (machine.hash() !== first?.hash())',
@@ -182,8 +185,7 @@ export const MUTANTS: readonly Mutant[] = [
     'Math.floor(config.members.length / 2)',
   ),
   {
-    // This bug shows up only if two nodes lack the same chosen decree. A chosen decree is on a majority of the nodes,
-    // so three nodes are not enough.
+    // To trigger this bug, two nodes must miss the same chosen decree. In a three-node cluster, at most one can.
     nodes: 5,
     ...mutant(
       'sync ends at applied',
@@ -866,7 +868,8 @@ export const MUTANTS: readonly Mutant[] = [
         'RENEW = `if !exists $place { return null; }\nput $place get $place ttl $ms;',
         'RENEW = `put $place "renewed" ttl $ms;',
       ),
-      // Exempt lock keys from the simulator's version check, so that the lock workload itself has to detect the bug.
+      // Recreating a lock key resets its version, which the simulator would notice first. Turn that check off, so that
+      // the lock workload has to catch the bug.
       change('test/sim/decrees.ts', "key.startsWith('mixed')", "key.startsWith('lock/') || key.startsWith('mixed')"),
     ],
   },

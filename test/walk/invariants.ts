@@ -44,14 +44,14 @@ export class Invariants {
     return this.#configs.get(this.highest + 1) ?? fail(`no configuration is known for slot ${this.highest + 1}`)
   }
 
-  /** Whether at least one slot has been chosen under the latest configuration. Also true before any slot is chosen. */
+  /** False between choosing a new configuration and choosing the first slot under it. */
   get isSettled(): boolean {
     return this.highest === 0 || this.#configs.get(this.highest)?.version === this.config.version
   }
 
   /**
-   * Records a durable vote. `header` is the decree's header. If it is omitted, the cluster's initial configuration is
-   * assumed.
+   * Records a durable vote. Once a majority has voted for a decree in one ballot, the decree is chosen. Without a
+   * `header`, the majority is counted in the initial configuration.
    */
   voted(node: NodeId, ballot: Ballot, slot: number, body: string, header?: DecreeHeader): void {
     const config = header?.config ?? this.#configs.get(1) ?? fail('there is no configuration')
@@ -76,10 +76,7 @@ export class Invariants {
     this.#configs.set(slot + 1, header?.next ?? config)
   }
 
-  /**
-   * Checks the writes that a node makes in one step. The node may merge only chosen decrees, and its progress marks
-   * must match the slots that it has merged.
-   */
+  /** Checks that a node merges only chosen decrees, and never claims to have merged a slot that it missed. */
   checkWrites(node: NodeId, view: Disk, writes: readonly Write[]): void {
     for (const write of writes) {
       if (write.type === 'merge') this.#merged(node, write.slot, text(write.decree.body))
@@ -98,10 +95,8 @@ export class Invariants {
   }
 
   /**
-   * Checks a node's rows against the slots that it has merged:
-   * - A key that was deleted in a slot up to `marks.complete` must be absent.
-   * - Every other key that was written in those slots must be present.
-   * - Tombstones from merged slots above `marks.floor` must still exist, because peers may ask for them.
+   * Checks that a node has not lost a key or resurrected a deleted one. Peers may ask for tombstones, so the node must
+   * also keep those above its garbage collection limit, `marks.floor`.
    */
   checkRows(node: NodeId, { marks, merged, rows }: Disk): void {
     for (const [slot, body] of merged) {
@@ -132,7 +127,10 @@ export class Invariants {
     if (ruling?.members.some(({ id }) => id === node) !== false) fail(`${node} left while it was still needed`)
   }
 
-  /** Checks rule B: a node may send a message for a ballot only after its promise for that ballot is durable. */
+  /**
+   * Checks that a node makes its promise durable before it sends a message in that ballot (rule B in
+   * docs/internals/protocol.md).
+   */
   sent({ from, body }: Message, disk: Disk): void {
     switch (body.type) {
       case 'prepare':
@@ -146,8 +144,8 @@ export class Invariants {
         }
         return
       case 'heartbeatAck':
-        // A node must not acknowledge a ballot if it has durably promised a higher one. A higher promise that is still
-        // being written does not count. Acknowledging a ballot above the durable promise is allowed.
+        // Acknowledging a heartbeat requires no promise for its ballot. It is wrong only if a higher promise is already
+        // on disk.
         if (compareBallots(disk.promised, body.ballot) > 0) fail(`${from} confirmed a ballot below its promise`)
         return
       default:
@@ -156,8 +154,8 @@ export class Invariants {
   }
 
   /**
-   * Checks rule B: a node's promised ballot never decreases, and the node never accepts a decree in a ballot below the
-   * one that it has promised.
+   * Checks that a node keeps its promise (rule B in docs/internals/protocol.md). It must never promise or accept a
+   * lower ballot afterwards.
    */
   persisted(node: NodeId, promised: Ballot, before: Accepted | null, disk: Disk): void {
     if (compareBallots(disk.promised, promised) < 0) fail(`the promised ballot of ${node} decreased`)
@@ -166,15 +164,16 @@ export class Invariants {
     }
   }
 
-  /** Rule C: a leader must have promised its own ballot. */
+  /** Checks that a leader has durably promised its own ballot (rule C in docs/internals/protocol.md). */
   checkOwnPromise(node: NodeId, ballot: Ballot, disk: Disk): void {
     if (compareBallots(disk.promised, ballot) !== 0) fail(`${node} leads without its own durable promise`)
   }
 
   /**
-   * Checks that the decree chosen for `slot` cannot be lost. In every majority of the current members, at least one
-   * node must have merged or accepted the decree. After a membership change, the same check also applies to the
-   * previous members until the next slot is chosen. `diskOf` returns undefined for a node that has lost its disk.
+   * Checks that the decree chosen for `slot` cannot be lost: every majority must include a node that has it. After a
+   * membership change, this must hold for both the old and the new members until another slot is chosen.
+   *
+   * `diskOf` returns undefined for a node that has lost its disk.
    */
   checkHeld(slot: number, diskOf: (id: NodeId) => Disk | undefined): void {
     const latest = this.#configs.get(this.highest)
@@ -195,10 +194,11 @@ export class Invariants {
   }
 
   /**
-   * Checks the state of a new leader that starts at `slot`:
-   * - It must have merged every chosen slot below `slot`.
-   * - No later slot may have been chosen in a ballot lower than the leader's. A higher ballot is harmless: it means
-   *   that this leader is already superseded, and its proposals will be rejected.
+   * Checks that a new leader has missed nothing. `slot` is the first slot that it will propose. It must have merged all
+   * earlier slots, and no previous leader may have chosen a later one.
+   *
+   * A leader with a higher ballot may already have chosen later slots. That is harmless, because this leader's
+   * proposals will then be rejected.
    */
   checkNewLeader(node: NodeId, ballot: Ballot, view: Disk, slot: number): void {
     for (const [chosen, body] of this.chosen) {

@@ -38,8 +38,8 @@ const EXPLAIN: Readonly<Record<Standstill, (view: View) => FindingDraft>> = {
   'no-answer': ({ servers }) => {
     const empty = describeEmptyNodes(servers)
     const nodes = servers.map(({ address }) => address)
-    // Do not suggest a start command, because the member list for `--node-ips` is unknown. A node started with only its
-    // own address would create a separate cluster.
+    // No member responded, so we do not know the member list and cannot suggest a command to start the nodes. Guessing
+    // is unsafe: a node with only its own address in `--node-ips` would create a separate cluster.
     return {
       code: 'no-answer',
       nodes,
@@ -126,8 +126,8 @@ const EXPLAIN: Readonly<Record<Standstill, (view: View) => FindingDraft>> = {
       nodes: up,
       observed: `Only ${up.length} of ${countText(members.length, 'member')} ${up.length === 1 ? 'is' : 'are'} running.`,
     } as const
-    // A member has lost its data if a node responds at the member's address but does not identify itself as that
-    // member.
+    // A node that loses its data also loses its identity. It still responds at the member's address, but no longer as
+    // that member.
     const lost = members.filter(
       (member) => !up.includes(member.address) && nodeOf(view.servers, member)?.reached !== false,
     )

@@ -18,7 +18,10 @@ const THROTTLE_PAUSE_MS_MAX = 200
 /** Runs programs on behalf of a bulk command, such as a prefix restore. */
 export interface BulkRunner {
   readonly request: Request
-  /** How far the cluster's clock is ahead of real time, in ms. Keys expire according to the cluster's clock. */
+  /**
+   * How far the cluster's time is ahead of real time, in ms, e.g. after a clock fault. Keys expire by the cluster's
+   * time.
+   */
   readonly aheadMs: number
   /** The id of the cluster, if it is known. */
   readonly cluster?: string | undefined

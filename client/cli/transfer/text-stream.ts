@@ -56,8 +56,8 @@ export async function* decodeStream(
 }
 
 /**
- * Returns an offset at which `bytes` can be cut without splitting a character. The preferred offset is just after the
- * last line feed. The fallback is just after the last code unit below `DIGIT_ZERO`. Returns 0 if there is neither.
+ * Returns how many leading bytes can be decoded without splitting a character, or 0 if there is no safe place to cut.
+ * Cuts after the last line feed if possible, and otherwise after a character below "0", such as a space or comma.
  */
 function decodableBytes(bytes: Uint8Array, encoding: string): number {
   const width = encoding.startsWith('utf-16') ? 2 : 1

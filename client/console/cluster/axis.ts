@@ -8,7 +8,7 @@ const STEPS_MAX = 4
 export function ticksUpTo(max: number, base: number): number[] {
   for (let unit = 1; ; unit *= base) {
     for (const multiple of MULTIPLES) {
-      // For bytes, step by 512 instead of 500, so that the ticks fall on 1 MiB and 1.5 MiB rather than 1000 KiB.
+      // For bytes, use 512 instead of 500, so that two steps make 1 MiB rather than 1000 KiB.
       const step = (multiple === 500 ? base / 2 : multiple) * unit
       const steps = Math.max(1, Math.ceil(max / step))
       if (steps <= STEPS_MAX) return Array.from({ length: steps + 1 }, (_, index) => index * step)

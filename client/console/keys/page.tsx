@@ -25,8 +25,7 @@ export function DataPage() {
   const { text, separator, folder, key: selected } = currentUrlState()
   const [isNew, setNew] = useState(false)
   const unsaved = unsavedKeys().filter((key) => key !== selected)
-  // The tree may be stale after the watch misses changes. In that case, `countGap` increments `gaps`, which makes the
-  // `useMemo` below rebuild the tree. Selecting another key does not rebuild the tree.
+  // A watch keeps the tree up to date, but it can miss changes. Count these gaps, so that each one rebuilds the tree.
   const [gaps, countGap] = useReducer((count: number) => count + 1, 0)
   const last = useRef<Tree>(undefined)
   const next = useMemo(

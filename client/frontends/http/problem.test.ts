@@ -8,8 +8,8 @@ it('reports an unknown outcome for a retry unless the cluster has checked for an
   expect(['timeout', 'overloaded', 'unreachable', 'closed'].map((code) => outcomeOf(code as ErrorCode))).toEqual(
     Array.from({ length: 4 }, () => 'unknown'),
   )
-  // If a retry fails with one of the errors below, the original attempt must have failed in the same way. Neither
-  // attempt had any effect.
+  // Had an earlier attempt succeeded, the cluster would have returned its result instead of these errors. So no attempt
+  // took effect.
   expect(['type_error', 'limit_exceeded', 'not_allowed'].map((code) => outcomeOf(code as ErrorCode))).toEqual(
     Array.from({ length: 3 }, () => 'none'),
   )

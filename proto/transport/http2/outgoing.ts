@@ -26,8 +26,8 @@ export type OutgoingCall = Pick<Stream, 'write' | 'cancel'> & { end(): void }
 /** Ping the server after it has been silent for this long, in ms. */
 const PING_MS = 1_000
 /**
- * The interval between keepalive pings, counted in `closeWhenSilent` checks (two per second). The client sends these
- * pings even while it is receiving data, because the server disconnects clients that send nothing.
+ * The server disconnects silent clients, so we must ping it even while it is sending us data. The connection is checked
+ * twice a second, so this amounts to one ping every 10 seconds.
  */
 const CHECKS_PER_PING = 20
 
@@ -94,8 +94,8 @@ export class OutgoingConnection {
   /**
    * Calls the method at `path`. Messages are queued until the connection is ready.
    *
-   * The returned call has a `proxiedBytes` method, for connections that may pass through a proxy. That method returns
-   * the number of bytes received by the call, or undefined if the connection is direct or not ready yet.
+   * Behind a proxy, only the bytes received on this call prove that the node is alive. `proxiedBytes` counts them. It
+   * returns undefined if the connection is direct or not ready yet.
    */
   call(path: string, events: CallEvents): OutgoingCall & { proxiedBytes(): number | undefined } {
     let how: Status | undefined

@@ -42,7 +42,7 @@ const DEFAULTS = RangeRequest.fromJSON({})
 export function openEtcd(text: string, patienceMs: number): DataSource {
   const url = parseEtcdUrl(text)
   const client = new EtcdClient(url, patienceMs)
-  /** The metadata and leases of the most recent snapshot. The snapshot's keys are not cached. */
+  /** The metadata and leases from the previous `read`, reused while etcd stays at the same revision. */
   let examined: Awaited<ReturnType<typeof inspectRevision>> | undefined
   return {
     name: url.name,
@@ -89,8 +89,8 @@ async function inspectRevision(client: EtcdClient, revision: bigint) {
     for (const lease of await Promise.all(asked)) leases.push(leaseEntry(lease, Date.now()))
   }
   const state: BackupState = {
-    // An interrupted copy must not resume if the set of leases has changed. Resuming requires the same `cluster` value
-    // as in the first attempt, so include the lease keys in that value.
+    // An interrupted copy may resume only if the source is unchanged. Leases can come and go without changing etcd's
+    // revision, so make them part of the source's identity.
     cluster: [header?.clusterId, ...leases.map(({ key }) => key)].join(),
     slot: 0,
     revision: Number(revision),
@@ -156,8 +156,8 @@ function problemOf({ key, value }: BackupEntry): string | undefined {
 }
 
 /**
- * Converts an etcd lease to a Decree entry. `nowMs` is when etcd responded. A lease that no longer exists in etcd
- * becomes an expired entry.
+ * Converts an etcd lease to a Decree entry. The lease's remaining time counts from `nowMs`. A lease that no longer
+ * exists in etcd becomes an expired entry.
  */
 function leaseEntry({ ID, TTL, grantedTTL }: LeaseTimeToLiveResponse, nowMs: number): BackupEntry {
   return {
