@@ -30,12 +30,13 @@ export function generateProtos() {
   rmSync(OUTPUT, { recursive: true, force: true })
   mkdirSync(OUTPUT, { recursive: true })
 
-  // Map value.proto to `WIRE_VALUE`, so that these codecs leave `Value` fields as encoded bytes. We also generate a
-  // codec for value.proto below, but only as a reference implementation for tests.
+  // These messages use a handwritten `Value` codec, which leaves values encoded. The `Value` codec generated below is
+  // only a reference implementation for tests.
   generateCodecs(MESSAGE_FILES, { 'Mdecree/v1/value.proto': posix.relative(`${OUTPUT}/decree/v1`, WIRE_VALUE) })
-  // Use bigint for these messages, because users can put any 64-bit integer in them. The order of the calls matters.
-  // ts-proto also generates code for imported files, so the previous call wrote a value.ts that does not use bigint.
-  // This call must overwrite that file.
+  // Users can put any 64-bit integer in these messages, so use bigint.
+  //
+  // Keep this call after the previous one. That call also emits value.ts, as an import, but without bigint. This one
+  // overwrites it.
   generateCodecs(['client.proto', 'decree/v1/value.proto'], { forceLong: 'bigint' })
   generateCodecs(['health/v1/health.proto', 'grpc/reflection/v1/reflection.proto'])
   // etcd's messages are also sent as JSON, with the field names of the .proto files.

@@ -39,8 +39,8 @@ export function callersOf(region: number): string {
 }
 
 /**
- * Delays traffic between the regions to match `ROUND_TRIPS_MS`, and returns a function that removes the delays. The
- * simulated network already adds `ownMs[i]` to round trip `i`, so only the remainder is injected.
+ * Delays traffic between the regions to match `ROUND_TRIPS_MS`, and returns a function that removes the delays. `ownMs`
+ * is the simulated network's own overhead for each pair of regions, which is deducted from the delay.
  */
 export function injectRegionDelays(network: Network, ownMs: readonly number[]): () => void {
   const mends = ROUND_TRIPS_MS.map(([one, other, roundTripMs], index) => {

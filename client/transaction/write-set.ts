@@ -12,15 +12,15 @@ export interface Write {
 }
 
 /**
- * The buffered writes of a transaction. A later write replaces an earlier put of the same key. An earlier delete is
- * always kept, because it has a side effect: it also removes all keys owned by the deleted key.
+ * The buffered writes of a transaction. A put is dropped if the key is written again. A delete is never dropped,
+ * because deleting a key also deletes the keys that it owns.
  */
 export class WriteSet {
   readonly #ordered = new Set<Write>()
   readonly #latest = new Map<string, Write>()
   /**
-   * The first delete of each key. Only the first delete can remove owned keys, because a transaction cannot assign new
-   * keys to an owner. Later deletes of the same key are therefore not recorded here.
+   * The first delete of each key. That delete also removes all the keys that it owns. The transaction cannot give it
+   * new ones, so repeating the delete has no further side effects.
    */
   readonly #deletes = new Map<string, Write>()
 
@@ -52,8 +52,8 @@ export class WriteSet {
   }
 
   /**
-   * Returns how many other keys the transaction deleted before it first deleted `key`. Returns undefined if it has not
-   * deleted `key`.
+   * Returns the position of `key` among the deleted keys, in order of first deletion, or undefined if it was not
+   * deleted. This shows whether an owner was deleted before or after a put of one of its keys.
    */
   deleteIndex(key: string): number | undefined {
     return this.#deletes.get(key)?.deletesBefore

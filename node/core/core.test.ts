@@ -14,7 +14,7 @@ function tick(core: Core, times: number): Effects[] {
   return Array.from({ length: times }, () => core.step({ type: 'tick' }))
 }
 
-/** Tells `core` that slots it has never seen are chosen, and returns the sync request that it sends to catch up. */
+/** Makes `core` believe that it has fallen behind, and returns its sync request. */
 function triggerSyncRequest(core: Core): Extract<MessageBody, { type: 'syncRequest' }> {
   for (let n = 0; n < 20; n += 1) {
     core.step(
@@ -80,8 +80,8 @@ describe('Core', () => {
     const core = new Core(A, { ...EMPTY, config, recent: [{ slot: 3, decree }] })
     const credentials = { acceptedSlot: 1, acceptedBallot: NO_BALLOT, complete: 1 }
     const preVote: MessageBody = { type: 'preVote', nonce: 1, credentials }
-    // A node that is unaware of its removal sends pre-votes. A node that saw its removal start, but not finish, sends
-    // its configuration instead. Test both messages.
+    // A removed node that still considers itself a member sends pre-votes. If it knows that it is being removed, it
+    // sends its outdated configuration instead. Either way, it must get the new configuration in reply.
     const older: MessageBody = { type: 'config', config: { ...CONFIG, version: 4 } }
     for (const question of [preVote, older]) {
       expect(core.step(from(gone, '8'.padStart(16, '0'), question)).send).toMatchObject([

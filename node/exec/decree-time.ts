@@ -29,8 +29,10 @@ export class DecreeTime {
   }
 
   /**
-   * Returns the current decree time, which is never earlier than `lastMs`. `clockMs` is the time according to the
-   * members' clocks, or null if this node does not know it yet.
+   * Advances decree time and returns it.
+   * @param lastMs A timestamp that is already in use. The result is never earlier.
+   * @param clockMs The time on the members' clocks, or null if it is not known yet.
+   * @param nowMs The local monotonic time.
    */
   next(lastMs: number, clockMs: number | null, nowMs: number): number {
     this.observe(lastMs, nowMs)

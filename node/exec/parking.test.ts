@@ -43,7 +43,7 @@ test('shapes are parsed one at a time in arrival order, skipping any that are no
 test('sessions share the parser round-robin, so one with many shapes cannot starve the others', () => {
   const cluster = new LoneCluster().lead()
   for (const name of ['one', 'two', 'three', 'four']) cluster.run('s1', 1, `apart ${name}; put a A`)
-  // `r1` and `r2` are client streams that have no session. Each gets its own turn, just as a session does.
+  // `r1` and `r2` are clients without a session. Each still gets its own turn at the parser.
   for (const name of ['five', 'three', 'six']) cluster.run('r2', 1, `apart ${name}; get a`)
   cluster.run('r1', 1, 'apart eight; get a')
   const expired = cluster.run('s3', 1, 'apart two; put a A', { deadlineMs: cluster.nowMs + 10 })
@@ -52,8 +52,8 @@ test('sessions share the parser round-robin, so one with many shapes cannot star
   expect(typesOf([expired])).toEqual([['timeout']])
   const parsed: (string | undefined)[] = []
   for (; cluster.jobs.length > 0; cluster.parsed()) parsed.push(...shapesOf(cluster))
-  // Program `one` is parsed first, because it arrived while the parser was idle. After that, sessions take turns. If
-  // several sessions need the same program, it is parsed in the earliest of their turns.
+  // `one` found the parser idle, and after that the sessions take turns. Both `s1` and `r2` need `three`, so it is
+  // parsed for whichever reaches it first.
   expect(parsed).toEqual(['one', 'five', 'eight', 'seven', 'two', 'three', 'four', 'six'])
 })
 
@@ -99,7 +99,7 @@ test('requests waiting for the parser are redirected when the leader is deposed'
   expect(sent.responses).toHaveLength(1)
   cluster.lead()
   expect(cluster.executor.hasBatch).toBe(false)
-  // The same program may be submitted again while it is still being parsed.
+  // The node loses and regains the leadership in the middle of a parse. The client's retry must reuse that parse.
   cluster.run('l3', 1, 'apart two; put a A')
   cluster.executor.deposed(LEADER)
   cluster.lead()

@@ -14,8 +14,8 @@ export interface ProgramLoad {
   /** The total cost of all runs, in the language's cost units. */
   readonly cost: number
   /**
-   * Lets callers detect that the counters were reset. The node may discard the statistics of a program that has not run
-   * recently. If that program runs again, its counters restart from zero with a new id.
+   * Changes whenever the counters restart from zero. That happens when an idle program is evicted from the statistics
+   * and later runs again.
    */
   readonly id: number
 }
@@ -44,6 +44,6 @@ export class ProgramLoads {
 
 /** Maximum length of a reported program text. */
 const LENGTH_MAX = 500
-/** Memory limit for the statistics. Each program shape is charged at least `BYTES_MIN`, so at most 200 are tracked. */
+/** Memory limit for the statistics. Each entry counts as at least `BYTES_MIN` bytes, so at most 200 fit. */
 const BYTES_MAX = 2 * 1024 * 1024
 const BYTES_MIN = BYTES_MAX / 200

@@ -26,8 +26,7 @@ export function lookUp(layers: Layers, id: string, number: number): RequestStatu
   for (const layer of layers.fromTop) {
     const update = layer.sessions.get(id)
     if (update === undefined) continue
-    // This layer dropped the session, so ignore all older layers. Any state found in newer layers belongs to a reopened
-    // session.
+    // The session was closed in this batch, so anything older is obsolete. A newer batch may have reopened it.
     if (update.dropped) return statusWithoutResult(id, number, exists, acked)
     const result = update.results.get(number)
     if (result !== undefined) return { type: 'recorded', result, layer }
@@ -42,8 +41,8 @@ export function lookUp(layers: Layers, id: string, number: number): RequestStatu
 }
 
 /**
- * Records a request's result. `acked` is capped at `number`, because the client cannot have acknowledged a result that
- * is only now being recorded.
+ * Records the result of request `number`. The client has acknowledged the requests below `acked`, so their results are
+ * discarded. The new result is always kept, because the client cannot have seen it yet.
  */
 export function recordResult(layer: Layer, id: string, number: number, acked: number, result: Uint8Array): void {
   const session = layer.session(id)
@@ -90,9 +89,8 @@ function bytesOf(session: Session): number {
 }
 
 /**
- * Determines the status of a request that has no recorded result. Client sessions must be opened before use, so a
- * missing one is reported as expired. Other kinds of session are created on first use, so a missing one just means that
- * the request is new.
+ * Returns the status of a request that has no recorded result. Clients open their sessions explicitly, so a missing
+ * client session must have expired. Other sessions, such as that of a restore, are created by their first request.
  */
 function statusWithoutResult(id: string, number: number, exists: boolean, acked: number): RequestStatus {
   if (!exists && isOfKind('client', id)) return { type: 'expired' }

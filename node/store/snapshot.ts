@@ -33,14 +33,17 @@ export function takeSnapshot(
     return {
       /** The highest slot whose decree the snapshot includes. */
       slot: marks.applied,
-      /** Whether the snapshot is exactly the state after `slot`. False if earlier decrees are missing. */
+      /** Whether the snapshot is exactly the state after `slot`. False if the node was still catching up. */
       isComplete: marks.complete === marks.applied && sync === null,
       /** The latest revision as of `slot`. `timeMs` is that slot's timestamp, in ms since 1970. */
       revision,
       timeMs,
       /** Number of entries. */
       count,
-      /** These flags record which optional features the store has ever used. See `ReadView`. */
+      /**
+       * Whether the store has ever held expiring keys, access tokens, `created` or `owner` fields, and modules,
+       * respectively.
+       */
       expires,
       isSecured,
       isTracked,
@@ -62,9 +65,7 @@ export function takeSnapshot(
      * Returns the snapshot's metadata, such as its slot and revision. Throws an Error if the metadata cannot be read.
      */
     state,
-    /**
-     * Reads one chunk of the snapshot. Unlike `DurableStore.chunk`, this method cannot skip the rows from older slots.
-     */
+    /** Reads the chunk of rows after `cursor`. Unlike `DurableStore.chunk`, it does not filter the rows by slot. */
     chunk: async (cursor: string, bytesMax: number) => read(readChunk(rows, view, 0, positionOf(cursor), bytesMax)),
     /**
      * Computes a SHA-256 hash of all entries and sessions in key order, excluding tombstones. Equal states have equal
@@ -78,9 +79,8 @@ export function takeSnapshot(
      * Throws an Error if the store is closed, or if the snapshot contains changes made after `state().slot`.
      */
     *entries(): Iterable<readonly Row[]> {
-      // If this node stopped partway through catching up from a peer, some rows may be newer than `slot`. The snapshot
-      // is then inconsistent, so `upTo` throws. Check the tombstones first, because a newer deletion leaves no trace in
-      // `entries`.
+      // A node that stopped while catching up from a peer may hold changes newer than `slot`, so check every row. A
+      // deletion leaves only a tombstone, so check the tombstones too, even though we do not return them.
       const { slot } = state()
       for (const _ of upTo(slot, 'deletedEntries')) yield []
       yield* upTo(slot, 'entries')

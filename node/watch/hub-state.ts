@@ -8,6 +8,8 @@ export interface HubState {
   readonly recent: RecentChanges
   readonly rows: WatchedRows
   readonly ticks: number
-  /** The highest slot whose changes may already be visible in `rows`. */
+  /**
+   * The store can be ahead of a watch. According to the node's last report, `rows` may reflect slots up to this one.
+   */
   readonly shown: number
 }

@@ -39,8 +39,8 @@ export interface WatchService {
    */
   accept(call: WatchCall): ServedCall | string
   /**
-   * Starts watching `prefix`, and sends the changes over `call`. `after` is the last revision that the client has seen;
-   * see `Watch` for details.
+   * Starts watching `prefix`, and sends the changes after revision `after` over `call`. Pass 0 to receive all existing
+   * entries first, or null to receive only future changes.
    */
   begin(call: ServedCall, id: number, prefix: string, after: number | null, detail?: WatchDetail): void
   /** Called when the client has ended the call. */
@@ -72,7 +72,10 @@ export class Watches implements WatchService {
     return this.#hub.size
   }
 
-  /** Whether the node must call `merged` whenever it applies decrees or snapshot chunks to its store. */
+  /**
+   * Whether changes are being tracked, in which case the node must report them through `merged`. Tracking may stop
+   * after a period without watches.
+   */
   get isActive(): boolean {
     return this.#hub.isActive
   }
@@ -109,9 +112,8 @@ export class Watches implements WatchService {
     this.#unavailableReason = unavailableReason
     if (unavailableReason !== null) return this.refuse(unavailableReason)
     if (this.#hub.isActive && !this.#hub.isReady) {
-      // After the node installs a snapshot, the current revision is unknown until the decree for the snapshot's last
-      // slot arrives. That decree might not trigger a call to `merged`, because the snapshot already contains its
-      // changes. So poll for the decree on every tick.
+      // After a snapshot is installed, we need the decree of its last slot to learn the current revision. That decree
+      // changes nothing in the store, so it may arrive without a call to `merged`. Poll for it.
       const merged = this.#host.merged()
       if (merged.isKnown) this.#hub.proceed(merged)
     }

@@ -31,7 +31,10 @@ export function isModuleKey(key: string): boolean {
   return key.charCodeAt(0) === 0 && key.startsWith(MODULE_KEY_PREFIX)
 }
 
-/** Returns the format number for a patch or snapshot chunk with these entries. Readers reject unknown formats. */
+/**
+ * Returns the oldest format that can represent these entries in a patch or snapshot chunk. Older versions reject a
+ * format that they do not know, rather than misread the entries.
+ */
 export function formatFor(entries: Iterable<readonly [key: string, traits: EntryAttributes]>): number {
   let format = 1
   for (const [key, { expiresMs = 0, created = 0, owner = '' }] of entries) {
@@ -49,8 +52,10 @@ export function isKnownFormat(format: number): boolean {
 }
 
 /**
- * A sentinel expiry time. It marks an owner key (such as a lease) whose attached keys are still being deleted; see
- * `node/exec/owner-deletion.ts`. The marker is stored in the entry, so it survives leader changes, snapshots and
- * backups. The value 1 makes the owner sort first in the expiry index.
+ * A special expiry time that marks a key as being deleted. A key that owns many others, such as a lease, takes several
+ * transactions to delete (see `node/exec/owner-deletion.ts`).
+ *
+ * The mark is part of the entry, so it survives leader changes, snapshots and backups. The value 1 puts marked keys at
+ * the front of the expiry index.
  */
 export const MARKED_MS = 1

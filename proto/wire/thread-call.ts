@@ -2,9 +2,10 @@ import type { IncomingHttpHeaders } from 'node:http'
 import type { MessagePort } from 'node:worker_threads'
 
 /**
- * A call to the node from another thread in the same process. The call carries the same frames as the equivalent gRPC
- * call, and ends when its port is closed. The node sends null to ask the client to acknowledge the frames sent so far.
- * The client acknowledges them by sending null back.
+ * A call to the node from another thread in the same process. It carries the same frames as the equivalent gRPC call,
+ * and ends when its port is closed.
+ *
+ * For flow control, the node occasionally sends null. The client echoes it to acknowledge all earlier frames.
  */
 export interface ThreadCall {
   readonly method: 'session' | 'watch'

@@ -50,8 +50,7 @@ describe('a data directory', () => {
     'restore a backup, or if there are other members, list them in --node-ips and start the node with --join'
 
   /**
-   * Makes the node appear to have been killed. A clean shutdown saves a digest of the data file, so this function
-   * deletes that digest.
+   * A clean shutdown leaves a digest of the data file in `compacted.tmp`. Without it, the node appears to have crashed.
    */
   const simulateCrash = () => rmSync(join(data, 'compacted.tmp'), { recursive: true })
 

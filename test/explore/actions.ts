@@ -26,7 +26,7 @@ export function nodeOf(action: Action): number {
   return action & 3
 }
 
-/** Returns a key that distinguishes the action from all other actions on the same node. */
+/** Strips the node from an action. The rest identifies the action among those of that node. */
 export function keyOf(action: Action): number {
   return action >>> 2
 }

@@ -1,7 +1,10 @@
 import type { Kind } from './actions.ts'
 import type { Bounds } from './bounds.ts'
 
-/** How much of each budget in `Bounds` has been used so far, plus other state that belongs to no single node. */
+/**
+ * The explorer limits how many ballots, crashes and so on a run may contain (see `Bounds`). This counts them, and also
+ * holds other cluster-wide state.
+ */
 export interface Spent {
   readonly ballots: number
   readonly crashes: number
@@ -9,8 +12,8 @@ export interface Spent {
   readonly syncs: number
   readonly collects: number
   /**
-   * The highest slot for which a leader may have responded to clients. This value is used only to detect stale reads,
-   * so it is reset to 0 once the bounds allow no further reads.
+   * The highest slot whose results a client may have seen. A later read is stale if it misses this slot. Once no more
+   * reads are allowed, the value no longer matters and is reset to 0.
    */
   readonly answered: number
   /** A bit set of the nodes that have ever been candidates. */
@@ -47,7 +50,7 @@ export function spend(spent: Spent, kind: Kind, node: number, answered: number, 
 const FIELD_BITS = 5
 const STOOD_BITS = 3
 
-/** Packs a `Spent` into 32 bits: four for `collects`, three for `stood`, and five for each remaining field. */
+/** Packs a `Spent` into 32 bits. The top field, `collects`, has room for only four bits. */
 export function pack({ ballots, crashes, reads, syncs, collects, answered, stood }: Spent): number {
   let packed = collects
   for (const field of [ballots, crashes, reads, syncs, answered]) packed = (packed << FIELD_BITS) | field
@@ -68,8 +71,8 @@ export function unpack(packed: number): Spent {
 }
 
 /**
- * The kinds of action that the bounds still allow. The explorer uses this to ignore differences between states that can
- * no longer matter. For example, once no more ballots can be started, it ignores the nodes' ballot counters.
+ * The kinds of action that the bounds still allow. The explorer uses this to treat more states as equal. For example,
+ * once no more ballots can start, the nodes' ballot counters no longer matter.
  */
 export interface AllowedActions {
   readonly ballots: boolean

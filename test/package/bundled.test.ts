@@ -10,7 +10,10 @@ import { run } from '../support/commands.ts'
 
 const LIBRARY = fileURLToPath(new URL('../../dist/package/', import.meta.url))
 
-/** An application that exercises the grammar, lmdb, and the parser thread (by running a large, uncached program). */
+/**
+ * An application that uses the parts that bundling could break: the grammar, lmdb and the parser thread. It runs a
+ * large program to bring that thread into play.
+ */
 const APPLICATION = `
 import { explain, format } from ${JSON.stringify(`${LIBRARY}index.js`)}
 import { openLocal } from ${JSON.stringify(`${LIBRARY}local.js`)}

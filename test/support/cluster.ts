@@ -20,7 +20,7 @@ export interface Launch {
   readonly prefix: readonly string[]
   /** The server's options, in addition to those that every node gets. */
   readonly options: readonly string[]
-  /** The URL of the database that keeps the node's data. Default: a data directory. */
+  /** The URL of the database that holds the node's data. If omitted, the node uses a data directory. */
   readonly store?: string
 }
 
@@ -59,7 +59,10 @@ export class Processes implements AsyncDisposable {
     this.died.catch(() => undefined)
   }
 
-  /** Starts the child process for `address`. Its standard input stays open until the parent exits. */
+  /**
+   * Starts the child process for `address`. We keep its standard input open, so that a server started with
+   * `--exit-with-stdin` exits when we do.
+   */
   protected run(address: string, [command = '', ...args]: readonly string[]): void {
     const process = spawn(command, args, { stdio: ['pipe', 'pipe', 'pipe'] })
     const output = this.#output.get(address) ?? []

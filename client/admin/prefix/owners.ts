@@ -13,10 +13,7 @@ export interface EntryWithOwner extends FoundEntry {
   readonly owner?: string
 }
 
-/**
- * Whether the servers support key ownership. If they do, programs can call the built-in functions `owned` and `entry`.
- * If they do not, no stored key has an owner.
- */
+/** Whether the servers are recent enough to support key ownership, including the built-ins `owned` and `entry`. */
 export async function supportsOwners(request: Request): Promise<boolean> {
   try {
     await request(programOf('for key in [] { return owned(key); }', {}))
@@ -28,8 +25,8 @@ export async function supportsOwners(request: Request): Promise<boolean> {
 }
 
 /**
- * Whether a program failed because it exceeded one of the language's limits. A full disk also causes `limit_exceeded`,
- * but that error has no `subject`.
+ * Whether a program exceeded one of the language's limits. Such an error names the limit in `subject`. That
+ * distinguishes it from a full disk, which has the same error code.
  */
 export function isTooLarge(error: unknown): boolean {
   return error instanceof DecreeError && error.code === 'limit_exceeded' && error.subject !== undefined
@@ -59,8 +56,7 @@ export async function* pagesWithOwners(
     for await (const { entries } of expiryPages(request, prefix, say)) yield entries
     return
   }
-  // Each response contains four lists, but `scanPages` decodes only the first three. Intercept the response to get the
-  // fourth list, which contains the owners.
+  // `scanPages` ignores the list of owners that our program returns, so intercept each response to pick it up.
   let owners: readonly WireValue[] = []
   const notingOwners: Request = async (program) => {
     const answer = await request(program)

@@ -21,9 +21,9 @@ export interface Reader {
 }
 
 /**
- * Decides whether the input is complete when the user presses Enter. Returns the program or expression, or undefined if
- * more lines are needed. An empty line completes a program, unless a bracket, string or comment is still open. Bare
- * expressions are recognized only on a terminal. In piped input, `get "a"` is treated as a program.
+ * Returns the input if it is ready to run, or undefined if more lines are needed. A program ends at an empty line
+ * outside any bracket, string or comment. On a terminal, a bare expression such as `get "a"` runs without the empty
+ * line.
  */
 export async function completedInput(text: string, isTerminal: boolean): Promise<ReplInput | undefined> {
   // Import the parser only when it is needed, because a static import would slow down the startup of every CLI command.

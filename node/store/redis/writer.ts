@@ -14,7 +14,7 @@ import { WRITE } from './scripts.ts'
 const RETRY_MS = 100
 
 export interface WriterOptions {
-  /** The random id from `decree:head`, which distinguishes this store from a later store in the same Redis instance. */
+  /** The store's random id. It lets us notice if Redis was wiped and now holds a different store. */
   readonly id: string
   /** The sequence number of the last write applied to Redis. */
   readonly position: number
@@ -35,9 +35,8 @@ export interface WriterOptions {
 }
 
 /**
- * After this many ms without a reply from Redis, a node must assume that another process may have taken over the store.
- * Another process waits for `IDLE_S_MAX` (see `ownership.ts`) before taking over, so this timeout must be shorter than
- * that.
+ * How long a reply from Redis proves that this node still owns the store, in ms. Another process may take over from an
+ * idle node, so this must be shorter than the takeover timeout (`IDLE_S_MAX` in `ownership.ts`).
  */
 const HELD_MS_MAX = 15_000
 /** How long Redis may be unresponsive before operators are warned, in ms. */
@@ -72,8 +71,8 @@ export function redisWriter(options: WriterOptions) {
   /** A check to run before the next write. */
   let check: ((connection: Connection) => Promise<void>) | null = null
   /**
-   * The latest confirmation from Redis that this node owns the data. `over` is the connection that was used, and
-   * `agoMs` returns the time since the request was sent.
+   * Every successful write proves that this node still owns the data. This records the connection and the age of the
+   * latest one. To be safe, the age counts from when the write was sent.
    */
   let owned: { readonly over: Connection; readonly agoMs: () => number } | null = null
 
@@ -85,8 +84,8 @@ export function redisWriter(options: WriterOptions) {
     const startedMs = performance.now()
     await withRetries(async (over) => {
       const agoMs = stopwatch()
-      // The write is durable only if Redis is still configured to sync, so check the configuration right after the
-      // write.
+      // An operator can turn off fsync in Redis at any time. Check the settings after every write, before treating it
+      // as durable.
       const [answer] = await Promise.all([over.call(...command), confirmSync(over)])
       if (String(answer) !== 'done') throw toWriteFailure(place, String(answer))
       owned = { over, agoMs }
@@ -103,8 +102,8 @@ export function redisWriter(options: WriterOptions) {
   })
 
   /**
-   * Builds the Redis command that runs the `WRITE` script. An empty write gets no new sequence number, so the script
-   * only runs its checks.
+   * Builds the Redis command for a write. An empty write keeps the current sequence number. It only verifies that the
+   * data is intact and still ours.
    */
   const commandOf = (next: QueuedWrite): readonly (string | Buffer)[] => {
     const { records, changes, dropped, log } = next
@@ -151,16 +150,16 @@ export function redisWriter(options: WriterOptions) {
   }
 
   /**
-   * Reconnects as soon as `watched` is lost, even if there is nothing to write. Reconnecting later could delay reads,
-   * because a disconnected node cannot be sure that it still owns the data.
+   * A disconnected node cannot serve reads, because another process may have taken over the data. So reconnect as soon
+   * as the connection drops, rather than at the next write.
    */
   const watch = (watched: Connection): void => {
     void watched.lost.then(() => scheduleCheck(async () => undefined))
   }
 
   /**
-   * Schedules a check. Checks run just before a write, so this also forces a write, even an empty one. The empty write
-   * is useful in itself, because it verifies that Redis has not lost the previous write.
+   * Schedules a health check of Redis. Checks run just before a write, so force an empty write if none is queued. That
+   * write also verifies that Redis has not lost the previous one.
    */
   const scheduleCheck = (wanted: (connection: Connection) => Promise<void>): void => {
     check ??= wanted

@@ -10,7 +10,7 @@ export interface Outages {
   readonly downtimeMs: number
   /** The total time during which only one of the three nodes was responding. */
   readonly partialMs: number
-  /** The time from the start of the period to the end of the last outage on a healthy node. */
+  /** Like `recoveryMs`, but ignores the node that suffered the fault. */
   readonly disturbanceMs: number
   /** The time from the start of the period to the end of the last outage on any node. */
   readonly recoveryMs: number
@@ -26,9 +26,8 @@ export const RESOLUTION_MS = 10
 export const OUTAGE_THRESHOLD_MS = 50
 
 /**
- * Returns the longest gap that overlaps `span`. A gap is the interval between two consecutive responses. If no response
- * precedes the span, the first gap starts at `span.fromMs`. If no response follows the span, the last gap ends at
- * `span.toMs`.
+ * Returns the longest gap between consecutive responses that overlaps `span`. If there is no response beyond an edge of
+ * the span, that edge counts as one.
  */
 export function longestGap(answersMs: readonly number[], span: Span): Span {
   return gaps(answersMs, span).reduce((longest, gap) => (lengthMs(gap) > lengthMs(longest) ? gap : longest))
@@ -43,8 +42,8 @@ export function lengthMs({ fromMs, toMs }: Span): number {
 }
 
 /**
- * Calculates the outages during `span`. Each caller is pinned to one node, and `responseTimes` contains each caller's response
- * timestamps in ascending order. `faultyIndex` is the index of the caller whose node suffered the fault.
+ * Calculates the outages during `span`. `responseTimes` has one sorted list of timestamps per node, and `faultyIndex`
+ * identifies the node that suffered the fault.
  */
 export function outagesIn(responseTimes: readonly (readonly number[])[], span: Span, faultyIndex: number): Outages {
   const all = responseTimes.flat().sort((a, b) => a - b)
