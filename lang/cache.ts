@@ -144,9 +144,10 @@ export class ProgramCache {
   }
 
   /**
-   * Creates a program by binding literal values to a compiled shape, and may cache the program by its exact text.
-   * Modules are always cached. Most other texts never recur, so a text is cached only when it arrives twice with no
-   * other text of the same shape in between.
+   * Creates a program by filling in a compiled shape with literal values.
+   *
+   * Most program texts never recur, so we cache the result only when a shape sees the same text twice in a row. Modules
+   * are always cached.
    */
   #bind(text: string, known: CachedShape, { literals }: Scanned): Program {
     const program = new BoundProgram(text, known.key, known.shape, literals)
@@ -166,10 +167,7 @@ interface CachedShape {
   /** The shape's cache key. All programs with this shape share this string instance, so it is hashed only once. */
   readonly key: string
   readonly shape: Shape
-  /**
-   * The last program text seen with this shape. If the same text arrives again, `#bind` adds it to the text cache. Very
-   * long texts are not recorded, so this may be null.
-   */
+  /** The last program text with this shape, kept to detect repeats. Very long texts are not recorded. */
   lastText: string | null
 }
 
@@ -205,8 +203,8 @@ const SHAPES_SHARE = 0.75
 const TEXTS_SHARE = 0.2
 
 /**
- * Limits the memory that `CachedShape.lastText` uses. The maximum length of `lastText` is twice the length of the
- * shape's key, plus this many code units.
+ * To bound memory, a shape remembers its last program text only if the text is not much longer than the shape itself:
+ * at most twice as long, plus this many code units.
  */
 const LAST_TEXT_UNITS = 512
 

@@ -116,8 +116,8 @@ export class Codec<T> {
   }
 
   /**
-   * Detects a schema that alters a value each time the value is written and read back. `value` is the original, and
-   * `read` is the result of the first round trip.
+   * Detects a schema that makes a value drift, e.g. by doubling a number each time it is written and read back. `value`
+   * is the original, and `read` is the result of the first round trip.
    */
   async #changesOnEveryRoundTrip(full: string, value: T, read: T): Promise<boolean> {
     const encodedAgain = await encodeWithSchema(this.#schema, full, read)
@@ -144,8 +144,7 @@ export class Codec<T> {
       // new `name` that the caller has just set.
       const readMerged = await this.#readBack(full, merged)
       if (isDeepStrictEqual(readMerged, read)) return merged
-      // The comparison above can fail for equivalent values that contain functions, so compare the encoded forms as
-      // well.
+      // Decoded values may contain functions, which compare by identity. So try comparing the encoded forms too.
       return isDeepStrictEqual(await encodeWithSchema(this.#schema, full, readMerged), encoded) ? merged : encoded
     } catch (error) {
       // The unknown fields cannot be kept, because the old value or the merged value does not match the schema. Store

@@ -17,17 +17,11 @@ class Link {
   /** The batch at this position; undefined at the end of the list. */
   span: Span | undefined
   arrivedMs = 0
-  /**
-   * A forwarding pointer, set when this list is joined to another list. Readers follow it to continue in the other
-   * list.
-   */
+  /** Where to continue reading if the readers have switched to another list (see `Backlog.join`). */
   forward: Link | undefined
-  /** The cached result of the latest merge that started at this link. Other readers at this position can reuse it. */
+  /** A lagging reader merges its unread batches into one. This caches the result for other readers at this link. */
   merged: Span | undefined
-  /**
-   * Whether a lagging reader stopped at this link when it merged its backlog. Other lagging readers try to stop here
-   * too, because readers at the same position can share the result of their next merge.
-   */
+  /** Whether a merged batch ends here. Other readers try to end theirs here too (see `mergeFrom`). */
   isBoundary = false
 }
 
@@ -124,10 +118,10 @@ function isOverdue({ span, arrivedMs }: Link, nowMs: number): boolean {
 }
 
 /**
- * Combines a lagging reader's queued batches, starting at `first`, into a single batch.
+ * Merges a lagging reader's unread batches into one, starting at `first`.
  *
- * The merge normally extends to the end of the list. It stops early if it reaches the end of another reader's recent
- * merge. This puts both readers at the same position, so they can share the result of the next merge.
+ * Readers can share this work only if they are at the same link. To line them up, we stop where another reader recently
+ * stopped, or else at the end of the list.
  */
 function mergeFrom(first: Link, nowMs: number): Span | undefined {
   if (first.merged !== undefined && !isOverdue(follow(first.merged.next), nowMs)) return first.merged
@@ -140,8 +134,7 @@ function mergeFrom(first: Link, nowMs: number): Span | undefined {
     link = follow(link.span.next)
     const more = link.span !== undefined && (!link.isBoundary || isOverdue(link, nowMs))
     if (count === 1 && !more) break
-    // A reset batch is a full snapshot, so it supersedes the changes merged so far. The `again` flag tells `parts` to
-    // discard them.
+    // A reset batch is a full snapshot, so set `again` to discard the changes collected before it.
     const batch = parts.add({ revision, changes, merged: true, reset, more, again: reset })
     if (batch === undefined) continue
     link.isBoundary = true

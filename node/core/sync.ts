@@ -138,17 +138,19 @@ export function onSyncChunk(step: Step, from: NodeId, message: Body<'syncChunk'>
 function restartWithWholeSnapshot(step: Step, source: NodeId): void {
   const { state } = step
   state.syncMark = null
-  // A new leader may be combining data from the nodes that elected it. That process must start over too.
+  // A new leader may be partway through syncing from each node that elected it. Make it start again from the first.
   if (state.phase.type === 'leading') state.phase.union = null
   sendSyncRequest(step, source, '', false)
 }
 
-/** Handles a snapshot chunk on a new leader that is combining data from several nodes in its election quorum. */
+/**
+ * Handles a snapshot chunk for a new leader. If none of the nodes that elected it has every slot, the leader syncs from
+ * each in turn and takes the union of their rows.
+ */
 function onUnionChunk(step: Step, from: NodeId, { chunk, cursor }: Body<'syncChunk'>): void {
   const { state } = step
-  // This chunk may come from a lagging node, so it may bring back deleted keys. If an interrupted snapshot transfer
-  // resumed later, it would not remove those keys from the range that it had already copied. So discard the progress of
-  // any such transfer.
+  // The sender may be lagging, so its chunk can bring back keys that a half-finished snapshot had already removed here.
+  // Resuming that snapshot would skip over those keys and leave them in place, so forget its position.
   state.syncMark = null
   step.persist({ type: 'chunk', after: state.marks.complete, chunk, sync: null, whole: null })
   if (cursor !== '') return sendSyncRequest(step, from, cursor, true)
@@ -166,8 +168,8 @@ function onUnionChunk(step: Step, from: NodeId, { chunk, cursor }: Body<'syncChu
 function onSnapshotChunk(step: Step, from: NodeId, message: Body<'syncChunk'>, behind: string | null): void {
   const { state, rules } = step
   const { chunk, cursor } = message
-  // The chunks may come from different sources or snapshots, so the combined data is complete only up to their lowest
-  // `upTo` slot.
+  // Each chunk is current as of its own slot, `message.upTo`, and may even come from a different node. The snapshot as
+  // a whole is only as current as its oldest chunk.
   const upTo = Math.min(state.syncMark?.upTo ?? message.upTo, message.upTo)
   const floor = Math.max(state.syncMark?.floor ?? 0, message.floor)
   const isLast = cursor === ''
@@ -175,8 +177,8 @@ function onSnapshotChunk(step: Step, from: NodeId, message: Body<'syncChunk'>, b
   const whole = behind === null ? null : { behind, through: cursor, upTo: message.upTo }
   step.persist({ type: 'chunk', after: state.marks.complete, chunk, sync: state.syncMark, whole })
   if (!isLast) return sendSyncRequest(step, from, cursor, false)
-  // If a source has dropped tombstones from slots above `upTo`, the received data may lack some deletions. Start over
-  // whenever that may have happened.
+  // A key may have been deleted after we copied it. The next sync would normally bring us its tombstone. But if a
+  // source has already dropped tombstones that recent, we might keep the key forever, so start over.
   if (behind !== null && !rules.mayEnd(upTo, floor)) return restartWithWholeSnapshot(step, from)
   state.sync = null
   const hasHelped = upTo > rules.completeThrough(state.marks)

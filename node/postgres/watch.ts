@@ -12,9 +12,11 @@ import { endsRange, toBytes, toName, writeState } from './rows.ts'
 const ROWS_MAX = 1_000
 
 /**
- * A client's watch on a key prefix. Changes are sent in batches, and the client's state is transactionally consistent
- * after each complete batch. A large batch is read in chunks, each from a different snapshot. To make such a batch
- * consistent, the watch appends all changes made since it read the first chunk.
+ * A client's watch on a key prefix. Each complete batch of changes leaves the client in a transactionally consistent
+ * state.
+ *
+ * A large batch takes several queries, and other transactions can commit between them. To restore consistency, the
+ * batch ends with everything that changed after the first query.
  */
 export type PostgresWatch = ReturnType<typeof postgresWatch>
 
@@ -54,11 +56,11 @@ export function postgresWatch(
   }
 
   /**
-   * Yields one batch with the changes that the client has not seen yet. `before` describes what the client has seen so
-   * far, and the return value describes what it has seen after the batch. If `sendIfEmpty` is set, a batch is sent even
-   * if nothing has changed.
+   * Brings the client up to date from position `before` with one batch, and returns its new position. An empty batch is
+   * skipped unless `sendIfEmpty` is set.
    *
-   * Returns null if the client needs tombstones that have been dropped. The caller must then resend all entries.
+   * Returns null if the client is so far behind that tombstones it needs are gone. The caller must then resend all
+   * entries.
    */
   async function* changes(before: SeenChanges, sendIfEmpty: boolean): AsyncGenerator<Batch, SeenChanges | null> {
     let known = before
@@ -79,8 +81,8 @@ export function postgresWatch(
   }
 
   /**
-   * Yields all watched entries as one batch. Returns a description of what the client has then seen, or null if the
-   * caller must read the entries again.
+   * Yields all watched entries as one batch, and returns the client's new position. Returns null if deletions may have
+   * been missed during the read. The caller must then start over.
    */
   async function* entries(): AsyncGenerator<Batch, SeenChanges | null> {
     let from: Buffer | null = toBytes(maxKey(prefix, FIRST_USER_KEY))

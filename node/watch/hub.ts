@@ -8,7 +8,7 @@ import { RecentChanges } from './recent-changes.ts'
 import type { WatchedRows } from './rows.ts'
 import { Watch, type WatchDetail } from './watch.ts'
 
-/** The number of rows that the hub processes per event loop turn, as a multiple of `WatchOptions.rowsAtOnce`. */
+/** The hub yields to the event loop after this many steps of work. A step is `WatchOptions.rowsAtOnce` rows. */
 const STEPS_PER_TURN = 4
 
 /** The node's progress in merging chosen decrees, that is, applying them to the store. */
@@ -42,7 +42,7 @@ export class WatchHub {
   revision = 0
   ticks = 0
   readonly #soon: (run: () => void) => void
-  /** How far the node has got in merging decrees. The hub can lag behind the node while reading large decrees. */
+  /** The node's latest progress report. The hub itself may be further behind, as large decrees are slow to decode. */
   #merged: MergeProgress = { complete: 0, shown: 0, body: null, isKnown: false }
   /** The paused `#dispatchChanges` generator, or null if it has finished. */
   #steps: Steps | null = null
@@ -52,16 +52,16 @@ export class WatchHub {
   readonly #byPrefix = new Map<number, Map<string, Set<Watch>>>()
   /** The watches that are waiting for the next decree. */
   readonly #waiting = new Set<Watch>()
-  /** Merged decrees that have not been read yet, for example because an earlier one is missing. */
+  /** Merged decrees that are waiting to be decoded, e.g. because an earlier slot is still missing. */
   readonly #pendingDecrees = new Map<number, Uint8Array>()
   #pendingBytes = 0
   /** Whether the hub must be notified of merged decrees. */
   isActive: boolean
-  /** Whether `recent` is tracking the merged decrees. False while the node is catching up from a snapshot. */
+  /** Whether the hub knows the current revision and can follow new decrees. False during catch-up from a snapshot. */
   isReady = false
   /**
-   * The highest slot whose changes may be visible in `rows`, according to the node's last report. A row can still come
-   * from a later slot, so readers must also check the slot stored in each row.
+   * The highest slot that the node has reported as possibly visible in the store. This is not a strict bound: a
+   * snapshot can deliver newer rows, so readers must also check each row's own slot.
    */
   shown = 0
   #quietTicks = 0
@@ -95,7 +95,8 @@ export class WatchHub {
       this.isActive = true
       this.#restart(merged)
     }
-    // A watch for future changes must start after all merged decrees, including those that the hub has not read yet.
+    // The hub may not have decoded the newest decrees yet. They predate this watch, so a watch that wants only future
+    // changes must skip them.
     const unread = this.recent.slot < merged.complete && merged.body !== null ? revisionOf(merged.body) : 0
     const watch = new Watch(prefix, after, this, wake, detail, unread)
     this.#watches.add(watch)
@@ -177,7 +178,7 @@ export class WatchHub {
     })
   }
 
-  /** Reads the merged decrees in order, and wakes the affected watches. */
+  /** Decodes the merged decrees in slot order, and wakes the affected watches. */
   *#dispatchChanges(): Steps {
     if (!this.isReady) return this.#restart(this.#merged)
     while (this.recent.slot < this.#merged.complete) {
@@ -193,8 +194,8 @@ export class WatchHub {
       )
       if (this.#pendingDecrees.delete(slot)) this.#pendingBytes -= body.length
       this.recent.add(decree)
-      // Add the decree to `recent` before waking the watches. Waking can take several event loop turns, and a watch
-      // that starts or catches up in the meantime must be able to find the decree there.
+      // Waking the watches can take several event loop turns. A watch that starts or catches up meanwhile looks for
+      // this decree in `recent`, which is why we added it first.
       yield* this.#wake(decree)
       this.revision = decree.revision
       this.#wakeWaiting()
@@ -235,8 +236,8 @@ export class WatchHub {
     this.shown = Math.max(this.shown, shown)
     const { slot, revision } = this.recent
     const wasReady = this.isReady
-    // The hub reads the current revision from the last merged decree. If the node does not have that decree, the hub
-    // must wait for the next one.
+    // We need the latest decree to learn the current revision. A node that caught up from a snapshot may not have it,
+    // so the hub stays idle until a decree arrives.
     this.isReady = isKnown
     for (const early of this.#pendingDecrees.keys()) {
       if (early > complete) continue
