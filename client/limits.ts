@@ -47,8 +47,8 @@ export const LIMITS = {
   reconnectFirstMs: 100,
   reconnectLastMs: 500,
   /**
-   * A server is considered silent once a response takes this much longer than the server's fastest recent response. The
-   * client then tries another server as well.
+   * How late a response may be before the client considers the server silent and tries another as well. This comes on
+   * top of the server's fastest recent response time.
    */
   silenceMs: 100,
   /**
@@ -62,8 +62,8 @@ export const LIMITS = {
    */
   largeBytes: 16 * KiB,
   /**
-   * Extra time that is added to `silenceMs` and `heardMs` for a large request. It is needed because the server reports
-   * upload progress only every half second.
+   * A server sends only two progress reports a second while it receives a large request. The client tolerates this much
+   * extra silence, on top of `silenceMs` and `heardMs`.
    */
   takingInMs: 600,
   /** The slowest upload rate that timeouts allow for: 1 Mbit/s. */
@@ -126,8 +126,8 @@ export const LIMITS = {
    */
   lastSendMs: 50,
   /**
-   * How long the client avoids a server after the stream to that server breaks. The client does so even if other
-   * servers say that the avoided server is the leader, because their information may be stale.
+   * How long the client avoids a server whose stream broke. Other servers may not have noticed the failure yet, so this
+   * applies even if they still name it as the leader.
    */
   brokenMs: 200,
   /**
@@ -146,22 +146,21 @@ export const LIMITS = {
    */
   doubtBytesMax: 16 * KiB,
   /**
-   * How long `change` waits for one callback. `change` batches concurrent updates to a key and runs their callbacks one
-   * at a time. If a callback is too slow, the batch proceeds without that update. Each write conflict doubles the time
-   * allowed for the update's callback, up to five doublings.
+   * `change` batches concurrent updates to a key, so one slow callback could hold up the rest. After this long, the
+   * batch proceeds without it. The limit doubles each time the update hits a write conflict, up to 32 times this value.
    */
   changeWaitMs: 10,
-  /** `change` stops adding concurrent updates to a batch once the key's new value exceeds this size. */
+  /**
+   * A value above this size ends a batch of `change` updates. If the server rejects the value as too large, only the
+   * update that produced it fails.
+   */
   changeBytesShared: 16 * KiB,
   /**
    * Transactions that conflict on the same key retry one at a time. If a retry takes longer than this, the next one
    * starts anyway.
    */
   turnMsMax: 100,
-  /**
-   * Maximum backoff after a conflict. Each backoff is random, with an upper bound that starts at twice the response
-   * time. The bound doubles with each conflict, but never exceeds this value.
-   */
+  /** Maximum backoff after a conflict. The backoff is random, and grows exponentially from the response time. */
   conflictLastMs: 1_000,
   /** Maximum number of entries requested per scan page. The program cost limit may force smaller pages. */
   pageEntriesMax: 500,
@@ -198,9 +197,8 @@ export const LIMITS = {
   /** How often the client checks whether a watch stream has been silent for `watchSilentMs`. */
   watchLookMs: 250,
   /**
-   * A watch stream counts as alive if at least this many bytes arrive between two silence checks. That much data
-   * indicates that a large response is in transit. Less data could consist solely of ping responses, which even a
-   * partitioned node sends.
+   * A large watch response can be slow to arrive, so receiving this many bytes between two checks counts as a sign of
+   * life. Anything less could be just ping replies, which even a partitioned node sends.
    */
   watchPartBytes: 4 * KiB,
   /** Maximum backoff between attempts to find a server that serves watches. The initial backoff is `retryFirstMs`. */
@@ -211,8 +209,8 @@ export const LIMITS = {
    */
   noteWarningsMax: 100,
   /**
-   * Maximum number of names in a connection's cache of stored programs that can write. The client assumes that any
-   * other stored program is read-only, and a wrong assumption costs an extra round trip.
+   * The client first assumes that a stored program is read-only, which costs an extra round trip if the program writes.
+   * To avoid repeating the mistake, each connection remembers up to this many programs that write.
    */
   knownWritersMax: 10_000,
 } as const

@@ -7,8 +7,8 @@ import { lookUp } from './sessions.ts'
 import type { Term } from './term.ts'
 
 /**
- * Answers a request from its session's record, if possible. Returns true if a response was sent or queued, in which
- * case the request must not be executed.
+ * Keeps a retried request from running twice, by looking up its result in the session. Returns true if a response was
+ * sent or queued. The caller must then not execute the request.
  */
 export function tryAnswerFromRecord(
   term: Term,
@@ -25,8 +25,8 @@ export function tryAnswerFromRecord(
       answerFromRecord(term, known.result, known.layer, respond, context)
       return true
     }
-    // The next two rejections are not recorded in a decree, and the state that causes them may be stale or not yet
-    // chosen. Like reads, they must therefore wait until that state is chosen and this node's leadership is confirmed.
+    // Our view of the session could be wrong: we may have been deposed, or our latest batch may never be chosen. So
+    // queue these two rejections like reads, which wait until both are ruled out.
     case 'settled':
       term.reads.add(respond, SETTLED, term.layers.unsettled)
       return true
@@ -48,7 +48,7 @@ function answerFromRecord(
   const { options, answer } = context
   const bytes = result.byteLength
   if (layer !== null && !layer.chosen) {
-    // Limit the memory that retries can use, since each retry holds its own copy of the result.
+    // Each waiting retry holds its own copy of the result, so turn retries away once they use too much memory.
     if (layer.answersBytes + bytes > options.answersBytesMax) return answer(respond, RETRY_RESPONSE)
     layer.answersBytes += bytes
     layer.answers.push({ respond, response: decodeRecorded(result) })

@@ -147,8 +147,7 @@ export class WatchStream<W extends StreamedWatch = Watch> {
     for (const open of this.#ready) {
       const last = parts.at(-1)
       const isFull = spent >= units || bytes >= bytesMax
-      // Stop when the response is full, unless this watch may need the same batches as the previous one. In that case,
-      // the response would grow only by the watch's id.
+      // Even a full response can take another watch that needs the same batches, since that adds only the watch's id.
       if (isFull && (last === undefined || !mayShare(last, open))) break
       const batches = this.#read(open)
       spent += READ_UNITS + open.watch.effort * ROWS_UNITS
@@ -241,8 +240,8 @@ interface Part {
 }
 
 /**
- * Whether a watch may reuse batches that the response already contains for other watches. Watches with the same prefix
- * usually need the same batches.
+ * Whether the watch is a candidate for sharing this part of the response. Watches on the same prefix usually need the
+ * same batches, but the caller must still check.
  */
 function mayShare({ ids, prefix, batches }: Part, { id, watch }: OpenWatch<StreamedWatch>): boolean {
   const hasRoom = ids.length < SHARING_WATCHES_MAX && ids.length * batches.count < SHARED_IDS_MAX

@@ -132,15 +132,13 @@ class Run {
   readonly #store: NaiveStore
   readonly #world: BuiltinContext
   /**
-   * Detects mistakes such as `delete scan ("user/" + id)` with a null `id`, which would delete every user. The counter
-   * increases whenever the program adds null to a string, or reads a variable derived from the result. `delete scan`
-   * fails if the counter increases while its operand is evaluated.
+   * Counts how often the program has added null to a string, or read a variable built that way.
+   *
+   * With a null `id`, `delete scan ("user/" + id)` would delete every user. To catch this, `delete scan` fails if
+   * evaluating its operand raises the count.
    */
   #nullsAdded = 0
-  /**
-   * For each variable, whether its value was derived from adding null to a string. Reading such a variable increments
-   * `#nullsAdded`.
-   */
+  /** For each variable, whether its value came from an expression such as `"user/" + null`. */
   #withNull = new Map<string, boolean>()
   #variables = new Map<string, Value>()
   readonly #read: Set<string>

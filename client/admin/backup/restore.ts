@@ -91,12 +91,12 @@ export async function restoreBackup(
 }
 
 /**
- * If the last request of a restore fails with `not_allowed`, adds a hint that the restore has probably succeeded.
- * `restored` is the number of entries that the cluster had already accepted.
+ * Adds a hint to a `not_allowed` error on the last request: the restore has probably succeeded. `restored` is the
+ * number of entries accepted before that request.
  *
- * A backup's access tokens take effect as soon as the restore completes. If the final response is lost, the retry is
- * rejected because it carries none of those tokens. Success is not certain, though. The cluster may have required
- * tokens all along, or another command may have undone the restore and added tokens.
+ * Completing a restore activates the backup's access tokens. If the last response is lost, those tokens lock out our
+ * own retry. This is only a guess, though: the cluster may have required tokens all along, or someone may have undone
+ * the restore and added tokens.
  */
 function explainFinalRejection(error: unknown, restored: number): unknown {
   const isDenied = error instanceof DecreeError && error.code === 'not_allowed'

@@ -77,8 +77,8 @@ async function run(given: CopyCommandOptions, from: string, to: string, progress
 
 /** Copies all entries and verifies the result. Throws a DecreeError if either step fails. */
 export async function copy(source: DataSource, target: CopyTarget, progress: Progress): Promise<CommandResult> {
-  // A cluster's time can be ahead of real time. Expiry times are then corrected by that lead whenever they are read.
-  // The lead shrinks during the copy, so two reads of the same expiry time can differ by up to the initial lead.
+  // If a cluster's clock is ahead of real time, we adjust its expiry times by the difference. That difference shrinks
+  // while we copy, so verification may see slightly different expiry times. Tolerate up to the initial difference.
   const driftMsMax = Math.max((await source.timeAheadMs?.()) ?? 0, (await target.timeAheadMs?.()) ?? 0)
   const { entries, revision, timeMs } = await copyEntries(source, target, entryProgressReporter(progress, 'copied'))
   const { changed, wrong } = await verifyCopy(
@@ -159,8 +159,7 @@ export async function verifyCopy(
     if (isCopied(a, b, from, copied)) continue
     const nowMs = Date.now()
     const hasExpired = [a, b].some((entry) => entry !== undefined && entry.expiresMs > 0 && entry.expiresMs <= nowMs)
-    // An entry is deleted when its owner expires. Assume that this is the cause if an entry that has an owner exists in
-    // only one store.
+    // A key is deleted when its owner expires. If an owned key is missing from one store, assume that this is why.
     const hasGone = (a === undefined || b === undefined) && (a ?? b)?.owner !== ''
     // A target entry with a higher revision than the copied snapshot was written after the copy.
     const isNew = b !== undefined && b.revision > copied.revision
@@ -179,8 +178,8 @@ function isCopied(
   from: DataSource,
   { revision, driftMsMax = 0 }: CopiedSnapshot,
 ): boolean {
-  // The access token entries are expected to differ, because the target either keeps its own tokens or stores the
-  // source's tokens at a new revision. Check only that the source's tokens have not changed since the snapshot.
+  // Access tokens cannot be compared, because the target keeps its own or stores the source's at a new revision. Count
+  // them as copied unless they have since changed in the source.
   if (TOKEN_KEYS.has((entry ?? copy)?.key ?? '')) return (entry?.revision ?? 0) <= revision
   return (
     entry !== undefined &&

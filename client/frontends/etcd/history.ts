@@ -116,9 +116,8 @@ export class History {
       const lastRead = page.entries.at(-1)?.key
       if (!page.more || lastRead === undefined) continue
       let rest = subtract(spans, [isReverse ? [lastRead, END] : ['', afterKey(lastRead)]])
-      // We may have to keep reading even after collecting `limit` entries. Decree and etcd sort keys with escaped bytes
-      // differently (see byte-order.ts), so an unread key may belong before the last entry collected so far. Read only
-      // the spans that could contain such a key.
+      // Having `limit` entries does not mean that we are done. etcd sorts "a\0" before "ab", but Decree returns it
+      // later (see byte-order.ts). Keep reading the spans that could still hold a key that belongs on this page.
       const last = entries[limit - 1]?.key
       if (last !== undefined)
         rest = subtract(rest, spansOf(isReverse ? rangeOf(ZERO, successorOf(last)) : rangeOf(last, ZERO)))

@@ -39,8 +39,7 @@ export function mayBeJson(type: string): boolean {
  */
 export function parseBody(body: Uint8Array, valueDepth = Number.POSITIVE_INFINITY, advice = ''): Parsed | undefined {
   if (body.length === 0) return undefined
-  // `checkShape` costs an extra pass, so run it up front only if the body is long enough to have too many elements. A
-  // shorter body can still be nested too deeply, but then parsing fails and `checkShape` reports the reason below.
+  // A short body cannot have too many elements, so skip the extra pass. The parser catches deep nesting by itself.
   if (body.length > LIMITS.bodyPartsMax) checkShape(body)
   try {
     return parseEncoding(decodeText(body).replace(/^\ufeff/, ''), valueDepth, LIMITS.bodyNestingMax)
