@@ -12,13 +12,13 @@ interface Chunk {
 }
 
 /**
- * Tracks all unsettled calls. A call keeps its sequence number if a server may have executed it. A call that is only
- * waiting to be sent has no number, because holding one would force the cluster to retain the results of all later
- * requests.
+ * Tracks all unsettled calls.
  *
- * Calls are stored in arrays indexed by sequence number, since they mostly settle in order. A `Map` would be rehashed
- * every few hundred calls. Its discarded hash tables would still reference settled calls, and so prevent minor garbage
- * collections from freeing them.
+ * While a call holds a sequence number, the cluster must retain the results of all later requests. So a call that is
+ * waiting to be sent has no number, unless a server may already have executed it.
+ *
+ * Calls mostly settle in order, so we keep them in arrays indexed by number. A `Map` would rehash every few hundred
+ * calls, and its discarded tables would keep settled calls alive through minor garbage collections.
  */
 export class Calls implements Iterable<SessionCall> {
   readonly #chunks = new Map<number, Chunk>()
@@ -111,8 +111,7 @@ export class Calls implements Iterable<SessionCall> {
     chunk.calls[place] = undefined
     chunk.size -= 1
     this.#numbered -= 1
-    // Delete an empty chunk unless the next sequence number falls in it. Without that exception, a client with few
-    // concurrent calls would allocate a new chunk for every call.
+    // Keep an empty chunk if the next call will use it. Otherwise, sequential calls would each allocate a new chunk.
     const index = chunkIndexOf(call.number)
     if (chunk.size === 0 && index !== chunkIndexOf(this.#nextNumber)) this.#chunks.delete(index)
     return true

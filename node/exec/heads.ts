@@ -9,25 +9,21 @@ export class Interrupted extends Error {
   override readonly name = 'Interrupted'
 }
 
-/**
- * An entry is small if this many values of its size would fit in the byte budget (see `Heads`). Small entries are
- * neither cached nor charged to the budget.
- */
+/** Values smaller than 1/4096 of the byte budget are cheap to read, so they are neither counted nor cached. */
 const SMALL_ENTRIES_PER_BUDGET = 4_096
 /**
- * The cache is cleared when it exceeds this many entries. A write removes its key from the cache, so the cache fills up
- * only with keys that are read and then not written.
+ * Cached keys are usually written soon afterwards, which evicts them. The rest would pile up, so the cache is cleared
+ * when it exceeds this many entries.
  */
 const CACHED_MAX = 50_000
 
 /**
- * Reads the metadata of stored entries. The executor uses this class to expire keys that have an owner, and to
- * overwrite keys that the caller may not read. Neither operation needs the values, so neither is charged for their
- * size.
+ * Reads entries for operations that need only their metadata: expiring owned keys, and overwriting keys that the caller
+ * may not read.
  *
- * However, the store still verifies each row's full checksum, so reading thousands of large rows can take seconds. An
- * operation is therefore interrupted once it exceeds a byte budget. The entries read so far are cached, so that the
- * retry gets further.
+ * Cost limits ignore the size of these values, but the store still has to checksum them. Thousands of large rows could
+ * block the node for seconds. So each attempt gets a byte budget, and is interrupted when that runs out. We cache the
+ * metadata read so far, so the next attempt gets further.
  */
 export class Heads {
   readonly #view: ReadView

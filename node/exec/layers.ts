@@ -44,33 +44,32 @@ export class Layer implements Patch {
   /** Number of transactions. */
   count = 0
   /**
-   * Upper bound on the number of sessions that the batch opens. Client sessions are opened explicitly, so their count
-   * is exact. For other kinds of session, every request is counted as opening a new one.
+   * Upper bound on the number of sessions that the batch opens. Some kinds of session are opened implicitly by their
+   * first request, so every request in such a session is counted.
    */
   opened = 0
   /** Upper bound for the size of the encoded patch. */
   bytes = 2 * NUMBER_BYTES + FIELD_BYTES
   /**
-   * The number of reads that had arrived when the batch was proposed. If the batch is chosen, this node was still the
-   * leader when those reads arrived, so they need no separate confirmation.
+   * Reads are numbered in order of arrival. This is the last one that arrived before the batch was proposed. Getting
+   * the batch chosen proves that we were still the leader then, so these reads need no heartbeat round.
    */
   readsBefore = 0
   revision: number
   timeMs: number
   readonly sessions: Map<string, LayerSession>
   /**
-   * Whether clients are watching for changes. If so, entries that are overwritten within the batch are kept in
-   * `replaced`.
+   * Whether clients are watching. They need every write, so `replaced` then keeps entries that the batch overwrites.
    */
   isWatched = false
   /**
-   * Whether the votes for this batch are sent to all members, not just to the leader. If so, a follower may be the
-   * first to learn that the batch is chosen, and may answer clients before the leader does.
+   * Whether every member receives the votes for this batch. A follower may then report a commit before the leader knows
+   * of it, so all reads on the leader must wait for the batch.
    */
   isLearnedByAll = false
   /**
-   * Whether the layer changes access tokens, stored modules or the status of a restore. Programs depend on that state
-   * without reading it explicitly.
+   * Whether the layer changes access tokens, stored modules or the status of a restore. These can affect any program,
+   * so all reads must wait for the layer to be chosen.
    */
   changesRules = false
   readonly replaced: ReplacedEntry[] = []
@@ -98,8 +97,8 @@ export class Layer implements Patch {
   }
 
   /**
-   * Sets the entry of a key. The caller must add the size of `entry` to `bytes`, even if this layer has written the key
-   * before.
+   * Sets the entry of a key. The caller must add its size to `bytes` even for an overwrite, because the batch may keep
+   * both entries.
    */
   put(key: string, entry: PatchEntry): void {
     const replaced = this.#entries.get(key)
@@ -207,7 +206,7 @@ export class Layers implements ProgramView {
    */
   #hasReadUnchosen = false
 
-  /** `reproposed` is the body of the decree re-proposed for `slot`, or null if there is none. */
+  /** A new leader may have to re-propose an earlier decree for `slot`. If so, `reproposed` is that decree's body. */
   constructor(view: ReadView, slot: number, reproposed: Uint8Array | null) {
     this.view = view
     this.heads = new Heads(view)
@@ -254,8 +253,8 @@ export class Layers implements ProgramView {
   }
 
   /**
-   * The layer that the current read must wait for. The read's result may be sent once this layer is chosen. Null if the
-   * program has read only chosen data since `beginRead`. A scan is always assumed to have read unchosen data.
+   * A read must not reveal changes that may never be chosen. Returns the layer that the current read must wait for, or
+   * null if it has depended only on chosen data since `beginRead`. Scans are assumed to depend on every layer.
    */
   get seen(): Layer | null {
     const mayDepend = [this.#building, this.#flight].some((layer) => layer?.changesRules || layer?.isLearnedByAll)
@@ -306,8 +305,8 @@ export class Layers implements ProgramView {
   }
 
   /**
-   * Returns the view for a program restricted by `guard`. A guard can allow writing a key without allowing reading it.
-   * A write needs only the key's metadata, so the view does not load the values of such keys.
+   * Returns the view for a program restricted by `guard`. The program may be allowed to write keys that it cannot read.
+   * For those keys, the view needs only the metadata.
    */
   guardedBy(guard: Guard): ProgramView {
     return {
@@ -318,10 +317,7 @@ export class Layers implements ProgramView {
     }
   }
 
-  /**
-   * The function that lists an owner's keys. It is undefined while no key has an owner, so that deletes incur no extra
-   * cost.
-   */
+  /** Lists an owner's keys. Undefined if no key has an owner, so that deletes can skip the lookup. */
   get owned(): ProgramView['owned'] {
     if (!this.view.expires && !this.fromTop.some(({ hasOwners }) => hasOwners)) return undefined
     return (owner, from) => (from === undefined ? this.#owned(owner) : this.#ownedFrom(owner, from))

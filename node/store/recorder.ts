@@ -58,15 +58,12 @@ export const RECORDER_DEFAULTS: RecorderOptions = {
 const MERGE_MS_MAX = 5
 
 /**
- * A checkpoint that is due normally waits until all pending patches have been merged. To keep it from waiting forever,
- * it begins anyway once the unsaved writes reach this multiple of the checkpoint threshold (see `#load`).
+ * A checkpoint normally waits for pending patches to be merged, but under heavy load that could take forever. It stops
+ * waiting once the unsaved writes are 25% over the checkpoint threshold.
  */
 const LOAD_DEFERRED_MAX = 1.25
 
-/**
- * Each changed row raises the `checkpointRecords` threshold by this many log records, because more rows make a
- * checkpoint more expensive.
- */
+/** Checkpoints with more rows cost more, so each changed row adds this much to `checkpointRecords`. */
 const RECORDS_PER_ROW = 10
 
 interface QueuedWrite {
@@ -189,8 +186,8 @@ export class Recorder {
   }
 
   /**
-   * Schedules the pending patches to be merged. To reduce latency, the log write gets a head start of one event loop
-   * turn. If the write becomes durable in that time, the node can send its replies without waiting for the merge.
+   * Schedules a merge of the pending patches. Replies need only the log write, so we wait an extra event loop turn to
+   * let that write go first.
    */
   #scheduleMerge(): void {
     if (this.#isMergeScheduled) return
@@ -268,9 +265,8 @@ export class Recorder {
   }
 
   /**
-   * Whether new writes must wait for the running checkpoint to catch up. The amount that may be logged during a
-   * checkpoint is limited. As the checkpoint progresses, the limit grows from 25% to 100% of the checkpoint threshold.
-   * With a 32 MiB threshold, for example, the limit is 8 MiB at the start and 20 MiB halfway through.
+   * Whether new writes have outpaced the running checkpoint and must wait. Writes start with an allowance of 25% of the
+   * checkpoint threshold, and earn the other 75% as the checkpoint progresses.
    */
   #mustThrottle(): boolean {
     const pass = this.#runningCheckpoint
@@ -280,10 +276,7 @@ export class Recorder {
     return this.#load() > 0.25 + 0.75 * written
   }
 
-  /**
-   * The amount written since the latest checkpoint began, as a fraction of the amount that triggers the next
-   * checkpoint.
-   */
+  /** How close we are to the next checkpoint: 0 when one has just begun, and 1 at the byte or row threshold. */
   #load(): number {
     const { checkpointBytes, checkpointRows } = this.#options
     const bytes = this.#recordBytes - this.#bytesBefore
@@ -316,8 +309,8 @@ export class Recorder {
     const { position } = this.#requireLog()
     let checkpoint: Checkpoint
     try {
-      // Defer the checkpoint while a large merge is pending, because `freeze` would block the event loop until the
-      // merge is done. `#mergeSlice` begins the checkpoint afterwards.
+      // Freezing the ledger finishes all pending merges in one go, which could block the event loop. If much is left to
+      // merge, return for now. `#mergeSlice` tries again when it is done.
       if (this.#load() < LOAD_DEFERRED_MAX && !this.ledger.mergePending(this.#mergeBudget.renew())) return
       checkpoint = this.ledger.freeze({ storeId: this.#storeId, position })
     } catch (thrown) {

@@ -377,9 +377,8 @@ export class Client {
   }
 
   /**
-   * Delays acknowledging an abandoned request. The simulator needs the recorded result to find out whether the request
-   * was executed. If the request and its acknowledgement ended up in the same batch, the leader would not record the
-   * result.
+   * Abandons a request, but acknowledges it only after a delay. If the acknowledgement landed in the same batch as the
+   * request, the leader would not record the result. The simulator needs that record to know whether the request ran.
    */
   #abandon(number: number): void {
     this.#abandoned.add(number)

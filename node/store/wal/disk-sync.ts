@@ -7,19 +7,19 @@ export const SLOW_SYNC_MS = 2
 /** Number of consecutive slow syncs after which the disk counts as slow. */
 const SLOW_IN_A_ROW = 8
 /**
- * On a slow disk, syncs run in the background. After this many of them, one blocking sync measures whether the disk is
- * still slow. If a background sync finishes quickly, that measurement happens early.
+ * On a slow disk, syncs run in the background. After this many, we time one blocking sync to see whether the disk is
+ * still slow. A fast background sync switches us back to blocking syncs right away.
  */
 const SYNCS_BETWEEN_MEASUREMENTS = 100
 /**
- * If a background sync takes longer than this many ms, the main thread starts a blocking sync. On a hung disk, this
- * deliberately stalls the node. A stalled node cannot exhaust its memory with queued records, and the other nodes
- * quickly notice that it has stopped responding.
+ * If the disk hangs during a background sync, the node would keep queuing records until it ran out of memory. So after
+ * this many ms, we deliberately block the main thread on a second sync. The stall also lets the other nodes notice the
+ * failure quickly.
  */
 const BACKGROUND_SYNC_TIMEOUT_MS = 100
 /**
- * After a background sync exceeds `BACKGROUND_SYNC_TIMEOUT_MS`, this many syncs run on the main thread. The thread pool
- * is avoided for a while because it may be busy with other work, such as DNS lookups.
+ * A background sync may time out just because the thread pool is busy, e.g. with DNS lookups. So after a timeout, we
+ * avoid the pool for this many syncs.
  */
 const BLOCKING_SYNCS_AFTER_TIMEOUT = 1_000
 
@@ -47,8 +47,8 @@ export class DiskSync {
   readonly #slowMs: number
   readonly #system: typeof SYSTEM
   /**
-   * The number of consecutive slow syncs. A negative value instead marks a cooldown after a background sync has timed
-   * out. During the cooldown, every sync runs on the main thread and adds 1 to this value.
+   * The number of consecutive slow syncs. It doubles as a cooldown: a background timeout sets it to a negative number,
+   * and each blocking sync then counts it back toward zero.
    */
   #slowInARow = 0
   #syncsUntilMeasurement = 0

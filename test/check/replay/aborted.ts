@@ -57,8 +57,8 @@ export function findAbortMismatches(
       misfits.push({
         entry: each.entry,
         difference: each.latest?.difference ?? 'could not have run at any revision',
-        // A program that reads revisions (`asksRevision`) cannot be reproduced reliably. Opening a session consumes a
-        // revision that the history does not show, so we cannot tell at which revision the program would have written.
+        // Opening a session uses up a revision without appearing in the history. The replay's revision numbers can
+        // therefore be off, and a program that reads them may produce a different result.
         isExplicable:
           each.entry.reach.isRandom ||
           each.entry.reach.asksRevision ||
