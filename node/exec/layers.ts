@@ -51,8 +51,8 @@ export class Layer implements Patch {
   /** Upper bound for the size of the encoded patch. */
   bytes = 2 * NUMBER_BYTES + FIELD_BYTES
   /**
-   * Reads are numbered in order of arrival. This is the last one that arrived before the batch was proposed. Getting
-   * the batch chosen proves that we were still the leader then, so these reads need no heartbeat round.
+   * Reads are numbered in order of arrival, and those below this number arrived before the batch was proposed. Getting
+   * the batch chosen proves that we were still the leader then, so those reads need no heartbeat round.
    */
   readsBefore = 0
   revision: number
