@@ -28,8 +28,8 @@ export interface Scanned {
    */
   readonly shape: string
   /**
-   * The values of the string, int and float literals, in source order. Each has a placeholder in `shape`. The literal
-   * 2^63 has a special placeholder, `MARKS.lowest`, because it fits in an int only after a minus sign.
+   * The values of the string, int and float literals, in the same order as their placeholders in `shape`. 2^63 is a
+   * valid int only when negated, so it gets its own placeholder (`MARKS.lowest`).
    */
   readonly literals: readonly (string | bigint | number)[]
   readonly tokens: number
@@ -93,7 +93,7 @@ function tooManyTokens(tokens: number, bounds: Bounds, at: number): SourceTextEr
 interface OpenTemplate {
   readonly start: number
   readonly quote: number
-  /** The number of open brackets, including the brace that opens the interpolated expression. */
+  /** The bracket depth just inside the expression's `{`. A `}` at this depth ends the expression. */
   readonly brackets: number
 }
 
@@ -190,7 +190,7 @@ class Scanner {
     }
     const isBeginning = BEGINNING_WORDS.has(word)
     if (isBeginning) this.#nesting.resetPrefixes()
-    // `scan` expressions can be nested without brackets, so each `scan` counts as a nesting level.
+    // The keyword `scan` can make the parser recurse without any brackets, so count it as a nesting level.
     else if (word === 'scan') this.#nesting.prefix(start)
     this.#isAfterOperand = !isBeginning || word === 'else'
     return end

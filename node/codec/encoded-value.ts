@@ -19,10 +19,7 @@ class EncodedValue extends Encoded {
   readonly #source: Buffer
   readonly #start: number
   readonly #end: number
-  /**
-   * Caches the result of `fitsAt`: this value can be placed inside this many levels of lists or maps without exceeding
-   * the nesting limit.
-   */
+  /** The greatest depth at which this value is known to fit within the nesting limit. A cache for `fitsAt`. */
   #depth: number
   readonly #onOpen: ((bytes: number) => void) | undefined
   #decodedBytes: number | undefined
@@ -80,8 +77,8 @@ class EncodedValue extends Encoded {
   }
 
   /**
-   * Returns a copy without the cache of decoded elements. The copy holds no reference to the running program's state or
-   * to the buffer of an enclosing value.
+   * Returns a copy that is safe to keep for a long time. The original may pin its decoded elements, the buffer of an
+   * enclosing value, and the program that is reading it.
    */
   detached(): Encoded {
     return new EncodedValue(this.#start === 0 ? this.#source : Buffer.from(this.bytes))
@@ -136,9 +133,10 @@ export function readTrusted(reader: WireReader, end: number): Value {
 }
 
 /**
- * Returns a variant of `readTrusted` for reading many long-lived values from one buffer. The values share a single copy
- * of that buffer. Separate copies would waste memory, because Node.js allocates small buffers from shared blocks, and
- * each small value could keep a whole block alive.
+ * Returns a variant of `readTrusted` for reading many long-lived values from one buffer.
+ *
+ * Node.js carves small buffers out of larger blocks, so a small copy can pin a whole block. To avoid that waste, this
+ * reader copies the entire buffer once, and the values share the copy.
  */
 export function longLivedValueReader(): ReadValue {
   let copy: Buffer | undefined

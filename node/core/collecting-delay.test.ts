@@ -92,8 +92,8 @@ describe('collectingDelay', () => {
   it('reports an outdated member in preference to a lagging one', () => {
     const state = leading({ [C]: { complete: 200, lag: 300 } }, { collectable: 0, collectors: new Set([C]) })
     expect(delay(state)).toMatchObject({ member: B, why: 'outdated', slots: 0 })
-    // `outdated` means that a member's version is too old to remove tombstones. If removal has already begun
-    // (`collectable` > 0), every member must support it, so B cannot be outdated.
+    // Tombstone removal starts only once every member's version supports it. Here it has already started, so B cannot
+    // be outdated.
     expect(delay({ ...state, collectable: 1 })).toMatchObject({ member: C, why: 'behind' })
   })
 

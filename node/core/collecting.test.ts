@@ -58,8 +58,8 @@ class Leader {
         [C, complete.C],
       ] as const) {
         if (slot === undefined) continue
-        // Report `applied` as 0, because no slot was chosen in this ballot. Given a higher value, the leader would
-        // conclude that it had been replaced, and would step down.
+        // Keep `applied` at 0. If a follower has applied a slot beyond the leader's own proposals, the leader assumes
+        // that it has been replaced and steps down.
         this.receive(id, {
           type: 'heartbeatAck',
           ballot,

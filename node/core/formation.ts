@@ -30,10 +30,10 @@ export type FormStep =
  * Bootstraps a cluster from a list of addresses on first start. Like the core, this class is deterministic and does no
  * I/O.
  *
- * Each node first learns the id of the node at each address. It then writes a **pledge** to disk: a promise to form a
- * cluster only with exactly these members. The cluster is formed when all members have made the same pledge. Without
- * pledges, a node that loses its disk during bootstrap could end up in two clusters: one with acknowledged data, and an
- * empty one.
+ * Each node first learns the id of the node at each address. However, a node may lose its disk during bootstrap and
+ * return with a new id. One peer could then form a cluster with the old id, and another a second cluster with the new
+ * id. To prevent this, each node writes a **pledge** to disk: a promise to form a cluster only with exactly these
+ * members. The cluster is formed when all members have made the same pledge.
  */
 export class Formation {
   readonly #id: NodeId
@@ -67,7 +67,7 @@ export class Formation {
     this.#known.set(address, id)
   }
 
-  /** The message that the host must send to every address periodically. */
+  /** The caller must periodically send this message to every address. */
   get announcement(): FormAnnouncement {
     return {
       from: this.#id,
@@ -137,8 +137,8 @@ export class Formation {
   }
 
   /**
-   * Handles the discovery of an existing cluster. This node joins if `config` lists it, or if it pledged to form that
-   * cluster.
+   * Called when a peer announces that a cluster already exists. This node starts as part of it if `config` lists the
+   * node. A pledge to that cluster counts too, because it proves that the node was a founding member.
    */
   #join(config: Config): FormStep {
     const isIncluded = membersAndLearner(config).some(({ id }) => id === this.#id)

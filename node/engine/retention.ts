@@ -42,10 +42,7 @@ export class Retention {
   /** Number of tombstones at the latest sample. */
   #tombstones = 0
 
-  /**
-   * Takes the node's `Marks` as of startup. Existing tombstones are treated as newly created, because their real age is
-   * unknown.
-   */
+  /** The age of the tombstones already on disk is unknown, so they are treated as created at startup. */
   constructor({ complete, floor }: Marks, options: Partial<RetentionOptions> = {}) {
     this.#options = { keptTicks: RETENTION_TICKS, tombstonesMax: TOMBSTONES_MAX, ...options }
     this.#watchedAt =
@@ -69,12 +66,12 @@ export class Retention {
     this.#tombstones = tombstones
     const samples = [...this.#samples, { tick, slot, made: this.#made }]
     const { keptTicks, tombstonesMax } = this.#options
-    // Choose a sample as the cutoff. Tombstones created before the cutoff may be dropped. Normally, choose the newest
-    // sample that is at least `keptTicks` old. If there are too many tombstones, choose a sample recent enough that at
-    // most `tombstonesMax / 2` remain.
+    // Discard old samples. The oldest one left is the cutoff, and tombstones from before it may be dropped. The cutoff
+    // is normally `keptTicks` in the past. If there are too many tombstones, move it forward until at most half the
+    // limit remain.
     //
-    // Use `made` to work out how many would remain. The `tombstones` total would be misleading, because it includes
-    // dropped tombstones until the next checkpoint.
+    // The `tombstones` count does not fall until the next checkpoint, so it cannot show how many would remain. Count
+    // the tombstones created since each sample instead.
     const old = samples.findLastIndex((sample) => tick - sample.tick >= keptTicks)
     const isCut = tombstones > tombstonesMax
     const half = isCut ? samples.findIndex(({ made }) => this.#made - made <= tombstonesMax / 2) : 0

@@ -19,8 +19,8 @@ export interface ExecutorOptions {
    */
   readonly etcdWritesMax: number
   /**
-   * Maximum size of a batch's encoded body. The default of 3.75 MiB keeps the whole decree below
-   * `LIMITS.decreeBytesMax`. It also leaves room for the largest possible transaction (3.5 MiB) and its result.
+   * Maximum size of a batch's encoded body. A batch must be able to hold the largest transaction (3.5 MiB) and its
+   * result, but the whole decree must stay below `LIMITS.decreeBytesMax`. Default 3.75 MiB.
    */
   readonly batchBytesMax: number
   /**
@@ -29,8 +29,8 @@ export interface ExecutorOptions {
    */
   readonly batchRowsMax: number
   /**
-   * If latency between the members is low, the leader closes a batch at this size instead of filling it to
-   * `batchBytesMax`. Smaller batches block the event loop for less time during encoding and decoding. Default 1 MiB.
+   * The target batch size when the members are close together. Round trips are cheap then, and smaller batches block
+   * the event loop for less time. With distant members, batches grow to `batchBytesMax`. Default 1 MiB.
    */
   readonly nearBatchBytes: number
   /**
@@ -40,9 +40,9 @@ export interface ExecutorOptions {
    */
   readonly waitMsMax: number
   /**
-   * Maximum number of requests waiting for execution or for the parser. Further requests fail with `overloaded`. A
-   * single session may use at most half of the space that the other sessions leave free. Default 50,000, which is 2.5
-   * times the limit per stream (`LIMITS.clientRequestsMax`).
+   * Maximum number of requests waiting to be parsed or executed. Further requests fail with `overloaded`. A single
+   * session cannot fill the queue: it gets at most half of what the others leave free. Default 50,000, or 2.5 times the
+   * limit per stream (`LIMITS.clientRequestsMax`).
    */
   readonly queueMax: number
   /** Like `queueMax`, but limits the total size of the queued requests' source code and parameters. Default 64 MiB. */
@@ -55,14 +55,13 @@ export interface ExecutorOptions {
   /** Like `readsMax`, but limits the total size of the read responses. Default 32 MiB. */
   readonly readsBytesMax: number
   /**
-   * How long the executor may work before it yields to the event loop. The work consists of compiling programs, running
-   * them and sending responses. The same limit applies separately to the deletion of expired keys in each batch.
-   * Default 10 ms.
+   * How long the executor may spend compiling, running and answering requests before it yields to the event loop. Key
+   * expiry gets its own budget of the same length for each batch. Default 10 ms.
    */
   readonly turnMsMax: number
   /**
-   * Maximum number of bytes that metadata lookups may read per event loop turn (see `Heads`). `costMax` does not bound
-   * this work: a lookup reads a whole row, but the value's size does not count towards the program's cost. Default 8
+   * Maximum number of bytes read per event loop turn just to look up the metadata of keys (see `Heads`). Each lookup
+   * reads the whole row, but programs are not charged for the value, so `costMax` does not limit this work. Default 8
    * MiB.
    */
   readonly headsBytesMax: number
@@ -94,22 +93,24 @@ export interface ExecutorOptions {
   readonly sessionBytesMax: number
   /** A session is dropped if it has not changed for this long, as measured by decree timestamps. Default one hour. */
   readonly sessionIdleMs: number
-  /** Replaces `sessionIdleMs` for a session that only keeps one request's result for retries. Default ten minutes. */
+  /**
+   * Replaces `sessionIdleMs` for sessions that the node creates implicitly, e.g. to recognize a retry of a single
+   * `Execute` call. Default ten minutes.
+   */
   readonly oneShotIdleMs: number
   /**
-   * Limits the removal of idle sessions, so that the cleanup does not delay transactions. A batch may remove this many
-   * sessions or two per transaction, whichever is more. Default 100.
+   * Maximum number of idle sessions removed per batch, so that cleanup does not delay transactions. To keep up under
+   * load, the limit rises to twice the number of transactions in the batch. Default 100.
    */
   readonly dropsMax: number
   /**
-   * Limits the deletion of expired keys. A batch may delete this many keys or two per transaction, whichever is more.
-   * Deletion also stops after `turnMsMax` ms. Default 1,000.
+   * Maximum number of expired keys deleted per batch. To keep up under load, the limit rises to twice the number of
+   * transactions in the batch. Deletion also stops after `turnMsMax` ms. Default 1,000.
    */
   readonly expiredMax: number
   /**
-   * When a key expires, the keys that it owns are deleted too. If their number exceeds this limit, the deletion is
-   * spread over several decrees, and the owner is deleted last (see `owner-deletion.ts`). Default 4,000, which is about
-   * 40 ms of work.
+   * Maximum number of owned keys that one decree deletes when their owner expires. A larger deletion takes several
+   * decrees, and removes the owner last (see `owner-deletion.ts`). Default 4,000, which is about 40 ms of work.
    */
   readonly ownedMax: number
   /**

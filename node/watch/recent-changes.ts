@@ -50,14 +50,13 @@ export class RecentChanges {
   }
 
   /**
-   * Returns the last slot that a reader at `revision` has seen in full. The reader continues in the next slot, possibly
-   * partway through it. Returns null if the changes that the reader needs next have been evicted.
+   * Returns the last slot that has no changes newer than `revision`. A watch that has reached `revision` resumes in the
+   * next slot. Returns null if some of the newer changes have already been evicted.
    */
   slotAt(revision: number): number | null {
     if (revision >= this.revision) return this.slot
     if (revision < (this.#decrees[this.#start]?.before ?? this.revision)) return null
-    // The array may still begin with `#start` evicted decrees. Their revisions are all at or below `revision`, so the
-    // search always counts them. Subtract them from the result.
+    // Subtract `#start`, because the binary search also counts the evicted decrees at the front of the array.
     return this.from + partitionPoint(this.#decrees, (decree) => decree.revision <= revision) - this.#start
   }
 

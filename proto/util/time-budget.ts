@@ -50,7 +50,10 @@ export class TimeBudget {
     return this.isSpent
   }
 
-  /** Clears `isOverdrawn` without making any time available: a spent budget remains spent. */
+  /**
+   * Clears `isOverdrawn`, but leaves the budget spent. After a very slow step, call this instead of `renew` to sit out
+   * one event loop turn.
+   */
   forgiveOverdraft(): void {
     this.#spentMs = Math.min(this.#spentMs, this.#msMax)
   }

@@ -19,14 +19,16 @@ export interface History {
   readonly invariants: Invariants
   /** For each chosen slot, the ballot in which it was chosen. */
   readonly chosenIn: ReadonlyMap<number, Ballot>
-  /** The history's hash under each permutation of the node names (see `RENAMINGS`). */
+  /** One hash per permutation of the node names (`RENAMINGS`), to recognize states that differ only in naming. */
   readonly hashes: readonly Hash[]
 }
 
 /**
- * Interns the vote histories seen so far. Nodes overwrite their old votes, but those votes still count toward choosing
- * a decree. The cluster state must therefore include the vote history. Once a decree is chosen, histories that differ
- * only in who voted for it are treated as equal.
+ * Stores one copy of each distinct `History`.
+ *
+ * A node remembers only its latest vote, but its earlier votes still count toward choosing a decree. Each explored
+ * state therefore includes a history of all votes. Once a decree is chosen, it no longer matters who voted for it, so
+ * comparisons between histories ignore its voters.
  */
 export class Histories {
   readonly #all: History[] = []
@@ -48,7 +50,7 @@ export class Histories {
     return this.#all[number] as History
   }
 
-  /** Returns `history` extended with `vote`. Throws a `Violation` if the vote contradicts the history. */
+  /** Returns `history` extended with `vote`. Throws a `Violation` if the vote breaks a Paxos invariant. */
   add(history: History, vote: Vote): History {
     const key = `${history.number} ${voteText(vote, NAMES)}`
     const known = this.#next.get(key)

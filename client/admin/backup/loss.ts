@@ -43,15 +43,12 @@ export class LossDetector {
   }
 
   /**
-   * Returns the outdated backups that are safe to delete. `times` lists all backups. Both lists are sorted newest
-   * first.
+   * Returns the backups in `outdated` that are safe to delete. `times` lists all backups. Both arguments are sorted
+   * newest first.
    *
-   * Each outdated backup is compared with the closest newer backup that is being kept. If data seems to have been lost
-   * between the two, the older one is kept as well.
-   *
-   * The first backup after a loss is also kept, as evidence. For example, suppose that three successive backups contain
-   * 1,000, 10 and 900 entries. If the second were deleted, the loss would no longer be visible, and the first would be
-   * deleted next.
+   * If data seems to have been lost between two backups, both are kept. The older one has the data, and the newer one
+   * is the evidence. For example, take three successive backups with 1,000, 10 and 900 entries. Without the second, the
+   * third would look like a good replacement for the first.
    */
   async safeToDelete(times: readonly number[], outdated: readonly number[]): Promise<readonly number[]> {
     const due = new Set(outdated)

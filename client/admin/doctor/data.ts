@@ -58,8 +58,8 @@ export const oldBackups: Rule = (view) => {
       ? 'no scheduled backup has been written there'
       : `one should be made every ${durationText(everyMs)}`
   const ignored = future === 0 ? '' : ` This ignores ${countText(future, 'file')} with a date in the future.`
-  // The suggested command uses the default `--keep`, so it could delete backups if the operator normally keeps more. We
-  // therefore suggest it only if the directory has no backups.
+  // Suggest a `backup --every` command only if there are no backups yet. The command would use the default retention
+  // (`--keep`), so it could delete backups that the operator wants to keep.
   const isEmpty = latestMs === null && future === 0
   return {
     code: 'backup-old',

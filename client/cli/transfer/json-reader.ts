@@ -37,9 +37,7 @@ export async function* readLines(
   yield foundIn([rest])
 }
 
-/**
- * Reads a JSON file whose top-level structure is `shape`. If the file is a single object, each member becomes an entry.
- */
+/** Reads the records of a JSON file. If `shape` is `object`, the file is one big object that maps keys to values. */
 export async function* readJson(
   texts: AsyncIterable<string>,
   name: string,
@@ -124,8 +122,10 @@ function parseRecord(
 }
 
 /**
- * Parses one `"key": value` member of a JSON object. Rejected records are saved to a file for a later import, but a
- * member is not valid JSON on its own. The record's raw text therefore has the form `[key, value]`.
+ * Parses one `"key": value` member of a JSON object.
+ *
+ * If the record is rejected, its `raw` text is saved so that the user can import it later. A lone member is not valid
+ * JSON, so `raw` returns `[key, value]` instead.
  */
 function parseMember(piece: JsonPiece, note: FieldWarner): ParsedRecord {
   const parts = splitMember(piece.text)

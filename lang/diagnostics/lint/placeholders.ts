@@ -15,8 +15,8 @@ export function placeholders(nodes: readonly TreeNode[], { variables, scope }: C
     else if (node.type === 'call') mayFillIn ||= node.name === 'replace' || node.name === 'split'
   }
   const checks = nodes.filter((node) => node.type === 'template').map((node) => strayDollar(node, keys.has(node)))
-  // If the program may fill in placeholders itself, as in `replace(text, "{name}", name)`, check only the strings used
-  // as keys.
+  // A plain string may contain braces on purpose, as in `replace(text, "{name}", name)`. To avoid false warnings, check
+  // only the keys if the program calls `replace` or `split`.
   const checksValues = names.size > 0 && !mayFillIn
   const candidates = nodes.filter((node) => node.type === 'literal').filter((node) => checksValues || keys.has(node))
   if (candidates.length === 0) return checks
@@ -37,8 +37,8 @@ export function placeholders(nodes: readonly TreeNode[], { variables, scope }: C
 }
 
 /**
- * Detects a JavaScript-style placeholder in a template, as in `$"user/${id}"`. The check is more lenient outside keys,
- * where `$` is often a currency sign, as in `$"costs ${price}"`.
+ * Warns about JavaScript's `${…}` syntax in a template, as in `$"user/${id}"`. The `$` could also be a currency sign,
+ * as in `$"costs ${price}"`, so warn only if the template is used as a key or looks like one.
  */
 function strayDollar({ texts, at }: Template, isKey: boolean): Check {
   const beforeValues = texts.slice(0, -1)

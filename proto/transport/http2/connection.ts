@@ -84,14 +84,14 @@ const UNWRITTEN_BYTES_MAX = 2 ** 20
  */
 const UNWRITTEN_HEADERS_BYTES_MAX = 8 * 2 ** 20
 /**
- * The limit on unread incoming data across all streams of a connection. It is checked each time another
- * `UNREAD_CHECK_BYTES` have been received.
+ * The connection is closed if its streams together buffer more unread data than this. The total is checked after every
+ * `UNREAD_CHECK_BYTES` of input.
  */
 const UNREAD_BYTES_MAX = 256 * 2 ** 20
 const UNREAD_CHECK_BYTES = 4 * 2 ** 20
 /** The maximum size of an incoming header block. If the peer sends a larger one, the connection is closed. */
 const HEADERS_BYTES_MAX = 64 * 1024
-/** The maximum number of replies (to pings, settings and calls) that may queue up when the peer stops reading. */
+/** If this many replies to the peer are waiting to be written, the next one closes the connection. See `#reply`. */
 const REPLIES_MAX = 1_000
 /**
  * If one socket read contains more than this many frames and messages, yield to the event loop before reading again.
@@ -110,18 +110,15 @@ const DROPPED = 'Connection dropped'
  */
 export class Http2Connection implements StreamConnection {
   isReady = false
-  /**
-   * Whether the client is connected directly to a Decree node, with no HTTP/2 proxy in between. The client recognizes a
-   * node by its initial settings.
-   */
+  /** Whether the peer is a Decree node rather than an HTTP/2 proxy, judging by its first SETTINGS frame. */
   isDirect = false
   readonly #events: ConnectionEvents
   readonly #isServer: boolean
   readonly #profile: ServerProfile
   readonly #table: HeaderTable
   /**
-   * Whether outgoing header blocks must start with a table size update. HPACK requires one after the client has reduced
-   * the header table size, even though this server never uses the dynamic table when encoding.
+   * Whether our header blocks must start with a table size update. If the client shrinks the dynamic header table,
+   * HPACK requires us to acknowledge it this way. The rule applies even though our encoder never uses the table.
    */
   #sendsTableSizeUpdate = false
   #socket: Socket | null = null
@@ -331,7 +328,7 @@ export class Http2Connection implements StreamConnection {
       case GOAWAY: {
         const lastId = readUint31(payload)
         for (const stream of this.#streams.values()) if (!this.#isServer && stream.id > lastId) stream.abort(DROPPED)
-        // A Node.js server keeps the connection open until it receives a GOAWAY in return.
+        // Reply with our own GOAWAY. Otherwise a Node.js server would keep the connection open.
         return this.goAway()
       }
       case WINDOW_UPDATE:
