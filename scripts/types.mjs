@@ -32,7 +32,8 @@ export async function writeTypes(directory) {
 }
 
 /**
- * Provides a virtual `NAME.d.ts` for each `NAME.ts`. Fails if the output contains an export that lacks an explicit type.
+ * A plugin that generates a virtual `NAME.d.ts` for each `NAME.ts`. An export without a type annotation fails the build
+ * only if it ends up in the bundle.
  * @returns {import('rolldown').Plugin}
  */
 function declareModules() {

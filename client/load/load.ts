@@ -80,8 +80,8 @@ export async function load(
     await progress?.close()
     return writer.progress
   } catch (error) {
-    // Do not wait for the source to close, because a blocked generator would keep us from throwing `error`. If closing
-    // fails, we may already have thrown, so ignore that failure.
+    // Close the source in the background, because a blocked generator may never finish closing. Ignore any failure to
+    // close, since we already have an error to report.
     source.close().catch(() => undefined)
     await writer.drain()
     throw error
@@ -95,10 +95,9 @@ function cancelled(signal: AbortSignal): DecreeError {
 }
 
 /**
- * Returns an iterator over `entries`, with two methods:
- * - `next` reads one entry. It returns a promise only if `entries` is asynchronous, because awaiting an array element
- *   would cost more than reading it. If `stop` is aborted, the promise rejects with the abort reason.
- * - `close` ends the iteration early, so that `entries` can release its resources.
+ * Wraps a synchronous or asynchronous iterable. Awaiting every array element would be slow, so `next` returns a promise
+ * only for an asynchronous source. Aborting `stop` rejects that promise. Call `close` to stop early and release the
+ * source.
  */
 function sourceOf(entries: LoadEntries, stop: AbortSignal) {
   const source = Object(entries) as Partial<AsyncIterable<LoadEntry> & Iterable<LoadEntry>>
@@ -107,7 +106,7 @@ function sourceOf(entries: LoadEntries, stop: AbortSignal) {
   const close = async () => void (await iterator.return?.())
   if (source[Symbol.asyncIterator] === undefined) return { next: () => iterator.next(), close }
   let endWaiting = (_reason: unknown) => {}
-  // Share one abort listener among all entries, because adding a listener usually costs more than reading an entry.
+  // Register one abort listener for the whole load. A listener per entry would usually cost more than the read itself.
   onAbort(stop, () => endWaiting(stop.reason))
   const next = () =>
     new Promise<IteratorResult<LoadEntry, unknown>>((resolve, reject) => {

@@ -30,8 +30,8 @@ export interface Interest {
 const CHECK_BYTES = LIMITS.watchBytesMax / 64
 
 /**
- * The first subscription to receive each shared batch. The server can address one batch to several subscriptions. A
- * later recipient merges into the first one if both watch the same prefix.
+ * Lets duplicate subscriptions find each other. When the server addresses one batch to several subscriptions, the first
+ * recipient registers here. Later recipients merge into it if they watch the same prefix.
  */
 const FIRST_RECEIVERS = new WeakMap<WatchBatch, Subscription>()
 
@@ -82,8 +82,8 @@ export class Subscription implements FeedConsumer {
   }
 
   /**
-   * Asks to be woken by the next batch, and resumes the subscription if it is paused. A subscriber calls this after
-   * draining its backlog.
+   * A subscriber calls this when it runs out of batches to read. The subscription resumes if it was paused, and wakes
+   * its subscribers when the next batch arrives.
    */
   request(): void {
     this.#isAwaited = true
@@ -121,8 +121,8 @@ export class Subscription implements FeedConsumer {
   }
 
   #complete(batch: WholeBatch): void {
-    // Always adopt a reset batch's revision, even if that moves the watch backwards. The batch may come from a
-    // different cluster, whose revisions are unrelated.
+    // A batch with `reset` replaces all the watched entries, and may come from a different cluster with unrelated
+    // revisions. So adopt its revision even if it is lower than ours.
     if (batch.reset) this.after = batch.revision
     else this.progressed(batch.revision)
     const isShown = batch.changes.length > 0 || (this.#deliversEmptyFirstBatch ?? batch.reset)
@@ -144,7 +144,10 @@ export class Subscription implements FeedConsumer {
     }
   }
 
-  /** Limits the memory used by unread batches, by detaching slow readers or pausing the subscription. */
+  /**
+   * Keeps unread batches from piling up. A subscriber that falls far behind the others is split off. If they all fall
+   * behind, the subscription pauses.
+   */
   #checkBacklogs(): void {
     const bytes = this.batches.bytes + this.#parts.bytes
     if (Math.abs(bytes - this.#checkedBytes) < CHECK_BYTES) return
@@ -155,15 +158,13 @@ export class Subscription implements FeedConsumer {
       if (!subscriber.isAwaited && subscriber.backlog.bytes - leastBytes >= LIMITS.watchBytesMax)
         this.#detach(subscriber)
     }
-    // Never pause while a reader is waiting for the incoming batch, however large that batch is.
+    // A single batch can exceed the limit. Pausing discards a partly received batch, so do not pause while a subscriber
+    // is waiting for it.
     const isNextAwaited = all.some(({ isAwaited, backlog }) => isAwaited && backlog.count === 0)
     if (!isNextAwaited && leastBytes + this.#parts.bytes >= LIMITS.watchBytesMax) this.#pause()
   }
 
-  /**
-   * Gives a subscriber its own paused subscription. Use this for a subscriber that has fallen far behind the fastest
-   * one.
-   */
+  /** Moves a slow subscriber to a paused subscription of its own, so that its backlog stops growing. */
   #detach(subscriber: Subscriber): void {
     const own = new Subscription(this.#feed, this.#pacer, this, undefined)
     own.after = this.after

@@ -29,14 +29,14 @@ export function sortedKeys(map: object): readonly string[] {
 export class PairSorter {
   readonly #output: Output
   /**
-   * The start offset of each key-value pair in the maps still being written, outermost map first. Only the first
-   * `count` elements are in use.
+   * A stack of the offsets at which key-value pairs start. A nested map pushes its pairs on top of its parent's.
+   * `count` is the height of the stack.
    */
   readonly #starts: number[] = []
   count = 0
   /**
-   * Set when the sort compares two equal keys. This detects every map with a duplicate key: equal keys are neighbours
-   * in the sorted result, and a sort must have compared each pair of neighbours to know their order.
+   * Set when the sort compares two equal keys. No duplicate can slip through, because any sort has to compare the keys
+   * that end up next to each other.
    */
   #hasDuplicate = false
 

@@ -178,9 +178,10 @@ export class Gate {
   }
 
   /**
-   * Closes calls whose tokens were revoked or have expired. Also closes streams whose callers' rights have changed,
-   * which makes the clients reopen them with the new rights. A caller's rights change when the cluster enables tokens
-   * or the caller's token is replaced.
+   * Closes open calls whose tokens have expired or been revoked.
+   *
+   * A caller's rights can also change in mid-stream, when its token is replaced or the cluster enables tokens. Such
+   * streams are closed too, so that the client reopens them with the new rights.
    */
   #recheckOpenCalls(gatekeeper: Gatekeeper): void {
     // If tokens are not required, all calls may continue.
@@ -208,7 +209,7 @@ export class Gate {
   }
 }
 
-/** A network call. It reaches its handler only after the gate admits it and `mayEnter` returns true. */
+/** A gRPC call that is held back from its handler until its access token and permissions have been checked. */
 class GuardedCall extends ServerInterceptingCall implements TrackedCall {
   readonly #gate: Gate
   readonly #mayEnter: (holder: Holder) => boolean
@@ -257,8 +258,7 @@ class GuardedCall extends ServerInterceptingCall implements TrackedCall {
   refuse({ code, details, metadata }: Refusal): void {
     if (this.hasEnded) return
     this.sendStatus({ code, details, metadata: metadata ?? null })
-    // Notify the handler of the cancellation now. Otherwise gRPC would delay the notification until the client has read
-    // all pending messages.
+    // gRPC would not cancel the handler until the client had read all pending messages, so cancel it ourselves.
     this.#listener?.onCancel()
   }
 

@@ -1,10 +1,9 @@
 /**
- * Estimates how long a request will wait for its response. Every 100 ms, this class measures the average interval
- * between responses, and the peak number of concurrent requests.
+ * Estimates how long a request will wait for its response: the number of requests ahead of it, times the average
+ * interval between responses. The interval is measured every 100 ms.
  *
- * The expected wait is that interval multiplied by the number of requests ahead. However, the multiplier is capped at
- * the measured peak, because a decree with many requests takes hardly longer than a decree with one. Without the cap,
- * an interval measured under light load would overestimate the wait under heavy load.
+ * That formula alone would overestimate the wait in a sudden burst, because a decree with many requests takes hardly
+ * longer than a decree with one. So we never count more requests than were in progress together during the measurement.
  *
  * Each ballot starts with no measurements, so a new leader initially assumes that there is no wait.
  */
@@ -57,7 +56,7 @@ export class WaitEstimator {
 const PERIOD_MS = 100
 
 /**
- * The wait estimate caps each gap between responses at this many ms. A longer gap indicates a stall, which is usually
- * over by the time it is measured and says little about future waits.
+ * A gap between responses counts as at most this long. A longer gap is a stall, and a past stall says little about
+ * future waits.
  */
 const STALL_MS_MAX = 500

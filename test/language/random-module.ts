@@ -50,8 +50,8 @@ export function randomModule(choices: Choices, styled: boolean, size: number, ex
 }
 
 /**
- * Builds `if false { helper(…); }`, which references a helper without running it. The production interpreter does not
- * validate the literals of unreferenced helpers. Adding this statement to `main` ensures that the helper is validated.
+ * Builds `if false { helper(…); }`. The production interpreter validates a helper's literals only if something calls
+ * the helper, so `main` gets one of these dummy calls for each helper.
  */
 function callThatNeverRuns({ name, parameters }: Declaration): Statement {
   const never = { type: 'constant', value: false, at: 0 } as const

@@ -77,8 +77,8 @@ test('all data survives a copy from a cluster to PostgreSQL, then to another dat
       )
       await db.run('put "lease" 1 ttl 3600000; put "key 7" 7;')
       await using connected = await connect({ servers: one, timeoutMs: 15_000 })
-      // Simulate a client whose last seen revision is far ahead of the copied data. This can happen because the source
-      // cluster keeps running after the copy.
+      // The source cluster keeps running after a copy, so its clients may see revisions far newer than the copied data.
+      // Simulate such a client.
       const known = 1_000_000_000n
       const before = watchedKeys(connected, known)
       await expectOwnersRejected(db, cluster.addresses[0] ?? '', one, server.url())

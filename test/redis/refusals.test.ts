@@ -136,8 +136,7 @@ describe('a Redis that is unsuitable for this node', () => {
 
   it('is rejected if the password is wrong, and the error does not reveal the password', async () => {
     vi.stubEnv('REDISCLI_AUTH', 'right')
-    // This Redis server has no password yet. The store still opens, because it assumes that `REDISCLI_AUTH` is meant
-    // for another server.
+    // `REDISCLI_AUTH` may be meant for another server, so it must not prevent connecting to one that has no password.
     expect(await tryOpen(server.url)).toBe('')
     await server.command('CONFIG', 'SET', 'requirepass', 'right')
     expect(await tryOpen(server.url)).toBe('')

@@ -36,8 +36,8 @@ export interface PrefixRestore extends PrefixDifferences {
    */
   readonly written: number
   /**
-   * The number of entries that an `exact` restore could not replace or delete. This happens if an entry owns other
-   * keys, or if the backup assigns it an owner that does not exist.
+   * The number of entries that an `exact` restore had to leave as they were. It cannot delete an entry that owns other
+   * keys, or replace an entry if the new owner does not exist.
    */
   readonly kept: number
 }
@@ -49,12 +49,10 @@ export interface PrefixMode {
   /** Also replace entries that are different, and delete those that the backup does not have. */
   readonly exact?: boolean | undefined
   /**
-   * Guards an `exact` restore against using the wrong backup. A backup is suspicious if it comes from another cluster
-   * or has no entries under the prefix. In that case, the restore calls this function before replacing or deleting any
-   * entries, and proceeds only if the function returns true.
+   * Called before an `exact` restore replaces or deletes entries, if the backup may be the wrong one. A backup is
+   * suspicious if it comes from another cluster or has no entries under the prefix. Return true to proceed.
    *
-   * If the callback is omitted, a backup with no entries under the prefix is rejected, and any other backup is
-   * accepted.
+   * Without this callback, only a backup with no entries under the prefix is rejected.
    */
   readonly confirm?: ((warning: string) => boolean | Promise<boolean>) | undefined
 }
@@ -90,8 +88,8 @@ export async function restorePrefixFrom(
 }
 
 /**
- * Guards against an exact restore from the wrong backup. If the backup looks suspicious (see `PrefixMode.confirm`) and
- * the restore would replace or delete entries, throws unless the caller confirms.
+ * An exact restore from the wrong backup would destroy data. If the backup looks suspicious and entries are at risk,
+ * this function asks for confirmation (see `PrefixMode.confirm`). It throws if it gets none.
  */
 async function confirmSuspiciousBackup(
   programs: BulkRunner,
@@ -119,8 +117,8 @@ async function confirmSuspiciousBackup(
 const ENTRIES_PER_PROGRESS_REPORT = 1_000
 
 /**
- * Restores the backup's entries under `prefix` while the cluster remains in use. Backup entries that have since expired
- * are ignored. An `exact` restore does not delete a key that still owns other keys, because they would be deleted too.
+ * Restores the backup's unexpired entries under `prefix` while the cluster remains in use. Deleting a key also deletes
+ * the keys that it owns, so even an `exact` restore never deletes a key that still owns others.
  *
  * Safe to interrupt and repeat. `onProgress` receives the number of keys compared so far. Throws a DecreeError on
  * failure.
@@ -180,15 +178,14 @@ export async function restorePrefix(
   for await (const { difference, write } of needsSecondPass ? compare() : []) {
     if (difference === null || write.owner === '') continue
     found[difference] += 1
-    // A dry run wrote nothing in the first pass, so an owner under the prefix may still be missing. A real restore
-    // would have written that owner unless it had expired, so assume that it exists.
+    // A real restore would have written this entry's owner by now, provided that the owner is under the prefix and has
+    // not expired. A dry run writes nothing, so it must not report such an owner as missing.
     if (check && write.owner.startsWith(prefix) && !expired.has(write.owner)) continue
     if (difference === 'missing' || (exact && !check)) await ownedPuts.add(write)
   }
   await ownedPuts.flush()
 
-  // The first pass could not delete keys that owned other keys. Try again, because the restore may since have deleted
-  // the owned keys or attached them to different owners.
+  // Earlier, we skipped deleting keys that still owned other keys. They may own nothing by now, so try again.
   for (const write of undeleted.splice(0)) await deletions.add(write)
   await deletions.flush()
   return { ...found, missing: found.missing - found.owned, kept: found.kept + undeleted.length }

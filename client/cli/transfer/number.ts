@@ -12,9 +12,9 @@ const PRECISION_MAX = 100
  * Parses a number from an import file. The result is a float if the text has a decimal point or an exponent, and an int
  * otherwise.
  *
- * An out-of-range number is kept as a string. A number with too many digits for a float is rounded, or kept as a string
- * if `keepsDigits` is set. In each of these cases, `onLoss` is called so that the caller can warn the user. Its
- * argument is a phrase such as "has 1e999, which is beyond the range of floats…".
+ * Not every number fits. One that is out of range stays a string. One with too many digits is rounded, or stays a
+ * string if `keepsDigits` is set. `onLoss` then receives a warning for the user, such as "has 1e999, which is beyond
+ * the range of floats…".
  */
 export function readNumber(written: string, onLoss: (what: string) => void, keepsDigits = false): Input {
   if (!/[.eE]/.test(written)) {
@@ -43,8 +43,8 @@ function isExact(written: string, number: number): boolean {
   const { digits, exponent } = splitDecimal(written)
   if (digits === '') return true
   if (digits.length > PRECISION_MAX) return false
-  // Try both the shortest representation and the rounded one. They can differ if the float lies halfway between two
-  // decimals: `String` may pick the lower decimal, while `toPrecision` rounds up.
+  // A float can have two equally good spellings. For example, `String` prints 2^50 + 0.25 as "…624.2", but
+  // `toPrecision(17)` prints "…624.3". Accept either.
   return [String(number), number.toPrecision(digits.length)].some((text) => {
     const kept = splitDecimal(text)
     return kept.digits === digits && kept.exponent === exponent

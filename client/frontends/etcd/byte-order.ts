@@ -1,12 +1,11 @@
 import { escapeOf, FIRST_ESCAPE, plainLength } from './keys.ts'
 import { afterPrefix, characterFrom, fitsKey, type Span } from './spans.ts'
 
-// Translates etcd range bounds to spans of stored keys. The two systems sort keys differently. etcd compares raw bytes.
-// Decree replaces NUL bytes and invalid UTF-8 with escape characters, which sort after all plain (unescaped)
-// characters; see keys.ts. For example, "a\0" sorts before "ab" in etcd, but after "ab" in Decree.
+// etcd and Decree sort some keys differently. etcd compares raw bytes. Decree stores NUL bytes and invalid UTF-8 as
+// escape characters, which sort after all plain (unescaped) characters; see keys.ts. For example, "a\0" comes before
+// "ab" in etcd, but after it in Decree.
 //
-// The two orders disagree only when a comparison is decided by an escaped byte. The code therefore walks the bound one
-// character at a time, and handles the possible escapes at each position.
+// A single etcd range can therefore cover several separate ranges of stored keys, called spans. This module finds them.
 
 /**
  * Returns the spans of stored keys that sort at or after `prefix + bound` in byte order. Only keys that start with
@@ -16,10 +15,7 @@ export function spansFrom(prefix: string, bound: Buffer): readonly Span[] {
   /** The span boundaries. Even indexes hold start keys, and odd indexes hold end keys. */
   const edges: string[] = []
 
-  /**
-   * Records whether the keys from `key` onwards belong in the result. Calls must be made in ascending order of stored
-   * key.
-   */
+  /** Starts or stops including keys at `key`. Successive calls must pass stored keys in ascending order. */
   const mark = (key: string, isIncluded: boolean): void => {
     if (isIncluded === (edges.length % 2 === 1) || !fitsKey(key)) return
     if (edges.at(-1) === key) edges.pop()
@@ -27,8 +23,8 @@ export function spansFrom(prefix: string, bound: Buffer): readonly Span[] {
   }
 
   /**
-   * Marks the keys that start with `head` as included or excluded, by comparing their remaining bytes with `rest`, the
-   * remainder of the bound.
+   * Decides which of the keys that start with `head` belong in the result. These keys match the bound so far, and
+   * `rest` is the part of the bound that is still to be compared.
    */
   const visit = (head: string, rest: Buffer): void => {
     if (!fitsKey(head)) return
@@ -45,14 +41,14 @@ export function spansFrom(prefix: string, bound: Buffer): readonly Span[] {
     }
 
     mark(head + escapeOf(0), false)
-    // Bytes 0x01 to 0x7F are never escaped. If `byte` is in that range, the escaped bytes 0x80 to 0xFF are all greater
-    // than `byte`, so include them all.
+    // If `byte` is plain ASCII, it has no escaped form. The remaining escapes stand for 0x80 to 0xFF, so their keys all
+    // sort after the bound.
     if (byte > 0 && byte < 0x80) return mark(head + escapeOf(0x80), true)
-    // Visit the keys in which `byte` itself is escaped. If `byte` starts a valid character in the bound, that character
-    // alone decides the comparison, so the rest of the bound can be dropped.
+    // Next come the keys that have `byte` in escaped form. Such a key cannot match a whole valid character of the
+    // bound, so ignore everything after that character.
     //
-    // For example, take the bound "éx" (C3 A9 78). In a stored key, an escaped C3 is never followed by A9, because that
-    // pair is stored as a plain "é". The comparison therefore never reaches the "x".
+    // For example, take the bound "éx" (C3 A9 78). An escaped C3 is never followed by A9, because that pair would be
+    // stored as a plain "é". So the comparison never reaches the "x".
     visit(head + escapeOf(byte), rest.subarray(1, length || rest.length))
     if (byte < 0xff) mark(head + escapeOf(byte + 1), true)
   }
@@ -63,8 +59,8 @@ export function spansFrom(prefix: string, bound: Buffer): readonly Span[] {
 }
 
 /**
- * Returns the first plain (unescaped) character that sorts after `bytes`, or the first escape character if there is
- * none. `bytes` must not start with a plain character.
+ * Finds where `bytes` would sort among the plain (unescaped) characters, and returns the next character. After the last
+ * plain character comes the first escape. `bytes` must start with a byte that needs escaping, such as NUL.
  */
 function firstCharacterAfter(bytes: Buffer): string {
   let [low, high] = [1, FIRST_ESCAPE]

@@ -61,8 +61,8 @@ export async function listenAt(
  */
 function forwardConnection(socket: Socket, server: Server): void {
   server.getConnections((_error, open) => {
-    // The main server does not count forwarded connections, so its `maxConnections` is lowered by one for each of them.
-    // Never lower it to 0, which would mean unlimited.
+    // A server counts only the connections that it accepted itself. To make this one count, lower the server's limit by
+    // one until the socket closes. The limit must not reach 0, which means unlimited.
     if (open >= server.maxConnections || server.maxConnections === 1) {
       socket.destroy()
       return

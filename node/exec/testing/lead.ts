@@ -14,7 +14,7 @@ export interface TestLeader {
   readonly executor: Executor
   readonly view: ReadView
   wallClockMs: number
-  /** Set this to simulate an outdated member. That member supports only the feature levels below this value. */
+  /** Set this to a feature level to simulate a member that is too old to support that level. */
   outdatedBelow: number
   /** The parser's pending jobs. */
   readonly jobs: ParseJob[]
@@ -38,8 +38,8 @@ export interface TestLeader {
 }
 
 /**
- * Creates a test leader with a fake clock that advances by 1 ms per step of work. `turnMsMax` therefore limits the
- * number of steps per event loop turn. By default there is no limit.
+ * Creates a test leader. Its time budget uses a fake clock that advances by 1 ms on every reading, so `turnMsMax`
+ * limits the work per event loop turn deterministically. By default there is no limit.
  */
 export async function createTestLeader(options: Partial<ExecutorOptions> = {}): Promise<TestLeader> {
   const store = await openMemoryStore()
