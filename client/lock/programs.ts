@@ -23,8 +23,8 @@ return {token: token, place: place, ahead: scan queue after place limit 1};`
 export const LOCK = lockProgram({})
 
 /**
- * Renews the queue entry `$place`, or returns null if that entry has expired. On success, the result holds the entry
- * directly ahead in the queue, and is empty if there is none.
+ * Renews the caller's queue entry, `$place`, and looks up its predecessor. An empty result means that the caller holds
+ * the lock. Null means that the caller's entry has already expired.
  */
 export const RENEW = `if !exists $place { return null; }
 put $place get $place ttl $ms;

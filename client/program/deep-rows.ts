@@ -19,9 +19,8 @@ const ROW_VALUE_NESTING_MAX = limits.valueNestingMax - 2
 /**
  * Binds `rows` to the list parameter `$name` of the program `text`.
  *
- * Parameters have the same nesting limit as stored values, so wrapping a deeply nested value in a row can exceed the
- * limit. Such a value is sent as a separate parameter. The program then reassembles the rows in a variable, because
- * variables have no nesting limit.
+ * A list of rows adds two levels of nesting, which can push a valid value over the limit for parameters. Such a value
+ * is sent as a separate parameter. Variables have no nesting limit, so the program rebuilds the rows in a variable.
  */
 export function withRows(text: string, name: string, rows: readonly Row[]): Statements {
   const deep: Record<string, WireValue> = {}

@@ -8,10 +8,9 @@ import { Deadline } from './deadline.ts'
 type Send = (program: Program, mayWrite: boolean, options: CallOptions) => Promise<ProgramResult>
 
 /**
- * Calls stored programs. The client cannot see a stored program's text, so it does not know whether the program writes.
- * A call that is sent as a write is slower, because the cluster has to record the call. The client therefore tries each
- * program in read-only mode first. If the server replies that the program can write, the client sends calls to that
- * program as writes from then on.
+ * Calls stored programs. Reads are faster than writes, because the cluster does not record them. But the client cannot
+ * see whether a stored program writes, so it first tries the call as a read. If the server replies that the program can
+ * write, the client resends the call as a write and remembers that for next time.
  */
 export class StoredCalls {
   readonly #send: Send

@@ -36,9 +36,10 @@ export function format(text: string): string {
 }
 
 /**
- * Formats a program's shape: comments and blank lines are dropped, and literals are replaced by `‹string›`, `‹int›` and
- * `‹float›`. All programs with the same shape produce the same output. `tree` must be the syntax tree of `text`. Unlike
- * `format`, this function does not convert a TokenError to a LanguageError.
+ * Formats a program with `‹string›`, `‹int›` and `‹float›` in place of its literals, and without comments or blank
+ * lines. Programs that differ only in those details produce the same output.
+ *
+ * `tree` must be the syntax tree of `text`. Unlike `format`, this function lets a TokenError propagate unchanged.
  */
 export function formatShape(tree: Tree, text: string): string {
   const lexemes = new Lexemes(text, 'tokens')
@@ -46,7 +47,7 @@ export function formatShape(tree: Tree, text: string): string {
   return new Formatter(lexemes, literals).format(partsOf(tree))
 }
 
-/** Returns the placeholder for a literal. The literal parts of a template string keep their quotes and braces. */
+/** Returns the placeholder for a literal, e.g. `‹int›` for `1`, or `$"‹string›{` for the start of a template. */
 function placeholder({ written, kind }: WrittenLiteral): string {
   const isAfterValue = written.startsWith('}')
   const isBeforeValue = written.endsWith('{')
@@ -195,8 +196,8 @@ class Formatter {
     for (const { at, condition, body } of branches) {
       const isFirst = end === -1
       const layouts = new ExpressionLayouts(this.#lexemes, this.#literals)
-      // Include the `}` before `else` in the layout, so that it counts towards the line width. Then strip it, because
-      // the previous block has already written it.
+      // The previous block has already written the `}` before `else`, but the brace still takes up room on this line.
+      // So lay out the line with the brace, then remove the duplicate.
       const head = renderLine([isFirst ? 'if ' : '} else if ', indent(layouts.of(condition)), ' {'], level)
       text += isFirst ? head : head.trimStart().slice(1)
       const open = this.#findOpeningBrace(layouts.last + 1)
@@ -224,10 +225,7 @@ class Formatter {
     return { end, text: `${behind}\n${content}${INDENT.repeat(level)}}` }
   }
 
-  /**
-   * Returns the index of the `{` token that opens the block after a condition. The search starts at `from`, the first
-   * token after the condition's last syntax node.
-   */
+  /** Returns the index of the first `{` token at or after `from`. */
   #findOpeningBrace(from: number): number {
     let open = from
     while (this.#lexemes.tokenText(open) !== '{') open += 1
@@ -266,8 +264,8 @@ class Formatter {
     }
     const next = tokens[token]
     const isFollowed = next !== undefined && count === comments.length && !hasLineEnd(text.slice(end, next.start))
-    // Comments between two tokens on the same line normally attach to the second token. However, comments between a
-    // block's last statement and its closing `}` stay with the statement.
+    // A comment in the middle of a line normally belongs to the code after it. If only the block's `}` follows, keep
+    // the comment with the statement before it, if there is one.
     const isOfNext = isFollowed && (this.#lexemes.tokenText(token) !== '}' || this.#lexemes.tokenText(previous) === '{')
     if (isOfNext) return { trailing: [], own: comments }
     return { trailing: comments.slice(0, count), own: comments.slice(count) }

@@ -30,8 +30,8 @@ export class TaskQueue {
   #drain(begunAtMs: number): void {
     this.#waiting.shift()?.()
     if (this.#waiting.length === 0) return
-    // Most of a task's work runs in promise callbacks, so let those finish before starting the next task. A `nextTick`
-    // callback that is scheduled from a microtask runs after all pending microtasks.
+    // A task does most of its work in promise callbacks, and that time must count against the budget. Wait for them by
+    // calling `nextTick` from a microtask: its callback runs only once the microtask queue is empty.
     queueMicrotask(() => {
       process.nextTick(() => {
         if (!isOverBudget(begunAtMs)) this.#drain(begunAtMs)

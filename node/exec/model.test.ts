@@ -140,7 +140,7 @@ class Clients {
       case 'decide':
       case 'passRounds':
         return nodes[operation.type]()
-      // This operation runs the whole normal commit sequence, so that random histories make progress.
+      // Run all the steps of a commit together. Random single steps would rarely commit anything.
       case 'commit':
         nodes.propose(operation.node)
         nodes.decide()
@@ -176,8 +176,8 @@ class Clients {
     if (logical === undefined) return
     const { session, number, kind } = logical.request
     const asked = outcome ? ({ type: 'outcome', number } as const) : kind
-    // The cluster does not record the outcome of a read, so the client resends the read instead of asking for the
-    // outcome.
+    // A client can either resend a request or ask what became of it. Reads leave no record to ask about, so they are
+    // always resent.
     const isRead = logical.text === READ
     logical.deliveries.push(
       this.nodes.submit(to, request(session, number, this.#acked(session), isRead ? kind : asked)),
@@ -268,8 +268,7 @@ function check(clients: Clients): void {
       const [response] = responses
       if (response === undefined || !isFinal(response)) continue
       if (response.type === 'failed' && response.code === 'settled') {
-        // This delivery was rejected as a duplicate: the client had already acknowledged a response to the same
-        // request.
+        // A late duplicate is rejected once the client has acknowledged the response to another copy of the request.
         expect(sessions).toContain(request.session)
         expect(deliveries.some((other) => other.responses.some((one) => isFinal(one) && one !== response))).toBe(true)
         continue

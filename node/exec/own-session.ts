@@ -3,8 +3,8 @@ import { isOfKind } from '../codec/session-name.ts'
 import type { Request } from './requests.ts'
 
 /**
- * Number of characters of the token's hash that are appended to a session name. A short prefix is enough, because a
- * client cannot choose its token's hash.
+ * How many characters of the token's hash go into a session name. A few are enough: clients cannot choose their token's
+ * hash, so they cannot force a collision.
  */
 const HASH_PREFIX_LENGTH = 10
 
@@ -20,8 +20,8 @@ interface ScopedName {
 const LAST_SCOPED_NAME = new WeakMap<Caller, ScopedName>()
 
 /**
- * Scopes a session name to the caller's token. Session numbers are easy to guess and recorded results contain data, so
- * a session opened with one token must be invisible to holders of other tokens.
+ * Makes a session private to the caller's token, by appending part of the token's hash to the session name. Otherwise a
+ * client could guess another client's session name and read its recorded results.
  */
 export function scopedSession(session: string, caller: Caller | undefined): string {
   if (caller === undefined || caller.hash === '') return session

@@ -19,9 +19,15 @@ export interface RequestToForward {
 export interface PendingRequest extends RequestToForward {
   /** Encoded size. */
   readonly bytes: number
-  /** Whether the client has already received a response. If so, the leader's response is dropped. */
+  /**
+   * Set if we answered the client without waiting for the leader, e.g. after a timeout. The leader's response is then
+   * dropped.
+   */
   isAnswered: boolean
-  /** Stops watching for the request's outcome. Must be called once the request is no longer pending. */
+  /**
+   * While a request is pending, this node also looks for its result in the chosen decrees. This function stops the
+   * search, and must be called once the request is no longer pending.
+   */
   release: () => void
 }
 
@@ -71,8 +77,8 @@ export class LeaderStream {
     call.write(encoded(ForwardFrame, { protocolVersion: FORWARD_PROTOCOL_VERSION, requests: [] }))
     let polls = 0
     this.#timer = setInterval(() => {
-      // Count timer ticks rather than elapsed time. Otherwise, after an event loop stall, the stream could time out
-      // before pending messages are read.
+      // After an event loop stall, a plain timeout could fire while the leader's reply sits unread in the socket. Count
+      // timer ticks instead, so that a stall costs only one tick.
       polls += 1
       if (polls >= OPEN_POLLS_MAX) this.end()
     }, POLL_MS)
@@ -89,8 +95,8 @@ export class LeaderStream {
   }
 
   /**
-   * Sends a request. `backing` is the ballot that this node has promised (see `Engine.backing`). Throws an Error if the
-   * request cannot be encoded.
+   * Sends a request. `backing` shows that this node still follows the leader, which can save a heartbeat round on a
+   * read. Throws an Error if the request cannot be encoded.
    */
   send(passed: RequestToForward, backing: Backing | null): PendingRequest {
     this.#lastId += 1
@@ -123,8 +129,7 @@ export class LeaderStream {
     const all = [...this.#pending.values()]
     const unsent = this.#queue.takeWaiting().length
     this.#pending.clear()
-    // The unsent requests are at the end of `all`, because requests are sent in order and stay in the map until they
-    // are answered.
+    // Requests are sent in order, so the unsent ones are the last in `all`.
     this.#events.ended(all.slice(0, all.length - unsent), all.slice(all.length - unsent))
   }
 

@@ -3,10 +3,7 @@ import { WriteError } from './errors.ts'
 import type { LogRange } from './record-log.ts'
 import type { RowChange } from './tables.ts'
 
-/**
- * Size limits for the queue and for each batched write. In addition, the queue always stops adding log records to a
- * batch once they total 4 MiB.
- */
+/** Limits for the queue and its batches. There is also a fixed limit of about 4 MiB of log records per batch. */
 export interface WriteLimits {
   /** Maximum total size of the queued log records. */
   readonly waitingBytesMax: number
@@ -17,8 +14,8 @@ export interface WriteLimits {
    */
   readonly dropsMax: number
   /**
-   * The queue stops adding row changes to a batch once they total this many bytes. Without this limit, a large backlog
-   * of row changes would delay the log records in the same batch.
+   * A batch takes no more row changes once it has this many bytes of them. Log records share the same write, and must
+   * not be held up by a large backlog of rows.
    */
   readonly commitBytes: number
 }
@@ -42,9 +39,10 @@ interface Waiting<T> {
 }
 
 /**
- * Writes log records and table commits, one write at a time, batching whatever is queued. `place` is the storage's name
- * in messages, and `log` is the range of existing records. If a write fails, `failed` is called and no further writes
- * follow.
+ * Queues log records and row changes, and passes them to `write` one batch at a time. If a write fails, the queue calls
+ * `failed` and stops.
+ * @param place the storage's name, for error messages
+ * @param log the range of records already in the log
  */
 export function writeQueue(
   place: string,
@@ -62,7 +60,7 @@ export function writeQueue(
 
   const nextWrite = (adding: typeof records, committing: typeof commits): QueuedWrite => {
     const next = log.next + adding.length
-    // Always keep the newest record, because some storage implementations derive the next record number from it.
+    // Never empty the log. Some storage implementations need the newest record to know where the numbering continues.
     const dropped = Math.max(0, Math.min(kept - log.first, limits.dropsMax, next - 1 - log.first))
     return {
       records: adding.map(({ content }) => content),
@@ -126,7 +124,7 @@ export function writeQueue(
     drop: (first: number): void => {
       kept = Math.max(kept, first)
     },
-    /** Schedules a call to `write`, even if nothing is queued. */
+    /** Forces a call to `write` even if nothing is queued. The Redis store uses this to trigger its checks. */
     touch: (): void => {
       isDue = true
       run()

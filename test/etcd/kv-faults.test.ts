@@ -29,8 +29,7 @@ type Execute = (program: Program) => Promise<ProgramResult>
 
 /**
  * Creates a fake `EtcdCall` that passes each request through `intercept` on its way to the node. If `hasLeader` is
- * false, the fake simulates a cluster without a leader: its `sessions.run` method fails, but `sessions.with` still
- * works.
+ * false, requests that need a leader fail with `unreachable`.
  */
 function callWith(
   intercept: (program: Program, execute: Execute) => Promise<ProgramResult>,
@@ -77,8 +76,7 @@ test('serializable reads need no leader', async () => {
     return execute(program)
   }, false)
   const read = range('a', '', { serializable: true })
-  // Do a linearizable read first. It waits until the earlier writes have reached the node's store, which guarantees
-  // that the serializable reads below see them.
+  // Serializable reads may be stale. Do a linearizable read first, to wait until the node has the earlier writes.
   await readRows(node.session, { ranges: [] })
   expect(keysOf(await keyValues.range(call, read.value))).toEqual(['a'])
   const { responses } = await keyValues.txn(call, txn([compare('absent')], [read]).value)

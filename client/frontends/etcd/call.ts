@@ -20,8 +20,8 @@ export interface EtcdCall {
    */
   readonly reserve?: ((bytes: number) => void) | undefined
   /**
-   * On PostgreSQL, a read can include writes that are newer than the reported revision. Set this option to fail the
-   * read if that may have happened.
+   * Fails a read unless its result is known to match the reported revision exactly. On PostgreSQL, a read can also see
+   * newer writes.
    */
   readonly needsExactState?: boolean
 }
@@ -55,11 +55,11 @@ type MethodHandler<Method> = Method extends {
   : never
 
 /**
- * Runs a program. If the `reads` option is set, the result includes the values that the program read. Rejects with a
- * `DecreeError` or an `EtcdError`.
+ * Runs a program. With `reads`, the result includes the values that the program read. Rejects with a `DecreeError` or
+ * an `EtcdError`.
  *
- * With `managesLeases`, the program may write and scan lease keys even if the access token does not cover them. Never
- * set that option for a program that writes a client-supplied key.
+ * `managesLeases` lets the program write and scan lease keys regardless of the access token. Never set it for a program
+ * that writes a client-supplied key, or the client could tamper with leases.
  */
 export async function run(
   call: EtcdCall,
@@ -71,8 +71,8 @@ export async function run(
   const program = { ...encodeProgram(text, parameters, !reads), managesLeases: managesLeases || undefined }
   const isWrite = mayWrite(text)
   const answer = await withSession(call, ({ session }) => session.execute(program, isWrite, { timeoutMs, signal }))
-  // While the program ran, unsent responses may have used up the connection's memory budget. Reserve zero bytes to
-  // check the budget again. Skip the check after a write, because it is too late to reject the request.
+  // Other responses may have used up the connection's memory budget while the program ran. In that case, even an empty
+  // reservation throws and rejects this read. A write has already happened, so it is too late to reject it.
   if (!isWrite) call.reserve?.(0)
   if (call.needsExactState && !stateOf(answer).isExact) throw compacted()
   if (answer.$case === 'committed') noteRevision(call.sessions, answer.value.revision)
@@ -90,12 +90,12 @@ export function withSession<T>(
   })
 }
 
-/** A program that does nothing. It contains a `delete`, so it counts as a write, and running it opens a session. */
+/** A write that changes nothing. Running it forces the client to open a session. */
 const NEEDS_SESSION = { text: 'if false { delete "k"; }', parameters: [] }
 
 /**
- * Advances an empty cluster from revision 0 to revision 1 by opening a session, which counts as a write. etcd clients
- * must never see revision 0, because etcd starts at 1 and uses 0 to mean the current revision.
+ * etcd clients must never see revision 0, because etcd starts at 1 and uses 0 to mean "current". If the cluster is
+ * still at 0, this function opens a session, which advances the revision.
  */
 async function leaveRevisionZero(
   { sessions, timeoutMs, signal }: Omit<EtcdCall, 'token'>,

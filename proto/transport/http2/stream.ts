@@ -77,8 +77,8 @@ const CREDIT_BYTES = STREAM_WINDOW_BYTES / 8
 export class Stream {
   readonly id: number
   /**
-   * Whether the peer may know that this stream exists, which is the case once any frame has been sent on it. If false,
-   * the call definitely had no effect.
+   * True once either end has sent a frame on this stream. Until then the peer cannot know about the call, so the call
+   * has had no effect.
    */
   isKnown: boolean
   /** The number of bytes of data received, including incomplete messages. */

@@ -16,14 +16,14 @@ export interface Answer {
   /** The transaction's revision, which is used to order transactions. Null if the system has no revisions. */
   readonly revision: number | null
   /**
-   * The numeric id of the value that the operation read from its first key (see `Keys`). Undefined if the operation did
-   * not read that key. `second` is the equivalent for the second key.
+   * Every benchmark value has a number embedded in it (see `Keys`). This is the number that the operation read from its
+   * first key, if any. `second` is the one from its second key.
    */
   readonly read?: number
   readonly second?: number
   /**
-   * True if an `update` wrote the value back unchanged. This happens when documents are stored as JSON strings, because
-   * the program cannot modify a field inside a string.
+   * True if an `update` wrote the document back unchanged. A transaction cannot edit a field of a document that is
+   * stored as a JSON string.
    */
   readonly isUnchanged?: boolean
 }
@@ -31,15 +31,15 @@ export interface Answer {
 /** An adapter for one system under test. It executes the operations of all callers in a load process. */
 export interface Driver {
   /**
-   * Whether each caller gets a separate set of keys. Callers cannot share keys if the system does not report the order
-   * of transactions, or if it makes callers retry after a conflict.
+   * Whether each caller gets its own keys. Set this if shared keys would cause conflicts and retries. Also set it if
+   * the system does not report the order of transactions, because results on shared keys could not be checked.
    */
   readonly ownKeys: boolean
   /** Writes the initial values of the keys from `from` (inclusive) to `to` (exclusive). */
   fill(from: number, to: number): Promise<void>
   /** Executes one operation. Throws `FailedCall` if the call fails. Any other error aborts the benchmark. */
   perform(operation: Operation): Promise<Answer>
-  /** Reads the keys from `from` (inclusive) to `to` (exclusive), and returns each value's numeric id (see `Keys`). */
+  /** Reads the keys from `from` (inclusive) to `to` (exclusive). Returns the number embedded in each value. */
   readBack(from: number, to: number): Promise<readonly number[]>
   /**
    * Starts `count` watches on all keys, and resolves once all are established. A failed watch terminates the process.
