@@ -53,8 +53,8 @@ async function main({ run, output, logs }: Job): Promise<number> {
     return problems.length === 0 ? 0 : 1
   } finally {
     for (const [store, starting] of clusters) {
-      // Ignore startup errors here, because `run` has already received them. A cluster that fails to start stops
-      // itself.
+      // If a cluster failed to start, there is nothing to do. It has stopped itself, and `start` has already thrown the
+      // error.
       const cluster = await starting.catch(() => null)
       await cluster?.stop()
       if (logs === undefined) continue

@@ -32,8 +32,8 @@ export function parseAt(at: unknown): number | undefined {
  * current state for an earlier state.
  */
 export function rejectAt(options: unknown, operation: string): void {
-  // Check only own properties. A method used as a `map` callback can receive the array as its options, and arrays
-  // inherit an `at` method.
+  // Ignore an inherited `at`. When a client method is passed to `array.map`, `options` can be the array itself, and
+  // every array inherits an `at` method.
   if (!Object.hasOwn(options ?? {}, 'at') || (options as ReadOptions).at === undefined) return
   throw invalid(
     `${operation} cannot read at a revision; only get, scan and count support the "at" option, and only outside transact`,

@@ -16,7 +16,9 @@ export interface Membership {
 
 /** Forwards requests to the leader. */
 export interface RequestForwarder {
-  /** If true, all requests are forwarded instead of redirected. Otherwise the client must ask for forwarding. */
+  /**
+   * Whether to forward every request to the leader. If false, clients are redirected unless they ask for forwarding.
+   */
   readonly passesOn: boolean
   /** Like `ApiHandler.submit`, but never redirects the client to the leader. */
   forward(request: Request, respond: Respond): void
@@ -44,8 +46,8 @@ export interface ApiHandler {
   /** Returns the node's monotonic time in ms. `Request.deadlineMs` uses the same clock. */
   nowMs(): number
   /**
-   * The addresses of the nodes to which clients should measure and report their round-trip times. Empty if no reports
-   * are needed.
+   * Clients should measure their round-trip times to these addresses, and report the results to this node. Empty if no
+   * reports are needed.
    */
   readonly measured?: readonly string[]
   /** The membership to report to clients; null or undefined if unknown. */

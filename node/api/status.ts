@@ -46,8 +46,8 @@ export interface DelayStatus {
   /** When the member became unreachable, in ms since 1970; null if it is not away. */
   readonly sinceMs: number | null
   /**
-   * The other members will keep tombstones for this member for at most this many more milliseconds. Null means no time
-   * limit: they keep the tombstones until this member returns, catches up or is upgraded.
+   * The time left until the others stop keeping tombstones for this member. Null if they will wait indefinitely for it
+   * to return, catch up or be upgraded.
    */
   readonly leftMs: number | null
 }
@@ -151,7 +151,10 @@ export interface NodeStatus {
   readonly leader: NodeId | null
   /** The counter component of the highest ballot that this node has promised. */
   readonly ballot: number
-  /** The highest slot whose decree has been merged into this node's data. Earlier decrees may still be missing. */
+  /**
+   * The highest slot whose decree has been merged into this node's data. A node can merge decrees out of order, so
+   * there may be gaps below this slot.
+   */
   readonly applied: number
   /** The slot up to which this node has merged every decree into its data and made it durable. */
   readonly complete: number
@@ -233,8 +236,9 @@ function withoutNulls<T extends object>(fields: T) {
 }
 
 /**
- * Returns the status as a non-admin caller may see it. Faults reveal keys and session names, so a fault is included
- * only if it concerns a key that the caller may read. `holder` is null if the caller's token has just been revoked.
+ * Returns the status as a non-admin caller may see it. Reports of faulty data reveal keys and session names, so we keep
+ * only those about keys that the caller may read. If the token has just been revoked, `holder` is null and we keep
+ * none.
  */
 export function visibleTo(holder: Holder | null, status: NodeStatus): NodeStatus {
   const faults = status.faults.filter(({ key }) => key !== undefined && holder?.guard?.mayRead(key) === true)

@@ -29,8 +29,8 @@ export function recordLeaderContact(step: Step, leader: NodeId): void {
 }
 
 /**
- * Restarts the election timer with a random timeout. Little jitter is needed, because the most up-to-date candidate is
- * favoured regardless of which candidate starts first.
+ * Restarts the election timer with a random timeout. A little jitter is enough. If several nodes time out together, the
+ * pre-vote breaks the tie in favour of the most up-to-date one.
  */
 export function resetElectionTimer(step: Step): void {
   const { state, options } = step

@@ -33,11 +33,12 @@ import { NEVER_EXECUTED, openUnrecorded, outcomeUnrecorded, tryAnswerWithoutRunn
 
 /**
  * Executes a request against the leader's latest state, including batches that are not chosen yet. The response is held
- * until consensus has confirmed the state that the request saw.
+ * until consensus has confirmed that state.
  *
- * Returns false if the request does not fit into the current batch and must run again in the next one. Throws
- * `Interrupted` or `NotParsed` if the request must be retried later. In all of these cases, the request has had no
- * effect.
+ * In three cases, the request has no effect and the caller must retry it:
+ * - Returns false if the request does not fit into the current batch.
+ * - Throws `Interrupted` if the request has read too much for one turn of the event loop.
+ * - Throws `NotParsed` if a stored program must be parsed first.
  */
 export function execute(term: Term, work: Work, nowMs: number, context: ExecutionContext): boolean {
   const { request, named } = work
@@ -112,8 +113,8 @@ function open(term: Term, { caller }: Request, respond: Respond, { options }: Ex
 }
 
 /**
- * Reports the outcome of another request. If that request was not executed, it is recorded as cancelled, so that a
- * delayed copy never runs.
+ * Answers a client that asks what happened to its earlier request `number`. If that request has not run, it may still
+ * be in transit. We record it as cancelled, so that it cannot run later.
  */
 function outcome(term: Term, request: Request, number: number, respond: Respond, context: ExecutionContext): boolean {
   if (tryAnswerFromRecord(term, request.session, number, respond, context)) return true
@@ -161,7 +162,7 @@ function withDeletionMarks(ran: Execution, layers: Layers, { batchBytesMax }: Ex
     if (entry === undefined) throw new Error(`the deferred owner ${JSON.stringify(owner)} does not exist`)
     writes.set(owner, markedForDeletion(entry))
     bytes += entryBytes(owner, entry.value)
-    // The transaction is already too large and `record` will reject it, so skip the remaining owners.
+    // Stop early: the transaction no longer fits into a decree, so it will be rejected anyway.
     if (bytes > batchBytesMax) break
   }
   return { result: ran.result, writes, bytes }
@@ -180,11 +181,11 @@ function read(
   const { backing } = work.request
   layers.beginRead()
   const { result } = runWork(term, work, call, guard, context)
-  // A read normally waits until all pending batches are chosen. Readers and writers then get their responses together,
-  // so their next requests also arrive together and can share messages and a slot.
+  // A read must wait until the writes that it saw are chosen. Normally we make it wait for all pending writes, which
+  // improves batching: clients that are answered together send their next requests together. On slow storage, we skip
+  // this extra wait.
   //
-  // If storage is slow, a read waits only for the batches whose writes it saw. This shortcut is safe only after the
-  // first decree of this term has been chosen (`established`). Before that, the read could miss a decree that an
+  // A new leader must not skip it until the term is `established`. The read could otherwise miss a decree that an
   // earlier leader proposed.
   const awaited = established && context.isStorageSlow() ? layers.seen : layers.unsettled
   const response = awaited === null ? asOf(layers.chosenRevision, result) : result
@@ -195,8 +196,8 @@ function read(
 }
 
 /**
- * Replaces the revision in a read's result. A read must not report the revision of a transaction that is not chosen
- * yet, because that transaction could be lost and its revision reused.
+ * Makes a read's result report `revision`, the latest chosen revision. Reporting a pending transaction's revision would
+ * be unsafe: that transaction could still be lost, and its revision reused.
  */
 function asOf(revision: number, result: Result): Result {
   return result.type === 'committed' && result.revision !== revision ? { ...result, revision } : result
@@ -214,11 +215,11 @@ function respondIfRejected(refusal: Failure | null, term: Term, respond: Respond
 /**
  * Rejects a write because storage is full.
  *
- * For a client session, the rejection is recorded. Otherwise a duplicate of the request could run later, once space is
- * available.
+ * A duplicate of the request could arrive after space has been freed. To keep it from running, we record the rejection
+ * in the client's session.
  *
- * For a single-request session, the rejection is not recorded. Such sessions are kept for ten minutes, so recording a
- * flood of rejections would use up the remaining space.
+ * We skip this for sessions that exist for just one request. Each of those would be stored for ten minutes, so a flood
+ * of rejections would use up the remaining space.
  */
 function rejectStorageFull(
   term: Term,
@@ -249,11 +250,11 @@ function runWork(
 }
 
 /**
- * Runs the current version of a stored program, with access to all keys. The caller's permission is checked before the
- * program is looked up, so unauthorized callers cannot discover which programs exist.
+ * Runs the current version of a stored program, with access to all keys. We check the caller's permission first, so
+ * that unauthorized callers cannot discover which programs exist.
  *
- * Failures such as `unknown_program` depend on stored state, which may change before a retry. They are therefore
- * recorded like normal results.
+ * Failures such as `unknown_program` are recorded like any other result. Otherwise a duplicate of the failed call could
+ * succeed after the program is deployed.
  */
 function runStored(
   term: Term,
@@ -290,8 +291,8 @@ function runStored(
 }
 
 /**
- * Runs a program, and supplies the time and random values that it needs. Ensures that the decree's timestamp is at
- * least as late as any time that `now()` returns to the program.
+ * Runs a program with its limits, clock and source of random values. `now()` reads the clock that later stamps the
+ * decree, so a program never sees a time after its decree's timestamp.
  */
 function runCall(
   { layers }: Term,
@@ -314,8 +315,8 @@ function runCall(
   if (caller?.isEtcd) {
     given.costMax = options.etcdCostMax
     given.scanEntriesMax = limits.elementsMax
-    // Charge each write its actual encoding overhead. The interpreter's default estimate is lower, so a program that
-    // writes many keys could pass the interpreter's size check and still not fit into a decree.
+    // The interpreter underestimates the encoding overhead per write, and an etcd request can write many keys. Pass the
+    // real overhead, or the request could pass the size check and still not fit into a decree.
     given.writeLimit = { keysMax: options.etcdWritesMax, entryBytes: ENTRY_FIELDS_BYTES }
   }
   if (program.canWrite && layers.owned !== undefined && mayDeferDeletes(context.memberBelow))
@@ -342,8 +343,8 @@ function record(
   const answerBytes = responseBytes(ran.result)
   if (building.count > 0 && building.answersBytes + answerBytes > options.answersBytesMax) return false
   const held = recordedTotals(term.layers, request.session)
-  // Reject the request if its session holds too many results. The oldest unacknowledged request is exempt, because the
-  // client cannot acknowledge any later result until that request completes.
+  // Reject the request if its session holds too many results. Always admit the oldest unacknowledged request, though.
+  // The client acknowledges results in order, so without this one it could never free the others.
   if (number > request.acked && held.count >= unackedResultsMax(request, options)) {
     term.reads.add(respond, SESSION_FULL, term.layers.unsettled)
     return true
@@ -380,8 +381,8 @@ function record(
 /**
  * Returns the maximum number of unacknowledged results that a session may hold.
  *
- * A client may have to query the outcome of an earlier request before it can acknowledge any results. Such queries must
- * work even when the session is full, so their limit is twice as high.
+ * A client that has lost a response must ask for that request's outcome before it can acknowledge later results. This
+ * must work even in a full session, so `outcome` requests get twice the limit.
  */
 function unackedResultsMax({ kind }: Request, { sessionResultsMax }: ExecutorOptions): number {
   return kind.type === 'outcome' ? 2 * sessionResultsMax : sessionResultsMax
@@ -416,13 +417,13 @@ function tooLarge(bytesMax: number): Execution['result'] {
   return failed('limit_exceeded', `the transaction does not fit into a decree (${bytesMax} bytes)`)
 }
 
-/** The number of written keys that are added to the batch between two calls to `keepAlive`. */
+/** Adding a huge transaction to the batch takes a while. The node signals that it is alive once per this many keys. */
 const KEEP_ALIVE_KEYS = 4_096
 
 /** Retry delay when storage is full. It equals the interval at which free space is measured. */
 const STORAGE_FULL_RETRY_MS = 1_000
 
-/** A result of up to this many bytes is recorded in full, even if the session has exceeded its size limit. */
+/** Large results are trimmed to fit their session's size limit. Results up to this size are exempt. */
 const GUARANTEED_RESULT_BYTES = 256
 
 const SESSION_FULL = failed(
@@ -431,17 +432,16 @@ const SESSION_FULL = failed(
 )
 
 /**
- * The number of bytes of each result that `increasesStoredSize` ignores. Even a delete adds a little data, because its
- * result is recorded. Without this exemption, deletes could be rejected when storage is full.
+ * Deletes must still work when storage is full, but even a delete stores a small result in its session. So the first
+ * bytes of a result do not count as growth.
  */
 const EXEMPT_RESULT_BYTES = 256
 
 /**
- * Whether a transaction increases the total stored size. Both its writes and its recorded result (`resultBytes`) count,
- * but tombstones and same-size overwrites do not.
+ * Whether a transaction needs more space than it frees. Its recorded result counts, but tombstones do not.
  *
- * If the caller is not allowed to read a key, the key's old value is treated as absent. This keeps the response from
- * leaking the size of that value.
+ * When storage is full, a caller could learn the size of a hidden value by testing which overwrites succeed. So a value
+ * that the caller may not read counts as freeing no space.
  */
 function increasesStoredSize(
   writes: ReadonlyMap<string, Written>,

@@ -7,12 +7,14 @@ export interface NamedCall {
   readonly name: string
   readonly module: string
   /**
-   * Whether the client has declared the call read-only. If not, the cluster records the call's result, so that a retry
-   * does not run the program again. The cluster cannot infer this flag from the program's code, because a new version
-   * may be deployed between a request and its retry.
+   * Whether the client has declared the call read-only. All other calls have their results recorded, so that a retry
+   * does not run the program twice.
+   *
+   * We cannot decide this from the program's code. A program might write on the first attempt, and be replaced by a
+   * read-only version before the retry.
    */
   readonly isReadOnly: boolean
-  /** True if the client explicitly declared the call's access mode (read-only or write). */
+  /** Whether the client said if the call is read-only or may write. Old clients say neither. */
   readonly isDeclared: boolean
 }
 

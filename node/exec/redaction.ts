@@ -15,9 +15,10 @@ export interface RedactionContext {
 }
 
 /**
- * Redacts the results of stored programs for callers without administrator rights, because error messages and notes can
- * quote keys, values and source code. Redact a result before recording it, because retries and `outcome` requests
- * return the recorded result.
+ * Hides the error messages and warnings of stored programs from non-admin callers. These texts can quote keys, values
+ * and source code.
+ *
+ * Redact a result before recording it in the session. Otherwise the caller could get the original by retrying.
  */
 export class Redactor {
   #second = 0
@@ -47,7 +48,7 @@ export class Redactor {
 }
 
 /**
- * This limit stops a caller from flooding the log. After this many failures have been logged in one second, duplicates
- * are skipped for the rest of that second. A duplicate has the same program, line and error code as a logged failure.
+ * A caller could flood the log by repeating a failing call. So after this many log entries in one second, we skip
+ * repeats (same program, line and error code) for the rest of that second.
  */
 const LOGGED_PER_SECOND = 20

@@ -102,8 +102,9 @@ export class PostgresEngine implements ApiHandler, AdminHandler, Gatekeeper {
   static async open(options: EngineOptions): Promise<PostgresEngine> {
     const connector = await Connector.at(options)
     const connection = await connector.open()
-    // Sample the database's running transactions twice before serving clients. A client may want to start a watch after
-    // its very first write, and `Horizons.knownAt` then needs two samples that predate that write.
+    // A client may start a watch at the revision of its very first write. We must then know which other transactions
+    // that write could see. `Horizons.knownAt` works this out from two earlier samples of the running transactions, so
+    // take two before serving any client.
     for (let count = 0; count < 2; count += 1) await sampleHorizon(connection, connector.horizons)
     return new PostgresEngine(options, connector, connection, await readTokens(connection))
   }
@@ -208,7 +209,9 @@ export class PostgresEngine implements ApiHandler, AdminHandler, Gatekeeper {
     return token !== undefined && isValid(token, Date.now) ? token : null
   }
 
-  /** Never null, because the database takes the place of the leader. */
+  /**
+   * Null would mean that the node is cut off from its leader. This engine needs no leader, so it returns a placeholder.
+   */
   get leader(): object {
     return this.#connector
   }
@@ -277,13 +280,11 @@ export class PostgresEngine implements ApiHandler, AdminHandler, Gatekeeper {
   }
 
   /**
-   * Wraps the response callback for an empty program. Clients run such a program to get the starting revision for a
-   * watch, and the watch must see all writes submitted after the program.
+   * Keeps a new watch from missing a write that the client sends right after starting the watch.
    *
-   * Writes use another connection, so a later write can overtake the empty program. The program would then report a
-   * revision that includes the write, and the watch would skip the write. To prevent this, the wrapper checks whether a
-   * write batch has started since the program was submitted. If so, it reports the revision that was known at
-   * submission.
+   * A client gets the watch's starting revision by running a program with an empty text. Writes use another database
+   * connection, so a later write can overtake that program. The watch would then start after the write and never report
+   * it. So if any write has begun in the meantime, we respond with the revision from when the program was submitted.
    */
   #withSubmissionRevision(respond: Respond): Respond {
     const begun = this.#writes.begun()

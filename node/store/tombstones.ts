@@ -11,9 +11,10 @@ const SWEPT_MIN = 10_000
 const EXAMINED_MAX = 100_000
 
 /**
- * Manages one table's on-disk tombstones. A checkpoint writes only the tombstones that are still needed. Normally, all
- * members merge a deletion within moments, so few tombstones reach the disk. While a member is unavailable, however,
- * every deleted key adds one.
+ * Manages one table's on-disk tombstones.
+ *
+ * A tombstone is needed until all members have merged the deletion. That normally happens before the next checkpoint,
+ * so few tombstones ever reach the disk. They pile up while a member is unavailable.
  */
 export class Tombstones {
   readonly #tables: Pick<Tables, 'get' | 'scan' | 'count'>
@@ -26,8 +27,8 @@ export class Tombstones {
   /** The highest slot among the tombstones that this process has written. */
   #writtenSlotMax = 0
   /**
-   * Where the next checkpoint resumes the sweep, or null if no sweep is in progress. `after` is the last key examined.
-   * `newest` is the highest slot among the tombstones kept so far.
+   * The progress of an unfinished `sweep`, or null if there is none. `after` is the last key examined. `newest` is the
+   * highest slot of any tombstone that the sweep has left in place.
    */
   #sweepProgress: { after: Uint8Array; newest: number } | null = null
 
@@ -65,19 +66,19 @@ export class Tombstones {
   }
 
   /**
-   * Whether to run a checkpoint just to delete obsolete tombstones, meaning those from slots up to `floor`. True if a
-   * sweep is unfinished, or if there are many tombstones and all of them are obsolete.
+   * Whether deleting old tombstones justifies an extra checkpoint. Tombstones from slots up to `floor` are no longer
+   * needed.
    */
   isWorthSweeping(floor: number): boolean {
     return this.#sweepProgress !== null || (floor >= this.#newest && this.size >= SWEPT_MIN)
   }
 
   /**
-   * Deletes the tombstones from slots up to `floor`. Skips a key if `isChanging` reports that the current checkpoint
-   * already writes that key.
+   * Yields the changes that delete the tombstones of slots up to `floor`. Skips keys that this checkpoint already
+   * writes (`isChanging`).
    *
-   * A sweep has to read all tombstones, so the work may be spread over several checkpoints. A new sweep begins only
-   * when all tombstones can be deleted, or when their number has at least doubled since the last sweep.
+   * A sweep is expensive: it reads every tombstone, and may span several checkpoints. So we start one only when all
+   * tombstones can go, or when their number has at least doubled since the last sweep.
    */
   *sweep(floor: number, isChanging: (key: string) => boolean): Iterable<RowChange | undefined> {
     if (this.size === 0) this.#sweepProgress = null

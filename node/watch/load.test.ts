@@ -88,7 +88,8 @@ describe('a lagging client', () => {
   })
 
   /**
-   * Waits until the lagging client is due to receive a merged batch. Then delivers only the first part of that batch.
+   * Leaves the client partway through a merged batch. The node sends such a batch to a client that has lagged for too
+   * long, instead of sending each transaction separately.
    */
   function beginMerged(node: TestNode, client: TestClient): void {
     node.wait(LAG.lagTicks)

@@ -52,8 +52,8 @@ test('operations through the etcd API are strictly serializable while nodes are 
     for (let life = 0; !isOver; life += 1) {
       const etcd = clientOf([own.pick(addresses)])
       const draw = stepsOf(etcd, own, `${index}/${life}`)
-      // Run operations until one has an unknown outcome. That operation may still be pending, so the history checker
-      // requires a new process name for later operations.
+      // The history checker allows each process only one pending operation. An operation with an unknown outcome stays
+      // pending forever, so we then continue under a new process name.
       while (!isOver && (await perform(`${index}/${life}`, await draw())));
       etcd.close()
     }

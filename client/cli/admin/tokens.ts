@@ -42,7 +42,7 @@ export function addTokenCommands(define: Define, streams: Streams): void {
   define('list', 'shows the tokens, without their secrets', (given) =>
     report(given, async () => {
       const tokens = await listTokens(clusterOf(given), explicitTimeoutOf(given))
-      // Suppress the default `status` field, which is not part of the token list's JSON output.
+      // `report` adds `"status": "done"` to JSON output by default. Omit it from the token list.
       return { text: tokenTable(tokens), fields: { status: undefined, tokens } }
     }),
   )

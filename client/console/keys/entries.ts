@@ -25,9 +25,8 @@ export interface WholeEntry {
 type Lifetime = Pick<WholeEntry, 'expiresMs' | 'owner'>
 
 /**
- * The program that reads an entry. The metadata comes back in the returned map. The value comes back separately: `get
- * $key` adds it to the response's `reads` field. The value is kept out of the map because one more level of nesting
- * could exceed the depth limit.
+ * The program that reads an entry. It returns only the metadata, because wrapping a deeply nested value in a map could
+ * exceed the nesting limit. The bare `get` puts the value in the response's `reads` field instead.
  */
 const READ = `
 if !exists $key { return null; }
@@ -76,8 +75,7 @@ export type Outcome = { readonly revision: string } | { readonly theirs: WholeEn
 
 /**
  * Writes a value, given as JSON text, if the key is still at `revision`. If `revision` is null, the key must not exist.
- * `current` holds the key's existing expiry time and owner, so that this function can tell whether only the value is
- * changing.
+ * `current` is the key's expiry time and owner before the write.
  */
 export async function writeEntry(
   key: string,
@@ -86,9 +84,8 @@ export async function writeEntry(
   { expiresMs, owner }: Lifetime = { expiresMs: null, owner: null },
   current: Lifetime | null = null,
 ): Promise<Outcome> {
-  // If only the value changes, use a program that preserves the key's owner (`ttl keep`). A PUT cannot always do that:
-  // it must name the owner, which may be hidden from this access token. If the PUT omitted the owner, the key would
-  // lose its owner and become permanent.
+  // Editing a value must not detach the key from its owner. A PUT keeps the owner only by naming it, but our access
+  // token may not be allowed to see that name. So use a program instead: `put … ttl keep` leaves the owner unchanged.
   if (revision !== null && expiresMs === null && current?.expiresMs === null && current.owner === owner) {
     const answer = await run(REPLACE, key, revision, json)
     if (answer?.get('value') === 'true') return { revision: answer.get('revision') ?? '' }
@@ -114,7 +111,8 @@ export async function writeEntry(
 
 async function outcomeOfConflict(key: string, json: string): Promise<Outcome> {
   const now = await readEntry(key)
-  // If the key already has the value being written, assume that an earlier attempt succeeded and its response was lost.
+  // We may be conflicting with our own earlier attempt, whose response was lost. So if the key already has our value,
+  // report success.
   return now !== null && isSameValue(now.json, json) ? now : { theirs: now }
 }
 
@@ -129,8 +127,8 @@ return true;
 `
 
 /**
- * Runs a program that writes one key. Returns the fields of the JSON response, or null if the servers are too old to
- * support key ownership.
+ * Runs one of the two programs above, and returns the fields of the JSON response. Both programs rely on key ownership.
+ * Returns null if the servers are too old to support it.
  */
 async function run(
   program: string,

@@ -97,16 +97,17 @@ export class LmdbTables implements Tables {
   }
 
   /**
-   * Scans a range of rows. The caller skips rows that have been deleted in memory, but lmdb's `getRange` would still
-   * copy their values. This is expensive for large values. So once the scan meets a large row, it iterates over the
-   * remaining keys and fetches each value only on demand.
+   * Scans a range of rows. lmdb's `getRange` copies every value, even if the caller then skips the row (e.g. because
+   * its deletion has not reached the disk yet). That is wasteful for large values. So after the first large row, we
+   * scan only the keys and fetch values on demand.
    */
   *#scan(table: Table, range: Range): Iterable<Row> {
     const rows = this.#tables[table]
     let large: Uint8Array | undefined
     for (const { key, value } of rows.getRange(range)) {
-      // Copy small values into Node's buffer pool. V8 stores a small typed array on its heap, and must move the array
-      // off the heap when checksum verification creates a view of it. Copying is faster than that move.
+      // Copying a small value is faster than using it directly. V8 keeps small typed arrays on its heap, and verifying
+      // the checksum would force a slow move off the heap. `Buffer.from` copies into a pool that is already off the
+      // heap.
       yield new ChecksummedRow(this.place, table, key, () =>
         value.length <= ON_HEAP_BYTES_MAX ? Buffer.from(value) : value,
       )
@@ -176,8 +177,8 @@ export class LmdbTables implements Tables {
   }
 
   /**
-   * Appends rows in one transaction. Each row must sort after all existing rows of its table. The tombstone tables are
-   * an exception, because a format conversion produces their rows out of order.
+   * Writes rows in one transaction. lmdb's append mode requires them to be in key order. A format conversion produces
+   * tombstones out of order, so those use ordinary inserts.
    */
   #append(rows: readonly StoredRow[]): void {
     this.#root.transactionSync(() => {
@@ -207,9 +208,15 @@ export interface StoredRow extends Row {
 export type Convert = (table: Table, rows: readonly Row[]) => readonly StoredRow[]
 
 const ON_HEAP_BYTES_MAX = 64
-/** For values of at least this size, copying the value during a scan costs more than a separate lookup by key. */
+/**
+ * After a value of this size, a scan switches to fetching values on demand. An extra lookup costs less than needlessly
+ * copying such a value.
+ */
 const LARGE_ROW_BYTES = 4 * 1024
-/** Placeholder for a row that vanished during a scan. It fails checksum verification. */
+/**
+ * Used when a scan lists a key but the lookup of its value finds nothing. This empty row has no valid checksum, so it
+ * is reported as corrupt.
+ */
 const NO_ROW = new Uint8Array()
 
 const UNORDERED: ReadonlySet<Table> = new Set(['deletedEntries', 'deletedSessions'])

@@ -13,8 +13,7 @@ const STORE = new Uint8Array(16).fill(7)
 const START: LogPosition = { segment: 1, offset: HEAD_BYTES, sequence: 0 }
 const SEGMENT_BYTES = HEAD_BYTES + 300
 /**
- * The byte offsets to damage. A full test run uses every offset. A short run skips most offsets in the header page's
- * padding.
+ * The byte offsets to damage. Only `npm run test:all` tries them all. Shorter runs skip most of the header's padding.
  */
 const OFFSETS = Array.from({ length: SEGMENT_BYTES }, (_, at) => at).filter(
   (at) => at < 100 || at >= HEAD_BYTES - 10 || at % rounds(1, 64) === 0,
@@ -193,8 +192,8 @@ describe('a segmented log', () => {
     for (let n = 0; n < 4; n++) await append(before, `old ${n}`)
     const files = new MemoryFiles()
     await begin(files)
-    // Simulate a reused segment file by writing a new segment's header and frames over an old segment. The leftover
-    // frames still have plausible sequence numbers and offsets.
+    // Simulate a reused file by writing a new segment over an old one. Recovery must ignore the leftover frames, even
+    // though their sequence numbers and offsets look valid.
     const reused = old.read(1).slice()
     const log = await resume(files)
     for (let n = 0; n < 12; n++) await append(log, 'x'.repeat(40))

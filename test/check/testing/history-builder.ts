@@ -18,7 +18,7 @@ export class HistoryBuilder {
   readonly events: (Event | EndEvent)[] = []
   readonly #open = new Map<number, OperationSpec>()
 
-  /** Adds an operation's `invoke` event. The response in `told` is saved until `ok` completes the operation. */
+  /** Starts an operation by adding its `invoke` event. Its results enter the history only when `ok` is called. */
   begin(process: number, told: OperationSpec): this {
     const { ops, program, parameters, workload } = told
     this.#open.set(process, told)
@@ -71,7 +71,7 @@ export class HistoryBuilder {
   }
 }
 
-/** An operation on lists or registers, including the values that it reads. */
+/** Describes an operation on lists or registers. Each read in `ops` includes the value that it returns. */
 export function does(...ops: readonly MicroOperation[]): OperationSpec {
   return { ops }
 }
