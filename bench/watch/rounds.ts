@@ -75,7 +75,9 @@ interface WatchSeries {
   readonly runs: readonly WatchRun[]
 }
 
-/** Each round measures one watcher at a low write rate, and all watchers at the maximum write rate. */
+/**
+ * Each round runs two loads on every system: one watcher with few writes, and all watchers with writes at full speed.
+ */
 async function runWatchRounds(
   sides: readonly WatchContestant[],
   { callers, rounds, watchers, watchConnections, ...times }: Options,

@@ -85,16 +85,18 @@ export async function getMany(
 }
 
 /**
- * Named queues that serialize tasks which would conflict if they ran in parallel. A task can block its queue for at
- * most `turnMsMax`. This prevents a deadlock when the task is itself waiting for another queued task.
+ * Named queues that run conflicting tasks one at a time.
+ *
+ * A task might wait for another task that is queued behind it, which would deadlock. So the queue moves on after
+ * `turnMsMax`, even if the task has not finished.
  */
 export class ConflictQueues {
   /** Maps each queue name to a promise that resolves when the last task in the queue has had its turn. */
   readonly #tails = new Map<string, Promise<void>>()
 
   /**
-   * Joins the named queue. The returned `come` promise resolves when it is the caller's turn, and calling `end` lets
-   * the next waiter proceed. `end` is idempotent and may be called before the caller's turn has begun.
+   * Joins the named queue. Await `come` for your turn, and call `end` when you are done. Calling `end` early gives up
+   * your turn, and calling it twice is harmless.
    */
   take(name: string) {
     const come = this.#tails.get(name) ?? Promise.resolve()

@@ -40,7 +40,7 @@ export function programName(text: string): string | undefined {
   const exported = tokens.filter(
     (_, at) => tokens[at - 1] === 'program' && tokens[at - 2] === 'export' && /^[;}]$/.test(tokens[at - 3] ?? ''),
   )
-  // Use `calledName` to check that the module name and program name are valid. The text has not been parsed, so either
-  // token could be a literal.
+  // We have only tokenized the text, so these tokens may not be names at all (e.g. `module 42`). `calledName` validates
+  // them.
   return exported.length === 1 ? calledName(`call ${tokens[1]}.${exported[0]}`) : undefined
 }

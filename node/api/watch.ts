@@ -48,8 +48,8 @@ export class WatchCalls {
     let guard = this.#holderOf(call)?.guard
     const stream = watches.accept({
       write: (shared, written) => {
-        // When a token expires or is revoked, a periodic check closes the call. Until that check runs, keep filtering
-        // responses with the token's last known permissions.
+        // The lookup fails once the token has expired or been revoked. A periodic check will soon close the call. Until
+        // then, keep filtering with the last known permissions.
         guard = this.#holderOf(call)?.guard ?? guard
         const response = guard === undefined ? shared : withoutHiddenOwners(shared, guard)
         const { cluster } = watches
@@ -73,8 +73,8 @@ export class WatchCalls {
       if (this.#streams.delete(stream)) watches.end(stream)
     }
     /**
-     * The requests still being processed. There is rarely more than one, because the call stops reading until this
-     * queue is empty.
+     * The requests still being processed. There is rarely more than one, because we pause the client's stream until
+     * this queue is empty.
      */
     const requests: RequestSteps[] = []
     let hasSentAll = false
@@ -171,8 +171,8 @@ function* processRequest(
     yield
   }
   for (const { id, prefix, after: known = null, cluster = watches.cluster, exact, previous } of begins) {
-    // A lost cluster may have been replaced by a new one at the same address. A revision from the old cluster is
-    // meaningless in the new one, so such a watch starts from 0.
+    // The client's revision may come from another cluster, e.g. one that used to run at this address. It means nothing
+    // here, so start from revision 0 in that case.
     const after = known !== null && cluster !== watches.cluster ? 0 : known
     const problem = stream.has(id) ? `The call already has a watch ${id}.` : validatePrefix(prefix)
     if (problem !== null) return problem

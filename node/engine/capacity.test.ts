@@ -7,7 +7,7 @@ const GiB = 2 ** 30
 const SECOND = 100
 
 let usage: Usage
-/** Overrides for the usage that is measured after a checkpoint. */
+/** Changes to `usage` that take effect at the next checkpoint. */
 let settled: Partial<Usage>
 let measures: boolean[]
 let logged: string[]
@@ -69,7 +69,7 @@ describe('the space available for data', () => {
     const full = { usedBytes: 100 * MiB, freeBytes: 40 * MiB }
     expect(measureOnce(full).ownShortage).toMatch(/ 40 MiB left, .*; delete data, or free up space there$/)
     expect(measureOnce({ ...full, usedBytes: 10 * MiB, reusableBytes: 90 * MiB }).warning).toBeNull()
-    // Not all free pages are available for new data, because some are reserved for commits.
+    // A quarter of the data file must stay free, so 20 MiB of free pages out of 100 is not enough.
     expect(measureOnce({ ...full, usedBytes: 80 * MiB, reusableBytes: 20 * MiB }).ownShortage).toContain('60 MiB left')
   })
 
@@ -144,7 +144,7 @@ describe('a node', () => {
     usage = { ...usage, usedBytes: 0.95 * GiB }
     advance(node, 2 * SECOND)
     expect(node.warning).toContain('nearly full')
-    // The data is deleted, but stays in the write-ahead log and the tables until a checkpoint.
+    // Simulate deleting data. The freed space shows up only after a checkpoint.
     settled = { usedBytes: MiB }
     advance(node, 8 * SECOND)
     expect(node.warning).toContain('nearly full')

@@ -12,8 +12,8 @@ const IDS = ['1', '2', '3'].map((digit) => digit.repeat(16))
 const REST_TICKS = 2
 
 /**
- * A cluster whose nodes each run a `Comparison` on a real store. `slots` is the number of slots that every node has
- * accepted and merged.
+ * A cluster whose nodes have real stores and compare their data with each other. Every node has accepted and merged
+ * `slots` slots.
  */
 class Cluster {
   readonly nodes: readonly Comparison[]
@@ -23,7 +23,7 @@ class Cluster {
   members: readonly string[]
   /** Nodes that answer neither requests nor pings. */
   readonly away = new Set<string>()
-  /** If true, the nodes do not report their accepted slot, as in older versions of Decree. */
+  /** Simulates older versions of Decree, whose ping responses omit the accepted slot. Repairs depend on that field. */
   areOld = false
   #nowMs = 0
 

@@ -34,7 +34,7 @@ export interface BatchResult {
   readonly answers: readonly HeldResponse[]
   /** Requests that did not fit into the batch. They had no effect. */
   readonly left: readonly Work[]
-  /** Calls that had no effect, because their stored programs must be parsed first. */
+  /** Calls to stored programs that have not been parsed yet. They had no effect, and must be retried after parsing. */
   readonly unparsed: ReadonlyMap<Work, NotParsed>
   readonly tokens: Tokens | null
   readonly hasWritten: boolean
@@ -45,8 +45,8 @@ export interface Task {
   /** The keys that the task is known to read. */
   readonly keys: readonly string[]
   /**
-   * Whether the task restores a backup. Such a task may write entries with any revision, and needs the progress records
-   * of earlier restores.
+   * Whether the task restores a backup. If so, it may write entries with any revision, and the batch first loads the
+   * sessions that record how far each restore has got.
    */
   readonly restores?: boolean
   /**
@@ -62,7 +62,10 @@ export interface Task {
 
 export interface BatchOptions extends Pick<ExecutionContext, 'stored' | 'logRedacted'> {
   readonly mayWrite: boolean
-  /** Whether the batch takes an exclusive lock. Batches with this flag run one at a time. */
+  /**
+   * Set on retries and under high contention. Batches with this flag take a common lock and run one at a time, so that
+   * they cannot conflict with each other.
+   */
   readonly inTurn: boolean
   /** All transactions up to this revision had finished before the batch began. */
   readonly ended: number
@@ -71,13 +74,14 @@ export interface BatchOptions extends Pick<ExecutionContext, 'stored' | 'logReda
   committing(): void
 }
 
-/** Thrown when a read-only batch finds expired keys, which must be deleted. */
+/** Thrown when a read-only batch finds expired keys. Its requests must run again in a batch that can delete them. */
 export class WriteRequired extends Error {}
 
 /**
- * Thrown when an entry's revision is ahead of the database server's revision counter. This happens if the entry was
- * copied from another server. On CockroachDB and YugabyteDB, it also happens if an earlier Decree release wrote the
- * entry. `Connector.raise` corrects the counter.
+ * Thrown when an entry's revision is ahead of the database's revision counter. A write would then move the entry's
+ * revision backwards, so `Connector.raise` must advance the counter first.
+ *
+ * Such an entry was copied from another server or, on CockroachDB and YugabyteDB, written by an earlier Decree release.
  */
 export class RevisionCounterBehind extends Error {
   readonly revision: number
@@ -96,8 +100,8 @@ const PAGE_GROWTH = 4
 /** How long one batch may spend executing programs. Any remaining requests are deferred to the next batch. */
 const RUN_MS_MAX = 30
 /**
- * The executor normally limits how many bytes its metadata lookups may read per event loop turn. A batch needs no such
- * limit, because its rows are already in memory.
+ * The executor normally yields to the event loop after reading `headsBytesMax` bytes of rows to check their metadata.
+ * Here the rows are already in memory, so the limit is unnecessary.
  */
 const EXECUTOR_OPTIONS = { ...DEFAULT_EXECUTOR_OPTIONS, headsBytesMax: Number.POSITIVE_INFINITY }
 
@@ -146,8 +150,8 @@ class Batch {
   readonly #commitsEarly: boolean
   readonly #view = new FetchedView()
   /**
-   * Collects the responses that the executor tries to send immediately. A batch returns all of its responses together,
-   * after it commits.
+   * The executor answers some requests immediately, e.g. those that have timed out. We hold these responses and return
+   * them with the others after the commit.
    */
   readonly #immediateResponses: HeldResponse[] = []
   readonly #unparsed = new Map<Work, NotParsed>()
@@ -209,8 +213,8 @@ class Batch {
       if (this.#options.mayWrite && highest > revision) throw new RevisionCounterBehind(highest)
       this.#deleteExpired(term, deleted)
       const unready: Work[] = []
-      // Each iteration runs in a new turn of the event loop, so it gets a new time budget. The first request always
-      // runs, so every batch completes at least one request.
+      // Waiting for a fetch yields to the event loop, so each pass over the requests gets a fresh time budget. The
+      // first request always runs, which guarantees progress.
       const budget = new TimeBudget(RUN_MS_MAX).renew()
       for (const work of waiting) {
         this.#ids.begin(work)
@@ -342,9 +346,11 @@ class Batch {
   }
 
   /**
-   * Deletes the newly fetched keys that have expired. The first transaction to find an expired key deletes it with an
-   * ordinary write, so all transactions agree on whether the key exists. The deletion cannot affect earlier requests in
-   * this batch, because the key had not been fetched when they ran.
+   * Deletes the newly fetched keys that have expired.
+   *
+   * If we merely hid them, two transactions with different timestamps could disagree on whether a key exists. So the
+   * first transaction to find an expired key deletes it with an ordinary write. This is safe in the middle of a batch,
+   * because no request has seen the key yet.
    */
   #deleteExpired({ layers }: Term, deleted: Set<string>): void {
     const expired = this.#view.expired.filter((key) => !deleted.has(key))
@@ -366,8 +372,8 @@ class Batch {
     const restoring = restore !== null && isRestoreInProgress(restore) ? restore.session : null
     if (restoring !== this.#restoring) sent.push(this.#connection.run(statements.restoring, [restoring]))
     const hasRestored = [...building.sessions.keys()].some((id) => isOfKind('restore', id))
-    // At the start and end of a restore, advance the revision counter and make watches reload all entries. Restored
-    // entries have old revisions, so watches would otherwise miss them.
+    // Restored entries keep their revisions from the backup, so watches would not see them as new. At the start and end
+    // of a restore, make watches reload all entries, and move the revision counter past the restored revisions.
     if (hasRestored && (restoring === null || this.#restoring === null)) {
       sent.push(this.#connection.run(statements.continueAbove, [building.revision]))
     }

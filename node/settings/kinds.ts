@@ -44,8 +44,7 @@ export const ADDRESS_WITH_PORT: Kind<string> = {
   range: 'one address with its port, such as 127.0.0.1:9464',
   read: (texts) => {
     const address = ADDRESS.read(texts)
-    // Reject an address without a port. `ADDRESS.read` adds the default port if none was given, in which case `address`
-    // differs from the input.
+    // If the port was missing, `ADDRESS.read` has appended the default one. Detect that by comparing with the input.
     return address === texts.join(' ').trim() ? address : undefined
   },
 }

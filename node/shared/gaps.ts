@@ -105,7 +105,7 @@ export function* scanLive<T>(
   open: (range: ScanRange) => Iterable<Keyed<T | undefined>>,
 ): IterableIterator<Keyed<T>> {
   const skip = (key: string): string => (isReverse ? gaps.skipBack(key) : gaps.skip(key))
-  // Invariant: no live key lies between the key `empty` and the current scan position.
+  // Where the current run of deleted keys began. No live key lies between here and the scan position.
   let empty = isReverse ? endOfScan(prefix, end) : maxKey(prefix, first)
   const add = (key: string, dead: number): void => {
     if (dead === 0) return

@@ -23,34 +23,38 @@ export class CatchUp {
   #after: number | null
   /** The key at which the row scan resumes, or null if no scan is in progress. */
   #from: string | null
-  /** The last slot that the batch covers in full. The batch also covers the next slot's changes up to `#revision`. */
+  /**
+   * The last slot that the batch covers in full. A slot can hold many transactions, so `#revision` may already be
+   * partway through the next slot.
+   */
   slot: number
   #revision: number
   /**
-   * The read position within the next decree. `#block` is the index of the current block. `#index` is the position
-   * among that block's changes to the watched keys.
+   * Where to resume if a chunk ended in the middle of a decree. A decree's changes are split into blocks. `#index` is
+   * the position within the current block, counting only the watched keys.
    */
   #block = 0
   #index = 0
   /**
-   * The newest slot whose changes may appear in the rows read so far. The batch must not end at an earlier slot, or the
-   * client would see an inconsistent state.
+   * The newest slot that may have affected the rows sent so far. The batch must continue at least to this slot.
+   * Otherwise the client could get only some of a transaction's writes.
    */
   #visibleSlot = 0
   /**
-   * For each key whose current value was sent from the store, the slot that was newest at the time. The sent value
-   * reflects all changes to the key up to that slot, so those changes can be skipped.
+   * Lets us skip changes that the client no longer needs. For example, once we have sent a key's value as of slot 9, we
+   * can skip its changes in slots up to 9.
    */
   readonly #slotBySentKey = new Map<string, number>()
   #isReset = false
   #hasBegun: boolean
-  /** Whether the client must discard the parts of the batch that it has received. */
+  /** Set when the batch starts over. The next chunk then instructs the client to discard the earlier chunks. */
   #isRestart: boolean
 
   /**
-   * `known` is the client's position, or null if the client needs all entries. The client has every change up to
-   * `known.slot`, plus the next slot's changes up to `known.revision`. Set `isAgain` if this batch replaces one that
-   * the client has partly received.
+   * `known` says how far the client has got: the last slot that it has in full, and its latest revision, which may lie
+   * within the next slot. Pass null if the client needs all entries.
+   *
+   * Set `isAgain` if the client holds part of an abandoned batch and must discard it.
    */
   constructor(
     prefix: string,
@@ -72,11 +76,10 @@ export class CatchUp {
   /** Returns the next chunk, of about `bytesMax` bytes. `more` is false in the last chunk. */
   read(bytesMax: number): Progress<Batch> {
     const { recent, rows } = this.#source
-    // If the next decrees are no longer in memory, find their changes by scanning the store. Let any running scan
-    // finish first. A new scan looks only for changes after `slot`, so it would miss older changes that have not been
-    // sent yet.
+    // If the decrees that we need are no longer in memory, scan the store for their changes. Never interrupt a running
+    // scan for this. The new scan looks only for newer changes, so the rest of the old scan's changes would be lost.
     if (this.#from === null && this.slot < recent.from) this.#beginScan(this.#revision)
-    // If tombstones newer than `#after` may have been dropped, the scan could miss deletes. Send all entries instead.
+    // A scan finds deletions by their tombstones. If some that we need may be gone, start over and send all entries.
     if (this.#from !== null && this.#after !== null && this.#after < rows.collectedRevision) this.#beginFullScan()
     const changes = this.#from === null ? this.#readDecrees(bytesMax) : this.#scan(this.#from, bytesMax)
     const isWithinDecree = this.#index > 0 || this.#block > 0
@@ -92,12 +95,11 @@ export class CatchUp {
   }
 
   /**
-   * Whether ending the batch now could expose a half-finished deletion. Deleting a key, such as a lease, also deletes
-   * the keys that it owns, and this can take several decrees. A batch that contains all entries must not end between
-   * those decrees, because clients use such a batch as a consistent snapshot, for example in an export.
+   * Whether ending the batch now could expose a half-finished deletion.
    *
-   * Only the store's current state shows whether a deletion is in progress. If the batch has not reached that state
-   * yet, this method returns true to be safe.
+   * Deleting a lease or another owner also deletes its keys, which can take several decrees. Clients treat a batch of
+   * all entries as a consistent snapshot (e.g. for an export), so it must not end between those decrees. We can check
+   * only the store's current state, so we assume the worst for earlier slots.
    */
   #mayShowHalfDeleted(): boolean {
     const { rows, shown } = this.#source
@@ -143,9 +145,8 @@ export class CatchUp {
   }
 
   /**
-   * Returns the next chunk of changes from the decrees after `slot`. This covers both changes that the client missed
-   * and changes made during the row scan. If the client is far behind, values are read from the store, because older
-   * decrees retain only their keys.
+   * Returns the next chunk of changes from the in-memory decrees after `slot`. For older decrees, we remember only
+   * which keys changed, so the values come from the store.
    */
   #readDecrees(bytesMax: number): readonly Uint8Array[] {
     const { recent, options } = this.#source
@@ -163,8 +164,8 @@ export class CatchUp {
         const block = decree.blocks[this.#block] as ChangeBlock
         const matching = block.matching(this.#prefix, work)
         for (; this.#index < matching.length; this.#index += 1) {
-          // `block.matching` alone may use up the chunk's work limit. Process at least one change anyway, so that every
-          // chunk makes progress.
+          // Always process at least one change. Searching the block may have used up the whole work limit, and we would
+          // otherwise never make progress.
           if (hasStepped && isFull()) return changes
           hasStepped = true
           const change = this.#changeAt(decree, block, matching[this.#index] ?? 0, work)
@@ -194,13 +195,14 @@ export class CatchUp {
     const [key = '', revision = 0] = [block.keys[index], block.revisions[index]]
     work.rows += KEY_COST_ROWS
     if (!decree.isAfter(this.#revision, revision) || (this.#slotBySentKey.get(key) ?? 0) > this.slot) return null
-    // Send a recent change as is. For an older change, send the key's latest state instead, so that a frequently
-    // changed key is sent only once.
+    // If the client has nearly caught up, send the change itself. Otherwise send the key's latest state, so that a
+    // frequently changed key is sent only once.
     if (decree.hasValues && recent.slot - this.slot <= options.nearSlots) return block.change(index)
     work.rows += 1
     const latest = this.#readLatest(key)
-    // The key was deleted and its tombstone has been dropped, so the store cannot tell us the revision of the deletion.
-    // Fall back to sending every change to this key. The last one is the deletion, with the correct revision.
+    // The key has since been deleted and its tombstone is gone, so we don't know the revision of the deletion. Send
+    // this change instead, as a deletion if its value is no longer in memory. We will reach the real deletion in the
+    // decrees, so the client ends up with the right revision.
     if (latest === null) return decree.hasValues ? block.change(index) : encodeDeletion(key, revision)
     this.#slotBySentKey.set(key, recent.slot)
     return latest

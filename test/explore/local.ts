@@ -46,7 +46,7 @@ export interface NodeModel {
   readonly reads: readonly Read[]
   /** The core's random seed, which determines the nonces of its sync requests. */
   readonly seed: number
-  /** The core's initial nonce, before it has sent any sync request. */
+  /** The core's nonce at startup. If the nonce still has this value, the node has sent no sync request. */
   readonly firstNonce: number
   readonly ahead: AllowedActions
   /** The highest slot for which the node may propose. */
@@ -77,9 +77,7 @@ export type NodeEvent =
   | { readonly type: 'stand' }
   /** The leader proposes a decree for the next slot. */
   | { readonly type: 'propose' }
-  /**
-   * The leader receives a tick. In response, it merges the decrees that it knows are chosen, or continues catching up.
-   */
+  /** The leader's clock ticks. It merges the chosen decrees or, if newly elected, continues fetching missing data. */
   | { readonly type: 'tick' }
   /** A read arrives at a leader. Writes up to slot `answered` have been acknowledged, so the read must see them. */
   | { readonly type: 'read'; readonly answered: number }
@@ -92,9 +90,14 @@ export type NodeEvent =
 export interface Outcome {
   readonly local: NodeModel
   readonly sent: readonly Message[]
-  /** The votes that became durable. They are added to the vote history before the event's other effects are checked. */
+  /**
+   * The votes that became durable. They determine what is chosen, so the checker records them before checking the other
+   * effects.
+   */
   readonly votes: readonly Vote[]
-  /** The node's write batches, each with the resulting store contents. They are checked against the chosen decrees. */
+  /**
+   * Each batch of writes, and the node's data after it. The checker verifies that both agree with the chosen decrees.
+   */
   readonly merges: readonly { readonly view: Disk; readonly writes: readonly Write[] }[]
   readonly wins: readonly Win[]
   /** The highest slot whose results the node may have sent to clients, or 0 if there is none. */
@@ -103,7 +106,7 @@ export interface Outcome {
   readonly isDismissed: boolean
 }
 
-/** An election win. The winner has merged all slots below `slot`. */
+/** A node's state when it wins an election. By then, `view` must include all slots below `slot`. */
 export interface Win {
   readonly ballot: Ballot
   readonly view: Disk
@@ -198,8 +201,8 @@ class EventRunner {
       case 'propose': {
         const { phase } = this.#state
         if (phase.type !== 'leading') return
-        // A membership change normally waits for heartbeat responses to see which nodes are alive. Skip that wait,
-        // because all nodes are alive in this model.
+        // A membership change waits for each member to answer a heartbeat round after `rulingSince`, to prove that it
+        // is alive. All nodes are alive in this model, so skip the wait.
         phase.rulingSince = -1
         const { votesToAll, collects } = this.#bounds
         const body = bodyOf(phase.ballot, phase.chosen + 1, collects > 0)
@@ -242,8 +245,8 @@ class EventRunner {
   }
 
   /**
-   * Makes the node a candidate by delivering a fake handoff message. The message's sender is set to the node's known
-   * leader, or to another node that could be the leader.
+   * Makes the node start an election, by pretending that the leader has handed off to it. The node ignores handoffs
+   * with a ballot below its promise, so we use the lowest acceptable ballot of another node.
    */
   #stand(): void {
     if (this.#state.phase.type !== 'follower') {
@@ -284,11 +287,10 @@ class EventRunner {
   /**
    * Raises the node's tombstone floor, the slot up to which it may drop tombstones.
    *
-   * The explorer raises the floor at any time and as far as possible, to check that this is always safe. A real node is
-   * more cautious. It waits until it is idle or has to save its progress anyway, and it respects the limit in the
-   * leader's heartbeats.
+   * A real node does this lazily, and only as far as the leader allows. The explorer does it at any time and as far as
+   * possible, to check that safety does not depend on that caution.
    *
-   * The new floor becomes durable immediately, because losing it in a crash is equivalent to never raising it.
+   * We persist the new floor immediately, because losing it in a crash is the same as never raising it.
    */
   #collect(): void {
     if (this.#local.pending.length > 0) return
@@ -334,8 +336,8 @@ class EventRunner {
     }
     for (const message of send) {
       STATELESS_INVARIANTS.sent(message, this.#local.disk)
-      // A leader that is removed from the cluster sends a handoff, which makes its successor a candidate. Discard that
-      // message, because the `stand` event already covers this case.
+      // Drop handoff messages, which a leader sends when it is removed. They only make the receiver start an election,
+      // and the explorer already tries that on its own.
       if (message.body.type !== 'handoff') this.#effects.sent.push(withoutCollectionFields(message, this.#bounds))
     }
     for (const notice of notices) {
@@ -353,9 +355,9 @@ class EventRunner {
           const { to, nonce, after, cursor, upTo } = notice
           const { chunk, cursor: next } = this.#local.view.chunk(after, cursor, ROWS_PER_CHUNK)
           const { floor } = this.#local.view.marks
-          // Do not send a snapshot that the requester would have to discard. A snapshot is complete only up to this
-          // node's last durable slot, `upTo`. If tombstones of later slots have already been dropped, deletions may be
-          // missing. The requester would then keep retrying until those slots became durable too.
+          // This snapshot is complete only up to our last durable slot, `upTo`. If we have already dropped tombstones
+          // beyond that slot, it may be missing deletions. The requester would just discard it and ask again, so don't
+          // send it.
           if (this.#rules.isBelowFloor(after, floor) && !this.#rules.mayEnd(upTo, floor)) break
           this.#effects.sent.push({
             cluster: CLUSTER,
@@ -411,8 +413,8 @@ class EventRunner {
 }
 
 /**
- * Clears the heartbeat fields that control tombstone collection, because the explorer does not use them. The exception
- * is `complete`, which is kept if a membership change needs to know how far a follower has caught up.
+ * Clears the heartbeat fields that control tombstone collection, which the explorer triggers directly. Membership
+ * changes also use the follower's progress (`complete`), so we keep that field when they need it.
  */
 function withoutCollectionFields(message: Message, bounds: Bounds): Message {
   const { body } = message

@@ -77,7 +77,8 @@ class ChoicesArbitrary<T> extends fc.Arbitrary<T> {
   }
 
   /**
-   * Regenerates a value by replaying `decisions`. If the generator needs more decisions than that, it receives zeros.
+   * Reruns the generator with `decisions` in place of random choices. If they run out, every further choice is 0, the
+   * simplest option.
    */
   #replay(decisions: readonly number[], before: readonly number[], left: number): fc.Value<T> {
     const taken: number[] = []
@@ -89,7 +90,7 @@ class ChoicesArbitrary<T> extends fc.Arbitrary<T> {
       }),
     )
     while (taken.length > 0 && taken.at(-1) === 0) taken.pop()
-    // Allow further shrinking only if the decision list got smaller. This guarantees that shrinking terminates.
+    // Keep shrinking only if this run's choices are fewer or simpler than before. Otherwise we could loop forever.
     return new fc.Value(value, isSmaller(taken, before) ? ({ taken, left } satisfies Shrinkable) : undefined)
   }
 }

@@ -69,7 +69,7 @@ describe('a node whose data was taken over by another node', () => {
   it('does not regain ownership when Redis responds to its first check after a freeze', async () => {
     const node = await open(server.url)
     await server.command('HSET', 'decree:head', 'owner', 'successor')
-    // Advance the clock, so that all earlier ownership checks have expired.
+    // Simulate a 30-second freeze, after which the node can no longer trust its last ownership check.
     const now = performance.now.bind(performance)
     vi.spyOn(performance, 'now').mockImplementation(() => now() + 30_000)
     expect(await claimsOwnershipBeforeExit(node)).toBe(false)

@@ -47,8 +47,8 @@ export class SimDisk {
   /** The number of times that the files have been deleted. */
   #deletions = 0
   /**
-   * Whether the process has saved its data to new files after the old files were deleted. The process exits after
-   * saving. Until the next process opens the new files, `deleteFiles` does nothing.
+   * True from the moment a process has replaced its deleted files until the next process starts. The new files are
+   * protected from `deleteFiles` during that time.
    */
   #isSaved = false
   /** Whether the most recent process replayed any log records at startup. */
@@ -160,8 +160,9 @@ export class SimDisk {
     checkpoint: <T>(act: () => T) => Promise<T>,
   ): Promise<void> {
     this.#files.close()
-    // `user.saving()` must be called just as a checkpoint starts, so that the simulator knows exactly which writes are
-    // saved. To arrange this, run two checkpoints back to back and make the call between them.
+    // The simulator must know exactly which writes get saved, so `user.saving()` has to run just as the checkpoint
+    // starts. But `checkpoint` calls back only at the end. So run an extra checkpoint first, and start the real one
+    // from its callback.
     const { tables, log, saved } = await checkpoint(() => {
       const saved = user.saving()
       return checkpoint(() => ({ ...this.#copy(), saved }))
