@@ -16,7 +16,8 @@ it("aborts the engine's step if it writes to a store that has already failed", a
   const storage = storageOf(store, { isStopping: () => false, fail: (why) => failures.push(why), metDamage: () => {} })
   await new Promise<void>((durable) => storage.write([promised(1)], durable))
 
-  // Make the store fail while the engine has no write pending, as it would if a checkpoint failed.
+  // A failed checkpoint can break the store without the engine noticing. Simulate this by writing to the store
+  // directly.
   isFull = true
   await expect(store.write([promised(2)])).rejects.toThrow('no room')
   expect(failures).toEqual([])

@@ -6,10 +6,7 @@ import { Stream } from './stream.ts'
 
 const OWNER = { acked: () => 1, onAccepted: () => {}, answered: () => {}, onMembers: () => {}, onStreamError: () => {} }
 
-/**
- * Creates a pending call of size `bytes`, sent at time 0. Also returns a counter of the bytes received from the call's
- * server.
- */
+/** Creates a pending call of size `bytes`, sent at time 0. Increase `line.arrived` to simulate incoming data. */
 function createPendingCall(bytes: number) {
   const line = { arrived: 0 }
   const open = () => ({ write: () => {}, cancel: () => {} })
@@ -38,7 +35,7 @@ describe('a server', () => {
       stream.checkActivity(now)
       expect(isSilent(call, now)).toBe(false)
     }
-    // The byte count drops to 0 when the connection closes. That change must not count as activity.
+    // Closing the connection resets the count of received bytes. This must not be mistaken for new data.
     line.arrived = 0
     stream.checkActivity(3_200)
     expect(isSilent(call, 3_200)).toBe(true)

@@ -15,8 +15,8 @@ import type { RequestName } from './unknown-outcomes.ts'
 export type Renew = (servers: readonly string[], signal: AbortSignal) => Promise<Session | undefined>
 
 /**
- * The maximum number of retries with a new access token. If this many tokens in a row are rejected, a permission is
- * missing and another token would not help.
+ * How many times a rejected call is retried with a new access token. After that, we assume that the problem is a
+ * missing permission rather than an expired token.
  */
 export const RENEWALS_MAX = 3
 
@@ -29,8 +29,8 @@ export class RenewableSession implements Connection {
   readonly #renew: Renew
   #session: Session
   /**
-   * Retired sessions, which were opened with earlier tokens. Each is kept while it has calls in progress. The most
-   * recent one is kept even when idle, because it may know the outcomes of its abandoned calls.
+   * The sessions of earlier tokens, kept until their calls finish. The newest is kept even after that, because the
+   * application may still ask for the outcome of a call that timed out there.
    */
   #retired: readonly Session[] = []
   #renewal: Promise<boolean> | undefined
@@ -82,8 +82,8 @@ export class RenewableSession implements Connection {
       return await this.#session.execute(program, mayWrite, options)
     } catch (error) {
       if (!(error instanceof DecreeError) || error.outcome !== 'none') throw error
-      // Also retry if a token change closed the session in the middle of this call. That can happen because a call to a
-      // stored program may take two requests. Between the two, the old session looks idle and may be closed.
+      // A stored program is first tried as a read, and is sent again if it turns out to write. The session looks idle
+      // between those two requests, so a token change may close it. Retry in that case too.
       const wasRetired = error.code === 'closed' && routes !== this.routes
       if (error.code !== 'not_allowed' && !wasRetired) throw error
       if (renewals === RENEWALS_MAX) throw error

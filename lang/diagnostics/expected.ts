@@ -17,7 +17,7 @@ export function failureOf(match: MatchResult): { readonly offset: number; readon
     return failureOf(failed.matcher.grammar.match(masked, failed.startExpr.factors[0].ruleName))
   }
   for (const what of SPACES) expected.delete(what)
-  // The end of a block or program is accepted in place of a semicolon, but the message mentions only the semicolon.
+  // A `}` or the end of input can stand in for a semicolon. Keep the error message simple by suggesting only `;`.
   if (expected.has('";"')) for (const what of ['"}"', END]) expected.delete(what)
   return { offset, expected }
 }
@@ -65,7 +65,7 @@ const GROUPS = [
   ['a type', 'Type', ''],
   ['a statement', 'Statement', ''],
   ['an operator', 'Coalesce', 'null ;'],
-  // Comparisons do not chain, so fewer operators are expected after a comparison.
+  // `a < b < c` is invalid, so fewer operators can follow a comparison. That smaller set needs its own entry.
   ['an operator', 'Coalesce', 'null < null ;'],
 ] as const
 
@@ -74,7 +74,7 @@ let groups: readonly { readonly name: string; readonly members: readonly string[
 const END = 'end of input'
 const SPACES = ['a space', 'a comment', '" "', '"\\t"', '"\\n"', '"\\r"', '"\\u0001"']
 /**
- * Optional tokens that may follow an already complete construct. Error messages list them only if nothing else is
- * expected.
+ * Tokens that the grammar allows but does not require, e.g. `limit` after a scan. An error message suggests them only
+ * if it has nothing else to suggest.
  */
 const OPTIONAL = new Set([END, ...'( ? for ttl from to after reverse limit'.split(' ').map((token) => `"${token}"`)])

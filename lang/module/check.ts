@@ -13,10 +13,7 @@ export interface CheckedProgram {
   readonly callees: ReadonlyMap<string, CheckedProgram>
   /** The length of the longest call chain that starts at this program. A program without callees has depth 1. */
   readonly depth: number
-  /**
-   * The total syntax tree depth along the deepest call chain: this program's own depth plus the largest `nesting` of
-   * its callees.
-   */
+  /** The depth of this program's syntax tree, plus the largest `nesting` of its callees. It bounds stack usage. */
   readonly nesting: number
 }
 

@@ -34,16 +34,16 @@ export class Frame implements CallContext {
   readonly scanEntriesMax: number
   readonly writes = new Map<string, Written>()
   /**
-   * Stops `delete scan` from deleting too many keys because of an accidental null, as in `"tenant/" + null`. Undefined
-   * if the program has no `delete scan`.
+   * Tracks strings that were concatenated with null, so that `delete scan` can reject them. `"tenant/" + null` is just
+   * `"tenant/"`, which would delete every tenant. Undefined if the program has no `delete scan`.
    */
   readonly nullJoins: NullJoins | undefined
   /**
-   * The deleted owners whose remaining keys are left for later transactions to delete. Undefined if deferral is
-   * disabled, in which case this transaction deletes all owned keys itself.
+   * Deleting a key also deletes the keys that it owns, but they may be too many for one transaction. Such an owner goes
+   * into this set, and later transactions finish the job. Undefined if this transaction must delete everything itself.
    */
   readonly deferred: Set<string> | undefined
-  /** The number of keys that this execution has tried to delete because it deleted their owners. */
+  /** Counts the keys that cascading deletes have reached so far. */
   ownedDeleted = 0
   /**
    * Caches the latest type check of each argument at each call site. If a loop passes the same list or map repeatedly,
@@ -68,22 +68,19 @@ export class Frame implements CallContext {
    * removed from `writes`.
    */
   #writtenKeys: OwnKeys | undefined = undefined
-  /** The shared owners (see `Guard.isSharedOwner`) that have passed `#checkOwnedWritable`. Created on first use. */
+  /** The owners that have already passed `#checkOwnedWritable`. Created on first use. */
   #writableOwners: Set<string> | undefined = undefined
   readonly #costMax: number
   readonly #ownedMax: number
   readonly #writeLimit: NonNullable<RunOptions['writeLimit']>
   readonly #onProgress: (() => void) | undefined
-  /** When the cost exceeds this threshold, the frame checks the cost limit and reports progress. */
+  /** The cost at which we next check the cost limit and call `#onProgress`. */
   #checkAt: number
   #patchBytes = 0
   /** The index of the token being executed, used as the position in error messages. */
   #at: number | undefined = undefined
 
-  /**
-   * If `defers` is true and the program deletes an owner of many keys, some of those keys may be left for later
-   * transactions to delete. See `deferred`.
-   */
+  /** `defers` allows a large cascading delete to finish in later transactions. See `deferred`. */
   constructor(
     facts: Facts,
     literals: readonly Value[],
@@ -175,14 +172,19 @@ export class Frame implements CallContext {
     return 'revision' in entry ? entry.revision : this.#view.revision + 1
   }
 
-  /** The revision of the transaction that created the key; undefined if that is not known. */
+  /**
+   * Returns the revision at which the key was created, if known. An entry at version 0 has never been overwritten, so
+   * its own revision is the answer.
+   */
   #createdOf(entry: Written | ViewEntry): number | undefined {
     return entry.created ?? (entry.version === 0 ? this.#revisionOf(entry) : undefined)
   }
 
   /**
-   * Returns a key's value and metadata, omitting any property that is unset or unknown. If the program may not read the
-   * key's owner, the owner is reported as `HIDDEN_OWNER`, because a key with no owner would look permanent.
+   * Returns a key's value and metadata, without any unset or unknown properties.
+   *
+   * The program may not be allowed to read the key's owner. Omitting the owner would suggest that the key never
+   * expires, so we show `HIDDEN_OWNER` instead.
    */
   entry(key: string, at: number): Value {
     const entry = this.#entry(key, at)
@@ -223,10 +225,10 @@ export class Frame implements CallContext {
   }
 
   /**
-   * Adds a key to the read set, at the cost of one `get`.
+   * Adds a key to the read set and charges for one `get`.
    *
-   * If a program contains `get "k"` or `get $key`, the language guarantees that the key is in the read set, even if the
-   * `get` never runs. To keep that guarantee, this method is called for each such key after the program finishes.
+   * The language guarantees that `get "k"` and `get $key` appear in the read set, even from a branch that never ran.
+   * This method adds those keys after the program finishes.
    */
   addToReadSet(key: string): void {
     if (this.#keys.get(key)?.isRead === true) return
@@ -264,8 +266,8 @@ export class Frame implements CallContext {
   }
 
   /**
-   * Throws a TokenError unless the program may write every key that belongs to `owner`. One check per owner is enough,
-   * because the program cannot add a key to an owner without write access to that key.
+   * Throws a TokenError unless the program may write all of `owner`'s keys. The program can only attach keys that it
+   * may write, so a successful check holds for the rest of the run.
    */
   #checkOwnedWritable(owner: string, guard: Guard, at: number): void {
     this.#writableOwners ??= new Set()
@@ -320,8 +322,8 @@ export class Frame implements CallContext {
         if (isBeyondMax)
           throw new TokenError('limit_exceeded', `the deleted keys own more than ${this.#ownedMax} keys`, at)
       } else if (isBeyondMax || count > CASCADE_KEYS_PER_OWNER_MAX || this.ownedDeleted > CASCADE_KEYS_TOTAL_MAX) {
-        // Leave the remaining keys for later transactions to delete, unless this transaction created the owner. In that
-        // case, it also wrote all the owned keys, so delete them now.
+        // There are too many keys, so let later transactions delete the rest. The exception is an owner that this
+        // transaction created. Its keys exist only in our pending writes, so we must drop them here.
         if (this.#lookUp(owner).before !== undefined) return void this.deferred.add(owner)
       }
       this.#write(key, null, at, null)
@@ -441,8 +443,8 @@ export class Frame implements CallContext {
   }
 
   /**
-   * Passes a scanned key's current value to `take`, or returns false if the key has no value. Keys that this
-   * transaction has deleted still add to the cost, because skipping many of them takes time.
+   * Passes a scanned key to `take`, or returns false if the key is deleted. Skipping a deleted key takes time too, so
+   * we charge for it either way.
    */
   #visitKey(key: string, entry: ViewEntry | undefined, take: ScanVisitor, isOwn = true): boolean {
     this.#spendOnScan(costs.entry)
@@ -471,10 +473,7 @@ export class Frame implements CallContext {
   }
 }
 
-/**
- * When deferral is enabled, these constants limit how many owned keys a transaction deletes itself. The first limit
- * applies to each owner, and the second to the whole transaction. Later transactions delete the remaining keys.
- */
+/** When a cascading delete is split across transactions, the first one stops at these limits. See `Frame.deferred`. */
 const CASCADE_KEYS_PER_OWNER_MAX = 100
 const CASCADE_KEYS_TOTAL_MAX = 1_000
 
@@ -505,5 +504,5 @@ const ENTRY_BYTES = 40
 const DEFAULT_WRITE_LIMIT = { keysMax: Number.POSITIVE_INFINITY, entryBytes: ENTRY_BYTES }
 
 const NONE: readonly string[] = []
-/** An empty array that serves as `Frame.owned` for all programs that never modify a variable in place. */
+/** A shared, empty `Frame.owned`. It saves an allocation for programs that modify nothing in place. */
 const NONE_OWNED: (Value | undefined)[] = []

@@ -19,10 +19,7 @@ import { encodeResponse, encodeResponseFrame } from './responses.ts'
 /** The client protocol version that this server implements. */
 export const CLIENT_PROTOCOL_VERSION = 1
 
-/**
- * The upper bound for the random id in a stream's placeholder session name. It is close to the maximum that `randomInt`
- * supports.
- */
+/** Upper bound for the random id in `SessionStream.#lane`. `randomInt` only supports ranges below 2^48. */
 const PLACEHOLDER_ID_MAX = 2 ** 48 - 1
 
 /** The retry delay for a client with too many pending requests. It gives some of those requests time to complete. */
@@ -55,12 +52,12 @@ export class SessionStream implements AnswerStreamOwner {
   readonly #onEnded: () => void
   readonly #answers: AnswerStream
   /**
-   * The leader queues requests by session. This name stands in for the session when this stream sends a request without
-   * one. The name is random because it must be unique across nodes: the leader also queues requests that other nodes
-   * forward.
+   * The leader queues requests by session, but a read may have no session. Such reads are queued under this made-up
+   * session name. It is random so that it does not collide with names from other nodes, which forward to the same
+   * leader.
    */
   readonly #lane = sessionName('reads', randomInt(1, PLACEHOLDER_ID_MAX))
-  /** Frames with unread requests. Usually at most one, because the call is paused until they are read. */
+  /** Frames with unread requests. We pause the stream until they are read, so there is rarely more than one. */
   readonly #frames: FrameReader[] = []
   /** Whether reading is suspended until the client has read enough responses. */
   #waitsForClient = false
@@ -127,8 +124,8 @@ export class SessionStream implements AnswerStreamOwner {
   }
 
   /**
-   * Reads as many requests as fit in a budget of `units`, and returns their total cost. If the first request alone
-   * exceeds the budget, it is read only if `oneAtLeast` is set.
+   * Reads requests within a budget of `units` (roughly bytes), and returns the units spent. `oneAtLeast` lets the first
+   * request exceed the budget, so that a large request cannot get stuck.
    */
   #read(units: number, oneAtLeast: boolean): number {
     let read = 0
@@ -147,8 +144,8 @@ export class SessionStream implements AnswerStreamOwner {
   }
 
   /**
-   * Schedules more reading if any received requests are still unread. To apply backpressure, the stream stays paused
-   * while such requests remain, and also while too many responses are waiting for the client.
+   * Schedules more reading and applies backpressure. The stream stays paused while we are behind on reading requests,
+   * or the client is behind on reading responses.
    */
   #continueReading(): void {
     if (this.#answers.isOver) return
@@ -191,8 +188,7 @@ export class SessionStream implements AnswerStreamOwner {
     try {
       head = frame.head()
     } catch (error) {
-      // Fail the whole stream. The request cannot be rejected individually, because its number is in the malformed
-      // header.
+      // Without a valid header, we have no request number to respond to. Fail the whole stream instead.
       this.#answers.refuse(status.INVALID_ARGUMENT, describeDecodeError(error))
       return false
     }

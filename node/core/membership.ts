@@ -120,22 +120,19 @@ function isReachable({ state, options }: Step, phase: Leading, id: NodeId): bool
   return follower !== undefined && state.tick - follower.heardAt <= options.suspectTicksMax
 }
 
-/** The slot up to which a node is known to have durably merged everything. */
+/** Returns the highest slot up to which the node is known to have durably applied every decree. */
 function knownComplete({ state }: Step, phase: Leading, id: NodeId): number {
   if (id === state.id) return state.durableComplete
   const follower = phase.followers.get(id)
   if (follower === undefined) return -1
   const { complete, votedFrom, votedTo } = follower
-  // Under load, the follower's last report (`complete`) is out of date, so use its votes as well. A vote for slot n
-  // proves that the follower has merged slot n - 1. For example, votes for slots 11 to 15 prove that slots 10 to 14 are
-  // merged. If `complete` is at least 9, there is no gap, so everything up to 14 is merged.
+  // Under load, the follower's last progress report (`complete`) is stale. Its votes are more recent, and a vote for
+  // slot n proves that it has applied slot n - 1. For example, votes for 11 to 15 cover slots 10 to 14. We can count
+  // those only if they leave no gap, i.e. if `complete` is at least 9.
   return complete >= votedFrom - 2 ? Math.max(complete, votedTo - 1) : complete
 }
 
-/**
- * Whether a membership change needs another decree. If so, the leader must propose one without waiting for client
- * requests.
- */
+/** Whether the leader must propose a decree to advance a membership change, even with no client requests waiting. */
 export function wantsDecree(step: Step, phase: Leading): boolean {
   // Propose one more decree after each change, so that a removed member can shut down. Until a slot has been chosen
   // under the new configuration, an election may still need that member's promise.
@@ -157,8 +154,8 @@ export function learnConfig(step: Step, config: Config): void {
 }
 
 /**
- * Updates the leader's follower list. The list covers the nodes of two configurations: the one in effect
- * (`phase.ruling`) and the latest known one.
+ * Updates the leader's follower list. The latest configuration may not be in effect yet, so the list covers both that
+ * one and the current one (`phase.ruling`).
  */
 export function updateFollowers({ state }: Step, phase: Leading): void {
   const needed = new Set([...membersAndLearner(phase.ruling), ...membersAndLearner(state.config)].map(({ id }) => id))
@@ -184,8 +181,10 @@ function newFollower(tick: number): Follower {
 }
 
 /**
- * Sends the configuration to a node whose copy may be outdated. Skips a removed node that may still be needed for an
- * election, because receiving the configuration would make that node shut down.
+ * Sends the configuration to a node whose copy may be outdated.
+ *
+ * A node shuts down when it learns of its removal. So we withhold the news while an election might still need that
+ * node.
  */
 export function sendConfig(step: Step, to: NodeId): void {
   const { config, settledVersion } = step.state

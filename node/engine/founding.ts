@@ -9,10 +9,7 @@ export interface FoundingHost {
   /** Persists `write`, then calls `durable`. The callback never runs before this method has returned. */
   write(write: IdentityWrite | Extract<Write, { type: 'formed' }>, durable: () => void): void
   formed(config: Config): void
-  /**
-   * Reports that this node has discovered a cluster that it does not belong to. `member` is the node that sent
-   * `config`.
-   */
+  /** Called when this node finds an existing cluster but is not a member of it. `member` is the sender of `config`. */
   outside(config: Config, member: Member): void
 }
 
@@ -22,8 +19,8 @@ type FoundingOptions = Pick<
 >
 
 /**
- * The message that is logged when this node has lost its data and no other node has data either. The node refuses to
- * form a new, empty cluster in that case, because doing so would hide the data loss from clients.
+ * Logged when this node has lost its data and no other node has any. Forming a new, empty cluster would hide the loss
+ * from clients, so the node refuses to do so.
  */
 const ALL_DATA_LOST_MESSAGE =
   'The data of this node was damaged, and no other node has any. Restore a backup into a new cluster, with empty data directories.'
@@ -104,8 +101,8 @@ export class Founding {
           this.#formed(step.config)
         })
       case 'outside':
-        // Send future announcements to all members. Only the leader can add this node, and the leader may be missing
-        // from the configured address list.
+        // Only the leader can add us, but it may be missing from our configured addresses. So announce ourselves to
+        // every member from now on.
         for (const { address } of step.config.members) this.#others.add(address)
         if (this.#outside === null) this.#announcements = 0
         this.#outside = step.config

@@ -53,23 +53,20 @@ export class Ticker {
     this.#restFor(1)
   }
 
-  /**
-   * Delivers any deferred ticks before an event is handled. Unlike `wake`, this does not set the timer, so the caller
-   * must call `rest` after handling the event.
-   */
+  /** Like `wake`, but leaves the timer alone. The caller must call `rest` after handling the event. */
   catchUp(): void {
     if (this.#restTicks > 1 && !this.#isTicking) this.#tick(this.#dueTicks())
   }
 
   /**
-   * Recomputes how many ticks can be deferred and sets the timer. Call this after handling an event, which may have
-   * changed the next deadline.
+   * Sets the timer for the next tick that cannot be deferred. An event can change which tick that is, so call this
+   * after handling one.
    */
   rest(): void {
     if (this.#isTicking) return
     const ticks = this.#target.restTicks()
-    // Do not start deferring ticks while one is overdue, because the event loop may have stalled. Ticks missed during a
-    // stall must be dropped. If deferring started now, they would be mistaken for deferred ticks and delivered later.
+    // An overdue tick may mean that the event loop has stalled, and ticks missed in a stall must be dropped. If we
+    // started deferring now, they would be delivered with the next batch. So wait for one more regular tick.
     this.#restFor(ticks > 1 && this.#restTicks === 1 && this.#dueTicks() > 0 ? 1 : ticks)
   }
 
@@ -101,8 +98,8 @@ export class Ticker {
   }
 
   /**
-   * Sets the alarm to fire `ticks * TICK_MS` ms after the latest tick. If the alarm is already set to fire sooner, it
-   * is left unchanged, because the process would wake up at that time anyway.
+   * Ensures that the alarm fires within `ticks` ticks of the latest tick. An earlier alarm can stay, because it sets
+   * the next alarm when it fires.
    */
   #restFor(ticks: number): void {
     this.#restTicks = ticks

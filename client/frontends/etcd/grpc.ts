@@ -19,9 +19,9 @@ export async function serveGrpc(grpc: GrpcCall, port: Port, disconnected: AbortS
     const isLong = method.answer === undefined || method.waits
     // Short calls share the connection's abort signal, because creating one per call would add noticeable overhead.
     const signal = isLong ? grpc.signal : disconnected
-    // Data that a long-running call reads does not count towards the connection's memory limit. If it did, `reserve`
-    // would fail the call whenever other calls pushed the connection over the limit. For example, a client waiting for
-    // a lock would lose its place in the queue.
+    // `reserve` fails a call when the connection is over its memory limit, even if other calls are to blame. A client
+    // waiting for a lock would then lose its place in the queue. Long-running calls therefore reserve no memory for the
+    // data that they read.
     const reserve = isLong ? undefined : grpc.reserve
     const call = { token, timeoutMs: timeoutOf(headers['grpc-timeout']), signal, sessions, reserve }
     const send = (response: unknown) => grpc.send(method.responseType.encode(response).finish())

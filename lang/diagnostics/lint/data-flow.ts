@@ -17,10 +17,7 @@ export interface Change {
   readonly isRepeated: boolean
 }
 
-/**
- * A read of a variable. Only statements that start between the token indexes `from` and `to` can affect the value that
- * it reads.
- */
+/** A read of a variable. It can only see assignments that start between the token indexes `from` and `to`. */
 export interface Use {
   readonly statement: Statement
   readonly from: number
@@ -36,7 +33,7 @@ export class DataFlow {
   /** The reads of each variable, excluding reads that only serve to update the same variable, as in `x = x + 1`. */
   readonly uses = new Map<string, Use[]>()
   readonly #scope: ModuleScope | undefined
-  /** One map per enclosing block, outermost first. Each map holds the statement that last overwrote each variable. */
+  /** A stack of the enclosing blocks. Each maps a variable to the statement that last overwrote it in that block. */
   readonly #blocks: Map<string, Assignment | For>[] = []
   /** The enclosing loops. Each lists the variable reads that may see changes made in a previous iteration. */
   readonly #loops: { readonly at: number; readonly uses: Use[] }[] = []
@@ -101,8 +98,8 @@ export class DataFlow {
   }
 
   /**
-   * Whether `node` contains a call to a program in the same module. The called program could write its arguments to the
-   * store.
+   * Whether `node` calls another program in the module. That program might store its arguments, so `x = save(x)` counts
+   * as a real use of `x`.
    */
   #hasEffect(node: TreeNode | null): boolean {
     if (node === null || this.#scope === undefined) return false

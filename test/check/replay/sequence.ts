@@ -18,17 +18,18 @@ export interface Mismatch {
   readonly keys: readonly string[] | null
   /** A description of the difference, phrased to complete a sentence about the program, such as "writes nothing". */
   readonly difference: string
-  /** The writes of another program that ran before `entry` at the same revision. */
+  /** The writes that another program committed at `entry`'s revision. `entry` saw them during the replay. */
   readonly settled: ReadonlyMap<string, Written>
   /** Another program that definitely wrote at the same revision as `entry`, if there is one. */
   readonly rival: Entry | null
 }
 
 /**
- * The order in which programs are replayed. Committed programs are grouped and sorted by revision.
+ * The order in which programs are replayed. Committed programs are grouped by revision, because one writer and many
+ * readers can report the same revision. The groups run in ascending order.
  *
- * If a client never learned whether its program committed, that program can be inserted between two groups.
- * `#placed[n]` lists the inserted programs that run just before group n, in order.
+ * A program with an unknown outcome has no reported revision, so it can be inserted between two groups. `#placed[n]`
+ * lists the programs inserted just before group n, in order.
  */
 export class Sequence {
   readonly groups: readonly Group[]
@@ -38,7 +39,7 @@ export class Sequence {
   /** `writers[n]` is the program that wrote at the revision of `groups[n]`, or null. `wrote[n]` holds its writes. */
   readonly writers: (Entry | null)[] = []
   readonly wrote: ReadonlyMap<string, Written>[] = []
-  /** Whether the replay had to choose among several programs that could have written at some revision. */
+  /** Whether the replay had to guess which program wrote a revision. If so, a mismatch may just be a wrong guess. */
   isAmbiguous = false
   /** For each revision group reached so far, a savepoint for rolling `state` back to just before that group. */
   readonly #savepoints: number[] = [0]
@@ -117,12 +118,12 @@ export class Sequence {
       this.state.revision = (revisions[index] ?? 1) - 1
       const writes = writesOf(entry, this.state)
       this.runs += 1
-      // An inserted program occupies a revision, so it must write something. If it does not, report a mismatch. The
-      // caller can then try inserting another program before `entry`, to change what `entry` reads.
+      // We inserted this program on the assumption that it committed a write, so writing nothing is a mismatch. The
+      // caller can then try to change what it reads, by inserting another program before it.
       if (writes.size === 0) return mismatchOf(at, entry, { keys: null, difference: WRITES_NOTHING })
       this.state.apply(writes, revisions[index] ?? 0)
     }
-    // A write commits at `state.revision + 1`, and this group's write must commit at exactly `revision`.
+    // Skip any unused revisions, so that the next write commits at this group's revision.
     this.state.revision = revision - 1
     const [writer, rival] = writers
     if (writer !== undefined) {
@@ -152,11 +153,11 @@ export class Sequence {
   }
 
   /**
-   * Whether `entry` might only have read at `revision`, instead of writing at that revision. Both can explain the same
-   * result if the program uses its own revision to decide whether to write.
+   * Whether `entry`'s result can also be explained without a write.
    *
-   * To find out, reruns the program as if a transaction outside the history had committed at `revision`. Returns true
-   * if the program then produces the reported result and writes nothing.
+   * A program can branch on revision numbers. It may then write when run just before `revision`, but only read when run
+   * just after it. Both runs would report `revision`. To test for this, we pretend that another transaction took
+   * `revision`, and run the program again.
    */
   #readsAt(revision: number, entry: Entry): boolean {
     if (!entry.reach.asksRevision) return false

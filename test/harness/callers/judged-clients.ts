@@ -51,10 +51,7 @@ export class JudgedClients {
   #isStopping = false
   #calling: Promise<void> = Promise.resolve()
   #processes = 0
-  /**
-   * The results of the final reads, grouped by workload. They are also stored by key in `#reads`, which is written to
-   * the history when the run ends.
-   */
+  /** The results of each workload's final reads. */
   readonly #finalResults = new Map<Workload, readonly ObservedResult[]>()
   readonly #reads: { [key: string]: Json } = {}
 
@@ -76,8 +73,7 @@ export class JudgedClients {
   /** Connects all clients and runs the workloads' setup calls. */
   async connect(): Promise<void> {
     while (this.#clients.length < this.#behaviour.clients) {
-      // Rotate the server list to spread the clients across the nodes. The clients still end up at the leader if the
-      // followers redirect requests instead of forwarding them.
+      // Start each client on a different node. It stays there unless that node redirects it to the leader.
       const at = this.#clients.length % this.#servers.length
       const servers = [...this.#servers.slice(at), ...this.#servers.slice(0, at)]
       this.#clients.push({ db: await connect({ servers, timeoutMs: HEALTHY_TIMEOUT_MS }) })

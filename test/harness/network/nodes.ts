@@ -81,9 +81,7 @@ export class Nodes extends ProcessCluster {
     return super.kill(address, signal).finally(() => this.#leading.delete(address))
   }
 
-  /**
-   * Stops a listening node with SIGTERM. Adds to `problems` unless the node exits with status 0 within `STOP_MS_MAX`.
-   */
+  /** Stops a listening node with SIGTERM. Records a problem if the node exits too slowly or with a nonzero status. */
   async shutDown(address: string): Promise<void> {
     const pid = this.pid(address)
     const tooLong = setTimeout(() => {
