@@ -53,8 +53,8 @@ export function decreeOn(network: Network, options: readonly string[], ownDisks:
     waitForLeader: () => nodes.settled(),
     cut: (node, fromCallers) => cut(network, node, fromCallers),
     end: async () => {
-      // The nodes may still be using the file systems, so `umount` needs `--lazy`. Unmounting first lets `nodes.stop`
-      // remove the directories.
+      // `nodes.stop` cannot remove a mounted directory, so unmount first. The nodes may still be running, hence
+      // `--lazy`.
       if (ownDisks) for (const node of nodes.addresses) spawnSync('umount', ['--lazy', nodes.dataDirectory(node)])
       await nodes.stop()
     },
@@ -62,9 +62,8 @@ export function decreeOn(network: Network, options: readonly string[], ownDisks:
 }
 
 /**
- * Sets up an etcd cluster with default settings. Set `partitions` if `network` is able to isolate an etcd node, which
- * requires blocking connections on all ports. A network built from Linux namespaces can do that, but one built from
- * proxies cannot.
+ * Sets up an etcd cluster with default settings. `partitions` says whether `network` can isolate an etcd node. Linux
+ * namespaces can, but proxies cannot because they do not cover all ports.
  */
 export function etcdOn(version: string, network: Network, partitions: boolean): System {
   // A proxy already listens on each public address, so etcd must listen on the address that the proxy forwards to.

@@ -81,23 +81,23 @@ export async function changeMembers(
     try {
       await callLeader(all, ADMIN_RETRY_MS_MAX, (client, ...rest) => client.changeMembers(request, ...rest))
     } catch (error) {
-      // The leader may be rejecting a retry of a request that succeeded but whose response was lost. So ignore the
-      // rejection if the change is already in effect.
+      // If a response is lost, we resend the request, and the leader may reject the duplicate. So ignore a rejection if
+      // the change has taken effect.
       const now = error instanceof AdminRejection && target !== null ? (await look()).route : null
       if (now === null || 'why' in now || target === null || !matchesTarget(now.leader, target)) throw error
     }
   }
   await ask(route.address)
-  // A null target means that the node to remove was already absent from the member list. The request was sent only to
-  // let the leader verify this, so there is no change to wait for.
+  // We were asked to remove a node that is already gone. The leader has just confirmed this, so there is nothing to
+  // wait for.
   if (target === null) return resultOf(already, servers)
 
   let askedAtMs = performance.now()
   let progressedAtMs = askedAtMs
   let before = ''
   /**
-   * The membership version at the last poll that showed this change in progress, or 0 if no poll has shown it. If a
-   * later version has the change neither in progress nor completed, another command must have cancelled the change.
+   * The latest membership version in which we saw our change pending, or 0 if we have not seen it yet. If a newer
+   * version drops the change without applying it, someone has cancelled it.
    */
   let seenVersion = 0
   for (;;) {

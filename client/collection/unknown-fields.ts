@@ -1,11 +1,10 @@
 import { encodeValue, type Input, isPlain, type Value } from '../value.ts'
 
 /**
- * Preserves unknown fields, meaning those that the schema does not define. Returns the new value `next`, plus the
- * unknown fields of the old value `stored`.
+ * A stored value may have fields that the schema does not define. This copies them from `stored` into the new value
+ * `next`, so that an update does not lose them.
  *
- * `known` is `stored` after a round trip through the schema, so it has no unknown fields. If a field is in `known` but
- * not in `next`, the caller removed it on purpose, so it is not restored.
+ * `known` is `stored` as the schema sees it. Its fields are never copied, so the caller can still remove them.
  */
 export function withUnknownFields(stored: Value | undefined, known: Input | undefined, next: Input): Input {
   if (Array.isArray(stored) && Array.isArray(known) && Array.isArray(next)) return mergeLists(stored, known, next)
@@ -27,8 +26,8 @@ function mergeLists(stored: readonly Value[], known: readonly Input[], next: rea
   if (stored.length !== known.length) return next
   const [before, after] = [known.map(fingerprint), next.map(fingerprint)]
   const isInPlace = (index: number) => known.length === next.length && before[index] === after[index]
-  // The indexes of the unmatched old elements, by fingerprint. Each list is in descending order, so that `pop` matches
-  // equal elements from first to last.
+  // To recognize elements that have moved, look up their old indexes by fingerprint. Insert the indexes in reverse, so
+  // that `pop` returns duplicates in their original order.
   const unmatched = new Map<string, number[]>()
   for (const [index, print] of [...before.entries()].reverse()) {
     const indexes = unmatched.get(print) ?? []

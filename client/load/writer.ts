@@ -10,8 +10,7 @@ import { excludeRanges, type LoadBatch, putsOf, RETURN_EXPIRED, splitInHalf } fr
 import type { ProgressEntry } from './progress-entry.ts'
 
 /**
- * Creates a writer that stores batches of entries, several at a time. If a batch cannot be written, the writer aborts
- * `stop` with the error.
+ * Creates a writer that stores several batches concurrently. If a batch fails, it calls `stop.abort` with the error.
  */
 export function openWriter(
   request: Request,
@@ -30,7 +29,9 @@ export function openWriter(
   const progress = { stored: 0, resumed: 0, rejected: 0 }
   let hasSent = false
 
-  /** Builds the error that the load fails with. Its `outcome` describes the whole load rather than a single request. */
+  /**
+   * Builds the load's error. Once any batch has been sent, the load may be partly stored, so the outcome is `unknown`.
+   */
   const failure = ({ code, message, outcome, retryAfterMs, readable, subject, cause }: DecreeError): DecreeError => {
     const details = { retryAfterMs, readable, subject, cause }
     return new DecreeError(code, message, { outcome: hasSent ? 'unknown' : outcome, ...details })
@@ -50,8 +51,10 @@ export function openWriter(
   }
 
   /**
-   * Writes a batch, skipping expired entries, and returns how many were skipped. If the load's progress entry shows
-   * that part of the batch is already stored, writes nothing and returns null.
+   * Writes a batch, and returns the number of entries skipped because they had expired.
+   *
+   * A resumable load records its progress in the store. If that record already covers part of the batch, this writes
+   * nothing and returns null.
    */
   const send = async (part: LoadBatch): Promise<number | null> => {
     hasSent = true
@@ -90,8 +93,7 @@ export function openWriter(
     if (error.code !== 'limit_exceeded' || item === undefined) throw failure(error)
     if (part.items.length > 1) for (const half of splitInHalf(part)) await write(half)
     else if (item.bytes > limits.valueBytesMax) reject(error, item.entry, item.index)
-    // The batch has only one entry, which is within the value size limit. The error must therefore mean that the
-    // cluster has reached its data limit.
+    // Even a single entry of legal size was rejected, so the cluster must be full.
     else throw failure(withEntryContext(error, item.entry, item.index))
   }
 

@@ -29,10 +29,10 @@ export function unary<R>(
 }
 
 /**
- * Converts a proxy's UNIMPLEMENTED status to UNAVAILABLE, because the proxy may only temporarily lack a route to the
- * node. The status is attributed to a proxy in two cases:
- * - grpc-js derived it from HTTP status 404.
- * - It has no message. Envoy omits the message, whereas a node always includes one.
+ * A proxy reports UNIMPLEMENTED when it has no route to the node. That may be temporary, so convert it to UNAVAILABLE.
+ *
+ * A node's own UNIMPLEMENTED is always a gRPC status with a message. A proxy sends either a plain HTTP 404 or, like
+ * Envoy, a status without a message.
  */
 export function correctMissingRoute(error: ServiceError): ServiceError {
   if (error.code !== status.UNIMPLEMENTED || (error.details !== '' && isGrpcRejection(error))) return error

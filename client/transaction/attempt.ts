@@ -46,8 +46,8 @@ export class Attempt implements Transaction {
    */
   readonly #readCache = new Map<string, FoundEntry>()
   /**
-   * Maps each key to its owner, or to undefined if the key has no owner. Deleting an owner also deletes the keys that
-   * it owns, so reads that follow a delete need this map to tell which keys still exist.
+   * Caches each key's owner (undefined if it has none). After a delete, reads use this to hide the keys that were
+   * deleted along with their owner.
    */
   readonly #owners = new Map<string, string | undefined>()
   readonly #writes = new WriteSet()
@@ -64,8 +64,8 @@ export class Attempt implements Transaction {
 
   get(key: string, options?: unknown): Promise<Value> {
     const value: Promise<Value> = withCallerStack(this.#get(key, options)).catch((error: unknown) => {
-      // Prevent an unhandled rejection if the caller ignores the promise. Attach this handler only after the read has
-      // failed, because attaching it up front would remove the caller from the async stack trace.
+      // The caller may never await this promise, so mark the rejection as handled. Doing so before the failure would
+      // drop the caller from the async stack trace.
       value.catch(() => undefined)
       throw error
     })
@@ -81,8 +81,8 @@ export class Attempt implements Transaction {
   }
 
   /**
-   * Sets the key to the result of `compute`. The callback receives the key's current value if this transaction has
-   * already read the key, and null otherwise.
+   * Sets the key to the result of `compute`, which receives the current value. If this transaction has not read the
+   * key, `compute` receives null instead.
    */
   putComputed(key: string, compute: (replaced: Value) => Promise<Input>, options?: TtlOption): Promise<void> {
     const replaced = this.#readCache.has(key) ? this.#get(key) : Promise.resolve(null)
@@ -133,7 +133,8 @@ export class Attempt implements Transaction {
   /** Makes all further reads and writes fail. */
   end(): void {
     this.#isOver = true
-    // Puts that were not awaited will now fail. `commit` reports that mistake, so suppress their unhandled rejections.
+    // If the application forgot to await a put, that put will now fail. `commit` reports the mistake, so avoid an
+    // unhandled rejection here.
     for (const pending of this.#pendingPuts) pending.catch(() => undefined)
   }
 
@@ -185,10 +186,10 @@ export class Attempt implements Transaction {
   }
 
   /**
-   * Yields the stored entries page by page, after validating each page against earlier reads.
+   * Yields the stored entries, after validating each page against earlier reads.
    *
-   * `range.limit` only sets the size of the first fetch. The caller may need more entries than that, because it skips
-   * those marked `isDeleted`.
+   * The caller skips deleted entries, so it may need more than `range.limit`. We keep fetching for as long as it
+   * iterates.
    */
   async *#scanStored(
     prefix: string,
@@ -229,8 +230,7 @@ export class Attempt implements Transaction {
     const isDeleted = (key: string): boolean => {
       const owner = this.#owners.get(key)
       const index = owner === undefined ? undefined : this.#writes.deleteIndex(owner)
-      // The key is gone if its owner was deleted before this read began, unless a put recreated the key between the
-      // delete and the read.
+      // The owner's deletion counts only if it came after our last put of the key and before this read began.
       return index !== undefined && index >= (earlier.own.get(key)?.deletesBefore ?? 0) && index < earlier.deleteCount
     }
     return new Set(candidates.map(({ key }) => key).filter(isDeleted))
@@ -249,8 +249,8 @@ export class Attempt implements Transaction {
 }
 
 /**
- * Whether the transaction may have deleted the key implicitly, by deleting its owner. Returns false if the transaction
- * has detached the key from its owner, either by deleting the key or by writing it with `ttlMs`.
+ * Whether one of this transaction's deletes may have removed the key along with its owner. This cannot happen once we
+ * have deleted the key itself or set its TTL, because the key then has no owner.
  */
 function mayHaveLostOwner(key: string, { own, deleteCount }: EarlierWrites): boolean {
   const write = own.get(key)
@@ -269,8 +269,8 @@ function isWithin(key: string, prefix: string, { from, to, after, reverse }: Sca
 }
 
 /**
- * A stored entry found by a scan. `isDeleted` is true if the entry is owned by another key, and this transaction has
- * removed the entry by deleting that owner. The scan skips such an entry even if there is a buffered write for it.
+ * A stored entry found by a scan. `isDeleted` means that this transaction deleted the entry along with its owner. That
+ * also cancels any buffered write to the entry.
  */
 interface Found {
   readonly entry: FoundEntry

@@ -34,9 +34,8 @@ export function decideMemberChange(core: Core, request: MemberRequest, nowMs: nu
 }
 
 /**
- * Drops a pending member removal from `config` if the removal is unsafe, and returns the result. A removal is unsafe if
- * the leader cannot reach a majority of the members that would remain. It might then never complete, so it must not
- * block other changes.
+ * A pending removal is stuck if the leader cannot reach a majority of the remaining members. It could then block all
+ * other changes forever. Returns `config` without such a removal.
  */
 function withoutUnsafeRemoval(core: Core, config: Config): Config {
   const { change, members } = config
@@ -60,7 +59,7 @@ function decideAdd(config: Config, request: Extract<MemberRequest, { type: 'add'
     const isSame = change.add?.id === member.id || (own !== undefined && change.remove === leaving?.id)
     if (isSame) return { type: 'accepted', config: null }
     if (change.add?.address !== member.address) return inProgress(config)
-    // The joining node lost its disk before it became a member and now has a new id, so update the pending change.
+    // Same address, new id: the node must have lost its disk while joining. Continue the change with the new id.
     return { type: 'accepted', config: withChange(config, { ...change, add: member }) }
   }
   const occupant = members.find(({ id, address }) => address === member.address && id !== member.id)

@@ -11,8 +11,8 @@ const row = (ended: number, next: number, running: readonly number[] = []) => ({
 
 test('a transaction is known to have seen only what had finished two samples before it began', () => {
   const horizons = new Horizons()
-  // Record three samples of the database's transactions. In each, all transactions numbered below `ended` have
-  // finished, and `next` is the number of the next transaction to begin.
+  // Simulate transactions that run one at a time. In each sample, transaction `ended` is still running, and `next` has
+  // not begun.
   for (const [ended, next] of [
     [1, 2],
     [2, 3],
@@ -30,8 +30,8 @@ test('a transaction is known to have seen only what had finished two samples bef
   expect(seenBy(3)).toEqual({ ended: REVISIONS_PER_TRANSACTION - 1, unseen: unseen(3) })
   expect(seenBy(10)).toMatchObject({ ended: 2 * REVISIONS_PER_TRANSACTION - 1 })
   expect(horizons.highest).toBe(4 * REVISIONS_PER_TRANSACTION - 1)
-  // Each transaction reserves a block of revisions, but the block's last revision is never assigned to a write. A
-  // client can get that revision only from a read, so the client has seen all earlier changes.
+  // The last revision of a transaction's block is special: only reads report it. A read reports a revision only after
+  // all earlier transactions have finished, so this client has missed nothing up to that point.
   expect(horizons.knownAt(2 * REVISIONS_PER_TRANSACTION - 1)).toEqual({
     ended: 2 * REVISIONS_PER_TRANSACTION - 1,
     unseen: [allFrom(2 * REVISIONS_PER_TRANSACTION)],
@@ -48,8 +48,8 @@ test("another application's long transaction does not hold back the horizon", ()
   const before = horizons.from(row(foreign - 1, next, [foreign, own]), horizons.floor)
   const ownRange = [own, own + REVISIONS_PER_TRANSACTION - 1]
   expect(before.unseen).toEqual([[foreign, foreign + REVISIONS_PER_TRANSACTION - 1], ownRange, allFrom(next)])
-  // Two transactions are still running. By returning true, `add` asks the caller to check whether those transactions
-  // belong to another application.
+  // `add` returns true because transactions are still running. The real caller would then ask the database for the
+  // oldest one that uses this store, and pass it to `raiseFloor`.
   expect(horizons.add(before)).toBe(true)
   horizons.raiseFloor(own)
   const after = horizons.from(row(foreign - 1, next, [foreign, own]), horizons.floor)

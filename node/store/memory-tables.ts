@@ -13,7 +13,7 @@ export class MemoryTables implements Omit<Tables, 'commit'> {
     this.place = place
   }
 
-  // The members of `Tables` are properties rather than methods, so that the object spread in `committedBy` copies them.
+  // These are arrow functions because `committedBy` spreads `this`, and a spread does not copy methods.
   readonly get: Tables['get'] = (table, key) => this.#tables[table].get(key)
   readonly count: Tables['count'] = (table) => this.#tables[table].size
   readonly bytes: Tables['bytes'] = () => {

@@ -14,8 +14,8 @@ interface Pending {
   entries: Iterator<[string, PatchEntry]>
   sessions: Iterator<[string, SessionUpdate]>
   /**
-   * The ids of the sessions that have already been merged from this patch. Every request reads its session, so without
-   * this set each request would repeat an expensive merge.
+   * The sessions already merged from this patch. Reading a session merges it on demand, and every request reads its
+   * session. This set ensures that we pay for the merge only once.
    */
   readonly mergedSessions: Set<string>
 }
@@ -81,8 +81,8 @@ export class PendingPatches {
         if (this.#mergeNext(pending)) budget?.charge()
         else this.#pending.shift()
       } catch (error) {
-        // Restart the iterators, so that the next merge hits the same error. Otherwise, it would skip the failed row,
-        // and reads would see a partially merged patch.
+        // The iterator has already moved past the failed row. Start over, or the next merge would skip that row and
+        // expose an incomplete patch to readers.
         pending.entries = pending.patch.entries.entries()
         pending.sessions = pending.patch.sessions.entries()
         throw error

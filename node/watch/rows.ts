@@ -13,14 +13,14 @@ export interface WatchedRows {
 }
 
 /**
- * The number of bytes that take about as long to read as one small row. Watches measure their work in rows, and count
- * one extra row for every `ROW_BYTES` bytes in a large row.
+ * Watches measure their work in rows. A large row takes longer to read, so it counts as one extra row per this many
+ * bytes.
  */
 export const ROW_BYTES = 1_024
 
 /**
- * Reads the `EntryRow` fields that a watch needs. In the result, `restAt` is the offset just past the slot field. From
- * that offset on, an `EntryRow` has the same fields as a `KeyChange`.
+ * Reads the `EntryRow` fields that a watch needs. The bytes from offset `restAt` onward can be copied straight into a
+ * `KeyChange`, because the two messages share those fields.
  */
 export function readRowHeader(row: Uint8Array) {
   const reader = new WireReader(row)

@@ -118,6 +118,6 @@ const LENGTH_DELIMITED = 2
 const FIXED_32 = 5
 
 const UNKNOWN_FIELDS_MAX = 10_000
-/** The place value of a varint's seventh byte. A varint of up to seven bytes is always a safe integer. */
+/** Limits the fast varint decoder to seven bytes, which always fit in a safe integer. The seventh has weight 128^6. */
 const WEIGHT_MAX = 2 ** 42
 const SHORT_BYTES_MAX = 12

@@ -9,10 +9,7 @@ const TIMELINE = `SELECT CASE WHEN NOT pg_is_in_recovery()
  * Tracks which PostgreSQL servers are writable, inserts rows on the newest primary, and records the acknowledged rows.
  */
 export class RowWriters {
-  /**
-   * Descriptions of split-brain incidents, in which a server was still writable after another server had become
-   * writable on the same or a later timeline.
-   */
+  /** One message per split-brain incident, i.e. an old primary that was still writable after another had taken over. */
   readonly rivals: string[] = []
   readonly #pools: readonly Pool[]
   readonly #acknowledged = new Set<string>()
@@ -50,8 +47,8 @@ export class RowWriters {
     if (timeline === null) return
     const newest = this.#newest
     if (timeline > newest.timeline) this.#newest = { server, timeline }
-    // Detect a stale primary. Compare with `before`, not `newest`: if another server was promoted while this response
-    // was in transit, comparing with `newest` would raise a false alarm.
+    // A primary on an old timeline means split brain. But a promotion may have happened while our query was in flight,
+    // so judge "old" by what we knew before the query.
     else if (timeline < before.timeline || (timeline === newest.timeline && server !== newest.server)) {
       this.rivals.push(`${server} on timeline ${timeline}, after ${newest.server} on ${newest.timeline}`)
     }

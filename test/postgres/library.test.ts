@@ -173,8 +173,8 @@ describe('a store in PostgreSQL', () => {
       await stranger.query('BEGIN ISOLATION LEVEL SERIALIZABLE')
       await stranger.query('SELECT pg_current_xact_id()')
       const { revision } = await db!.put('k', 0)
-      // The revision that reads report must advance past the revision of the `put`, even though another database has an
-      // open transaction. Otherwise a new watch would start too early and replay old changes.
+      // A new watch starts at the revision that a read would report. The unrelated transaction must not hold that
+      // revision back, or the watch would replay the `put` above.
       await waitFor('the revision', async () => {
         const read = await other!.run('return 1;')
         return read.status === 'committed' && read.revision > revision
@@ -203,8 +203,8 @@ describe('a store in PostgreSQL', () => {
 
   describe('transact, while an older transaction on the store is still open,', () => {
     /**
-     * Creates a store with the accounts `a` and `c`, and then leaves a SQL transaction open. Each read reports the
-     * revision up to which all transactions have finished, so the reported revision stops advancing.
+     * Creates a store with the accounts `a` and `c`, and leaves a SQL transaction open on it. A read never reports a
+     * revision beyond the oldest open transaction, so the store's revision appears frozen.
      */
     async function openStalledStore(): Promise<Database> {
       const [db] = await connections(1)
@@ -212,7 +212,8 @@ describe('a store in PostgreSQL', () => {
       await older.connect()
       onTestFinished(() => older.end())
       await db!.run('put "a" 100; put "c" 0;')
-      // The SELECT takes a lock on the `meta` table. That lock tells Decree that this transaction is using the store.
+      // Decree ignores transactions that do not use the store. Select from `meta` to take a lock that makes this one
+      // count.
       await older.query(`BEGIN; SELECT pg_current_xact_id() FROM "store ${schemas}".meta`)
       return db!
     }
@@ -377,7 +378,7 @@ describe('with the statements for distributed databases', () => {
 
   test('a process starts without reading the entries or the sessions', async () => {
     await openAs('cockroach', 'large')
-    // Replace the table with a view that fails with a division by zero if any entry's revision is read.
+    // Set a trap: reading an entry's revision now divides by zero, and the sessions table is gone.
     server.query(`ALTER TABLE large.entries RENAME TO stored;
       CREATE VIEW large.entries AS SELECT key, value, version, revision / version AS revision, expires FROM large.stored;
       INSERT INTO large.stored VALUES ('k', NULL, 0, 1, NULL);
@@ -397,14 +398,13 @@ describe('with the statements for distributed databases', () => {
     for (let n = 0; n < 10; n += 1) {
       const { revision } = await both[n % 2]!.put(n < 5 ? 'same' : `other ${n}`, n)
       expect(revision).toBeGreaterThan(last)
-      // Each transaction reserves a block of 1,024 revisions, and session ids are derived from revisions. Earlier
-      // releases take their ids from the lower part of the block, so this release must use the upper part to avoid
-      // duplicate ids.
+      // Session ids come from revisions, and must not collide with the ids that an earlier release assigns. Those come
+      // from the lower part of each block of 1,024 revisions, so we stay in the upper part. See
+      // `DISTRIBUTED_REVISION_OFFSET`.
       expect(revision % 1_024n).toBeGreaterThan(514n)
       last = revision
     }
-    // Each of the two connections has cached 100 sequence values. The total would be higher if a connection had
-    // discarded its cache and fetched more.
+    // Each connection should have fetched just one batch of 100 sequence values, and never discarded it.
     expect(drawn()).toBe(before + 200)
   })
 
@@ -428,8 +428,8 @@ describe('with the statements for distributed databases', () => {
     server.query('UPDATE shared.entries SET revision = 5000 * 1024 + 1')
     expect((await db.put('k', 1)).revision).toBeGreaterThan(5_000n * 1_024n + 1n)
     expect(Number(server.query('SELECT last_value FROM shared.revisions'))).toBeGreaterThan(5_000)
-    // Simulate a store written by an earlier release. Such releases do not record the last transaction number in
-    // `meta.base`, so the column stays 0.
+    // This release keeps the latest transaction number in `meta.base`, but earlier releases left it at 0. Simulate one
+    // of their stores.
     server.query('UPDATE shared.meta SET base = 0')
     const read = await (await openAs('yugabyte', 'shared')).run('return revision "k";')
     expect(read.status === 'committed' && read.revision).toBeGreaterThanOrEqual(Number(read.value))

@@ -5,8 +5,8 @@ import { asInt, asList, asString } from '../../wire/parts.ts'
 import { isTooLarge, supportsOwners } from './owners.ts'
 
 /**
- * The maximum number of owned keys that one program can check for recent writes without exceeding its cost limit. The
- * check is needed because deleting an owner key, such as a lease, also deletes the keys that it owns.
+ * Deleting an owner, such as a lease, also deletes the keys that it owns. So we first check that none of them has
+ * changed since the count. One program can check this many keys within its cost limit.
  */
 export const OWNED_KEYS_MAX = 1_000
 
@@ -15,8 +15,8 @@ export interface PrefixExtent {
   /** The number of entries whose keys start with the prefix. */
   readonly entries: number
   /**
-   * The number of entries outside the prefix that are deleted along with an owner key inside the prefix. An entry is
-   * not counted if its owner is listed in `largeOwners`.
+   * The number of entries outside the prefix whose owner is inside it. They are deleted too. Excludes the entries that
+   * belong to `largeOwners`.
    */
   readonly outside: number
   /** The keys under the prefix that each own more than `OWNED_KEYS_MAX` other keys. */
@@ -52,9 +52,8 @@ export async function countPrefix(request: Request, prefix: string): Promise<Pre
   let example: string | undefined
   const largeOwners: string[] = []
   const text = pageProgram((await supportsOwners(request)) ? 'result = owned(key);' : 'result = [];')
-  // A key can own more keys than one program can list. If the program exceeds a limit even with a page size of 1, read
-  // that page again without listing the owned keys. The key's result is then null, so the loop below adds the key to
-  // `largeOwners`.
+  // One key may own so many others that even a one-key page exceeds a limit. In that case, retry with null in place of
+  // the list of owned keys. The loop below treats null as "too many".
   const passingLargeOwners: Request = (program) =>
     request(program).catch((error: unknown) => {
       const limit = asInt(program.parameters.find(({ name }) => name === 'limit')?.value)
@@ -87,10 +86,9 @@ const DELETE = pageProgram(`
 `)
 
 /**
- * Like `DELETE`, but keeps an owner if any key that it owns was written after `$revision`.
+ * Like `DELETE`, but keeps an owner if any of its keys was written after `$revision`.
  *
- * The loop may reach a key that has just been deleted together with its owner. Such a key has revision 0, so the `at >
- * 0` check skips it.
+ * `at` is 0 if an earlier iteration has already deleted the key along with its owner.
  */
 const DELETE_WITH_OWNED = pageProgram(`
   result = [0, 0];
@@ -110,11 +108,11 @@ const DELETE_LARGE_OWNER =
   'at = revision $key; if at == 0 || at > $revision { return false; } delete $key; return true;'
 
 /**
- * Deletes the entries under `prefix`, except those written since `countPrefix` produced `count`. Returns a summary of
- * what was deleted. Safe to interrupt and repeat. Throws a DecreeError on failure.
+ * Deletes the entries under `prefix`, except those written since `count` was taken. Returns a summary of what was
+ * deleted. Safe to interrupt and repeat. Throws a DecreeError on failure.
  *
- * If a key owns more than `OWNED_KEYS_MAX` keys, the owned keys are too many to check for recent writes. Deleting the
- * owner then deletes them all, even those that have changed.
+ * An owner with more than `OWNED_KEYS_MAX` keys is too expensive to check. All its keys are deleted with it, even newly
+ * written ones.
  */
 export async function deletePrefix(
   request: Request,
@@ -136,8 +134,8 @@ export async function deletePrefix(
     }
     onProgress(entries + outside)
   }
-  // Delete the large owners last, to keep the total accurate. Keys that disappear together with a large owner are not
-  // counted, so the loop above must first delete and count those that are under the prefix.
+  // Deleting a large owner removes its keys without counting them. So delete these owners last, after the loop above
+  // has counted their keys under the prefix.
   const largeOwners: string[] = []
   for (const key of count.largeOwners) {
     const { value } = await request(programOf(DELETE_LARGE_OWNER, { key: encodeValue(key, 'key'), revision }))

@@ -38,8 +38,10 @@ export class Admission {
   }
 
   /**
-   * Throws `not_allowed` if the token is invalid. Pass an empty string if the client sent no token. If the local node
-   * is still starting or is partitioned from the cluster, the token passes here and other nodes must check it.
+   * Throws `not_allowed` if the token is invalid. Pass an empty string if the client sent no token.
+   *
+   * The local node cannot check tokens while it is starting or partitioned. We then let the token through, and rely on
+   * the other nodes to check it.
    */
   async check(token: string): Promise<void> {
     await this.#status(token).catch((error: ServiceError) => {

@@ -60,8 +60,8 @@ function story(random: Random): HistoryBuilder {
     const { told, after, wrote } = run(text, state)
     if (random.chance(0.4)) {
       events.begin(process, { program: text }).info(process)
-      // The outcome is unknown, so decide at random whether the program takes effect. If it does not, sometimes advance
-      // the revision anyway, as a real cluster does when a client opens a session.
+      // A program with an unknown outcome may or may not have committed. We also skip a revision now and then, because
+      // opening a session uses one up in a real cluster.
       if (random.chance(0.5) && wrote) {
         state = after
         revision += 1
@@ -123,8 +123,8 @@ test('the search for positions of unknown-outcome programs agrees with brute for
     const { operations } = story(new Random(seed)).history()
     const expected = agrees(operations)
     const { valid, findings, counted } = judgeReplay(operations)
-    // Ignore `revision-order` findings. A corrupted value can cause them, but this test does not check that revisions
-    // follow real-time order.
+    // The brute-force search does not check real-time order, so ignore findings about it. A corrupted value can cause
+    // them.
     const replayed = findings.find(({ anomaly }) => anomaly !== 'revision-order')?.anomaly
     expect({ seed, valid: replayed === undefined, undecided: valid === 'unknown' }).toEqual({
       seed,
