@@ -50,8 +50,7 @@ export function describeStopRisk(view: View, address: string): string | null {
 
   const others = runningMembers(view).filter((node) => node.address !== address)
   const current = others.filter(({ complete }) => complete >= highestApplied(before))
-  // The remaining nodes can elect a leader only if one of them is in contact with a majority of the members. Count each
-  // node's contacts, including the node itself. Ignore nodes that are not up to date.
+  // To become leader, one of the remaining nodes must reach a majority, including itself. Only up-to-date nodes count.
   const heard = current.map((node) => current.filter((peer) => peer === node || !isSilent(node, peer)).length)
   if (2 * Math.max(0, ...heard) > members.length) return null
   const away = addresses.filter((each) => each !== address && !others.some((node) => node.address === each))

@@ -89,9 +89,8 @@ async function readAt(
 ): Promise<RowsPage> {
   const revision = parseAt(options.at)
   if (revision !== 0) return readRows(session, { ...query, revision: revision ?? 0 }, pickCallOptions(options))
-  // The store was empty at revision 0, so the result is an empty page. We cannot request that revision, because the
-  // node interprets 0 as the current revision. The node must still check the access token, so send a query with the
-  // default limit of 0, which returns no entries.
+  // The node treats revision 0 as "current", so we cannot ask for it. But we know that the store was empty then.
+  // Request zero entries (the default limit), just to have the node check the access token.
   const page = await readRows(session, { ranges: query.ranges }, pickCallOptions(options))
   return { ...page, revision, more: false }
 }

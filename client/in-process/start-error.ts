@@ -11,8 +11,8 @@ const CODES: Readonly<Record<StoreError['code'], ErrorCode>> = {
 /** Converts a node's startup error to a `DecreeError`. */
 export function startError(error: unknown): DecreeError {
   if (!(error instanceof Error)) return DecreeError.from(error)
-  // A node throws a plain `Error` when it is given an unusable directory, so report a plain `Error` as an invalid
-  // argument. System errors, failed writes and bugs all have an error code or a more specific class.
+  // A plain `Error` means that the node rejected its directory, which is the caller's mistake. System errors, failed
+  // writes and bugs all have a code or a subclass.
   const isRefusal = error.constructor === Error && !('code' in error)
   const code = error instanceof StoreError ? CODES[error.code] : isRefusal ? 'invalid_argument' : 'internal'
   return new DecreeError(code, error.message, { cause: error })

@@ -6,8 +6,8 @@ import type { NodeId } from './types.ts'
 /** A member that was at most this many slots behind at last contact counts as caught up. */
 export const LAG_SLOTS_MAX = 8
 /**
- * How long the leader waits for its successor to take over, as a multiple of the time that the successor's latest vote
- * took. The wait must be long enough for the handoff message to arrive and for the successor to persist its promise.
+ * How long the leader waits for a takeover, as a multiple of the successor's latest vote latency. The successor needs
+ * time to receive the handoff and persist its promise.
  */
 const TAKEOVER_LATENCY_FACTOR = 3
 /**
@@ -23,7 +23,7 @@ const ROTATION_PAUSE_FACTOR = 10
  * requested successor may be on a high-latency link, so it gets more time than a successor in a periodic rotation.
  */
 const REQUESTED_HANDOFF_TIMEOUT_FACTOR = 3
-/** A member still counts as responsive if it has been silent for one heartbeat interval plus this many ticks. */
+/** A member counts as unresponsive once its silence exceeds the heartbeat interval by more than this many ticks. */
 const LATE_TICKS = 2
 
 /**

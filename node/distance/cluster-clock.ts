@@ -12,8 +12,8 @@ const CLOCK_SKEW_MS_MAX = 1_000
 
 interface ClockSample {
   /**
-   * The peer's wall clock minus this node's monotonic time; null if the peer's version does not report its clock. Using
-   * monotonic time keeps the offset valid even if this node's wall clock jumps.
+   * Add this to our monotonic time to get the peer's wall clock. A jump in our own wall clock does not affect it. Null
+   * if the peer's release does not report its clock.
    */
   readonly baseMs: number | null
   /** When the ping response arrived, on this node's monotonic clock. */
@@ -32,12 +32,15 @@ export class ClusterClock {
   readonly #id: NodeId
   readonly #wallClockMs: () => number
   readonly #samples = new Map<NodeId, ClockSample>()
-  /** Cluster time minus monotonic time, as of the last comparison; null if too few members have responded. */
+  /** Add this to monotonic time to get cluster time. Null if too few members have reported their clocks. */
   #baseMs: number | null = null
   #aheadMs = 0
-  /** This node's wall clock minus monotonic time, captured by the first call to `readInitial`. */
+  /** Stands in for `#baseMs` in a new cluster, before the clocks have been compared. See `readInitial`. */
   #firstMs: number | null = null
-  /** Monotonic time of the last call to `advance`. Responses to pings sent before then are ignored. */
+  /**
+   * The monotonic time at which `advance` last moved the clocks. An earlier ping may return a reading from before the
+   * jump, so we ignore its response.
+   */
   #advancedAtMs = Number.NEGATIVE_INFINITY
 
   constructor(id: NodeId, wallClockMs: () => number) {
@@ -83,16 +86,17 @@ export class ClusterClock {
   }
 
   /**
-   * Returns the timestamp for a new cluster's first decrees, in ms since 1970, based on this node's clock alone. The
-   * wall clock is read only on the first call, so that a clock jump cannot affect decrees before the other members have
-   * reported their clocks.
+   * Returns the time for a new cluster's first decrees, in ms since 1970.
+   *
+   * The other members have not reported their clocks yet, so we could not detect a jump in ours. We therefore read the
+   * wall clock once, and follow the monotonic clock from there.
    */
   readInitial(nowMs: number): number {
     this.#firstMs ??= this.#wallClockMs() - nowMs
     return Math.floor(this.#firstMs + nowMs)
   }
 
-  /** Records that all nodes' clocks were deliberately advanced by `ms`. */
+  /** Call this when a test skips ahead in time, moving every node's clock forward by `ms`. */
   advance(ms: number, nowMs: number): void {
     this.#advancedAtMs = nowMs
     for (const [id, { baseMs, atMs }] of this.#samples) {

@@ -18,15 +18,15 @@ export const CAPACITY = {
   /** The node warns that it is nearly full when this fraction of its space is in use. */
   warningShare: 0.9,
   /**
-   * The node logs that it has recovered when usage falls below this fraction. The gap to `warningShare` prevents
-   * repeated log messages when usage hovers around a threshold.
+   * The node logs its recovery when usage falls below this fraction. It is well below `warningShare`, so that the
+   * warning does not flap.
    */
   reliefShare: 0.8,
   /**
-   * The minimum disk space that the write-ahead log needs to keep working on a nearly full disk. Two log segments are
-   * enough, because a full node checkpoints every second and each checkpoint frees the older segments.
+   * The disk space that the write-ahead log needs to keep working. A full node frees old log segments at a checkpoint
+   * every second, so two segments are enough.
    *
-   * The minimum is capped at 1/16 of the file system's size, which matters only below 512 MiB.
+   * On a file system smaller than 512 MiB, we use 1/16 of its size instead.
    */
   logBytesMin: 32 * MiB,
 } as const
@@ -61,7 +61,7 @@ export class Capacity {
   readonly #options: CapacityOptions
   readonly #measure: EngineHost['measure']
   #ticks = 0
-  /** Tick of the latest usage measurement that forced a checkpoint. */
+  /** The tick at which we last forced a checkpoint. */
   #checkpointedAt = -MEASURE_TICKS
   #isMeasuring = false
   #measureTicks = MEASURE_TICKS
@@ -114,8 +114,8 @@ export class Capacity {
 
   tick(): void {
     if (this.#ticks % this.#measureTicks === 0 && !this.#isMeasuring) {
-      // Deleted data takes up space until the next checkpoint. After warning that space is low, keep taking frequent
-      // checkpoints until the node has logged its recovery, so that the operator learns of it promptly.
+      // After a warning, the operator deletes data and waits for the "no longer full" message. Only a checkpoint frees
+      // that space, so keep forcing checkpoints until we have logged the message.
       const fill = this.#fill === 'ample' && this.#loggedFill !== 'ample' ? 'nearly full' : this.#fill
       this.#checkUsage(this.#ticks - this.#checkpointedAt >= CHECKPOINT_TICKS[fill])
     }
@@ -131,9 +131,8 @@ export class Capacity {
       this.#isMeasuring = false
       this.#measureTicks = room.bytes - usage.usedBytes < LOW_SPACE_BYTES ? LOW_SPACE_MEASURE_TICKS : MEASURE_TICKS
       this.#usage = usage
-      // Recently replaced or deleted rows count as used space until the next checkpoint. So before reporting that the
-      // data is near or over `maxBytes`, force a checkpoint and measure again. A shortage of disk space, in contrast,
-      // is reported immediately.
+      // Replaced and deleted rows count towards `maxBytes` until the next checkpoint, so this may be a false alarm.
+      // Force a checkpoint and measure again. If the disk itself is filling up, we report that immediately.
       if (!isSettled && room.leftBytes === null && SEVERITY[fill] > SEVERITY[this.#fill]) {
         if (this.#ticks - this.#checkpointedAt >= MEASURE_TICKS) this.#checkUsage(true)
         return
@@ -162,19 +161,16 @@ type Fill = 'ample' | 'nearly full' | 'full'
 
 const SEVERITY: Readonly<Record<Fill, number>> = { ample: 0, 'nearly full': 1, full: 2 }
 
-/** How large the node's data may grow (`bytes`). The other fields explain where that limit comes from. */
+/** The size to which the node's data may grow, and the reason for that limit. */
 interface SpaceLimit {
   readonly bytes: number
-  /**
-   * The disk space that is left, before subtracting `keptBytes`. Null if the limit comes from `maxBytes` rather than
-   * from the disk.
-   */
+  /** The remaining disk space, including the reserve (`keptBytes`). Null if `maxBytes` is the tighter limit. */
   readonly leftBytes: number | null
   /** Space to be kept free on the file system. */
   readonly keptBytes: number
   /**
-   * Whether deleting data frees usable space. False if the write-ahead log is out of disk space, because the log cannot
-   * use the data file's free pages.
+   * Whether deleting data would help. Deletes only free pages inside the data file, which is no use if the write-ahead
+   * log is out of disk space.
    */
   readonly growsByDeletes: boolean
 }
@@ -185,9 +181,9 @@ function spaceLimitOf(usage: Usage, maxBytes = Number.POSITIVE_INFINITY): SpaceL
   const growsByDeletes = freeBytes + logReserveBytes >= Math.min(CAPACITY.logBytesMin, keptBytes / 4)
   const leftBytes = growsByDeletes ? freeBytes + reusableBytes : freeBytes
   const spareBytes = leftBytes - keptBytes
-  // Even on a full disk, new data can go into the data file's free pages. However, a quarter of the file must stay
-  // free, for two reasons: a commit writes new pages before it frees old ones, and some writes still arrive after the
-  // node is full.
+  // Even on a full disk, new data can go into the data file's free pages. We keep a quarter of the file in reserve,
+  // because a commit writes new pages before it frees old ones. The reserve also absorbs writes that are still in
+  // flight when the node becomes full.
   const pagesBytes = reusableBytes - (usedBytes + reusableBytes) / 4
   const bytes = usedBytes + (growsByDeletes ? Math.max(spareBytes, pagesBytes) : spareBytes)
   if (bytes >= maxBytes) return { bytes: maxBytes, leftBytes: null, keptBytes, growsByDeletes: true }

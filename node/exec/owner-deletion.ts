@@ -1,15 +1,16 @@
-// Deleting an owner key also deletes the keys that it owns. If it owns many keys, the deletion takes several
-// transactions. The first transaction marks the owner, and the last one deletes the owner. In between, programs that
-// access the owner or its remaining keys must wait and then run again. As a result, no program can observe a partial
-// deletion or renew the owner.
+// Deleting an owner, such as a lease, also deletes the keys that it owns. With many keys, this takes several
+// transactions. Meanwhile, no program may see the partial deletion or renew the lease.
+//
+// So the first transaction marks the owner, and the last one deletes it. A program that touches a marked owner or its
+// keys waits for the deletion to finish, and then runs again.
 
 import type { ProgramView, ViewEntry, Written } from '../../lang/index.ts'
 import { MARKED_MS } from '../../proto/wire/entries-format.ts'
 import { Interrupted } from './heads.ts'
 
 /**
- * Returns a new version of an owner key's entry, marked as being deleted. The mark goes into the expiry time. The value
- * must stay unchanged, because watchers receive the new version like any other write.
+ * Returns the owner's entry with a special expiry time that means "being deleted". Watchers see this as an ordinary
+ * write, so it must keep the old value.
  */
 export function markedForDeletion({ value, version, revision, created }: ViewEntry): Written {
   const createdAt = created ?? (version === 0 ? revision : undefined)

@@ -9,7 +9,7 @@ it('reports the median and maximum over the last minute', () => {
   expect(times.summary).toMatchObject({ count: 3, medianMs: expect.closeTo(2, 1) })
   expect(times.summary.longestMs / 300).toBeCloseTo(1, 1)
 
-  // The previous 30-second window still counts, but older ones do not.
+  // Samples are grouped into 30-second windows, and the summary covers the last two.
   nowMs += 40_000
   times.add(10)
   expect(times.summary.count).toBe(4)

@@ -27,14 +27,14 @@ export interface OpenStorage {
    * Whether this process is certain that it still has exclusive access to the storage. Called often, so it must be
    * cheap. Defaults to true.
    *
-   * While this returns false, another process may have taken over the storage and voted as this node. The node
-   * therefore stops confirming that reads are up to date. Even after a takeover, `tables` must not show the other
-   * process's writes.
+   * Another process could take over the storage and vote as this node, which would make our state stale. So while this
+   * returns false, the node does not help to confirm leadership for reads. `tables` must never show the other process's
+   * writes.
    */
   isHeld?(): boolean
   /**
-   * Whether writes are so slow that reads should not wait for them. Called often, so it must be cheap. Defaults to
-   * false.
+   * Whether writes are slow. A read normally waits for all pending writes, but on slow storage it waits only for those
+   * that it saw. Called often, so it must be cheap. Defaults to false.
    */
   isSlow?(): boolean
   /**
@@ -43,15 +43,14 @@ export interface OpenStorage {
    */
   isDeleted?(): boolean
   /**
-   * Saves the data to new files after the original files were deleted, so that the data survives a restart. The node
-   * calls this method as soon as `isDeleted` returns true, and never before.
+   * Rescues the data after the storage's files were deleted, by copying the tables to new files with an empty log.
+   * Called as soon as `isDeleted` returns true, and never before.
    *
-   * The implementation must copy the tables and create an empty log. It should capture the tables in a callback passed
-   * to `checkpoint`. The callback runs once all earlier writes have reached the tables. Only those writes are saved:
-   * later writes to the log never become durable.
+   * Capture the tables inside `checkpoint(act)`, which flushes all earlier writes to the tables and then runs `act`.
+   * Later writes to the log never become durable.
    *
-   * Rejects with an Error if saving is currently impossible. A StoreError with the code `locked` means that another
-   * process is using the same data, so this process must shut down.
+   * Rejects with an Error if saving is currently impossible. A `locked` StoreError means that another process is using
+   * the same data, so this process must shut down.
    */
   save?(checkpoint: <T>(act: () => T) => Promise<T>): Promise<void>
   /**
@@ -76,10 +75,7 @@ export interface StorageUsage {
   readonly diskBytes: number
   /** Preallocated file space that the write-ahead log can fill before it needs more disk space. Default 0. */
   readonly logReserveBytes?: number
-  /**
-   * The resource that limits the storage's size, worded to fit a message about the node, such as "its disk has 5 MiB
-   * left". Defaults to `its disk`.
-   */
+  /** What to call the storage in warnings such as "its disk has 5 MiB left". Defaults to `its disk`. */
   readonly limitedBy?: string
 }
 

@@ -32,8 +32,7 @@ it('sweeping many obsolete tombstones does not delay writes', async () => {
   await store.write([merge(1, { entries: many('gone', 40_000, null) }), marks(1)])
   await hashState(store)
   await store.write([merge(2, { entries: many('k', 10_000, 1) }), marks(2)])
-  // Each write below allows the store to drop all tombstones up to that write's slot. The store therefore sweeps the
-  // tombstones of slot 1 while these writes run.
+  // These writes make slot 1's tombstones obsolete, so they compete with the sweep that removes them.
   const turns: number[] = []
   for (let slot = 3; slot < 100; slot += 1) turns.push(await turnsOf(store, slot))
   expect(Math.max(...turns)).toBeLessThan(20)
@@ -53,8 +52,7 @@ it.each([120, 140, 160, 180, 200])(
     for (let count = 0; count < turns; count += 1) await turn()
     disk.crash()
     const store = await openMemoryStore(disk)
-    // Let the store drop the tombstones of slot 2 but not those of slot 3, as if another member had yet to apply slot
-    // 3.
+    // Pretend that another member has only reached slot 2, so the tombstones of slot 3 must stay.
     await store.write([marks(3, 2)])
     const freeze = vi.spyOn(Ledger.prototype, 'freeze')
     for (let count = 0; count < 1_000; count += 1) await turn()

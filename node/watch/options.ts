@@ -1,17 +1,17 @@
 /** Limits on the CPU time and memory that watches use. */
 export interface WatchOptions {
   /**
-   * Maximum total size of the recent decrees that are retained with their values. For older decrees, only the changed
-   * keys are retained.
+   * Recent decrees are cached so that watches can catch up. When the cache exceeds this many bytes, the oldest decrees
+   * drop their values and keep only their keys.
    */
   readonly valueBytesMax: number
-  /** Maximum total number of key names retained for recent decrees. */
+  /** Maximum total number of keys in the cached decrees. */
   readonly namesMax: number
   /** Maximum number of decrees kept. */
   readonly decreesMax: number
   /**
-   * How long changes are kept after the last watch closes, in ticks. If this is Infinity, changes are always kept, even
-   * before the first watch opens.
+   * How many ticks the node keeps caching decrees after the last watch closes. Infinity means always, even before the
+   * first watch opens.
    */
   readonly quietTicksMax: number
   /**
@@ -23,16 +23,13 @@ export interface WatchOptions {
    */
   readonly lagTicks: number
   readonly lagRevisions: number
-  /**
-   * The maximum memory, in bytes, used to hold the changes that lagging watches have yet to receive (see
-   * `MergedBatches`).
-   */
+  /** Memory limit for the changes buffered for lagging watches, in bytes. See `MergedBatches`. */
   readonly mergedBytesMax: number
   /** Long-running work for watches is split into steps of this many rows. A step takes about a millisecond. */
   readonly rowsAtOnce: number
   /**
-   * When a watch catches up, every change from the last `nearSlots` slots is sent. Older changes are collapsed, so that
-   * each key is sent only once.
+   * A watch receives every change while it is at most this many slots behind. Further behind, it receives only the
+   * latest state of each key.
    */
   readonly nearSlots: number
   /**

@@ -236,7 +236,7 @@ test('heartbeats report the current revision, unless a watch is behind', async (
   expect(client.responses.map(({ revision }) => revision)).toEqual([1])
   node.write({ a: 'x' })
   wait()
-  // The change has not been sent yet, so no heartbeat may report its revision.
+  // The client has not received the write to `a` yet, so heartbeats must not claim revision 2.
   expect(client.responses.map(({ revision }) => revision)).toEqual([1])
   client.takeBatches()
   wait()

@@ -14,8 +14,8 @@ import { randomCase } from './random-tree.ts'
 const MESSAGE_UNITS_MAX = 600
 
 /**
- * Compiles and runs a program. Returns true if the program succeeds, or if it fails with a `LanguageError` that has a
- * short message. Otherwise throws. `stack` is the number of stack frames to use up before compiling.
+ * Compiles and runs a program, and throws on any failure other than a `LanguageError` with a short message. First
+ * recurses `stack` times, to simulate a caller that has already used part of the stack.
  */
 function runsWithoutCrash(text: string, stack = 0): boolean {
   if (stack > 0) return runsWithoutCrash(text, stack - 1)
@@ -91,9 +91,8 @@ describe('a chain of calls', () => {
     ['functions', 'abs(', ')'],
     ['templates', '$"{', '}"'],
   ])('does not overflow the stack at the limit if every call is nested in %s', (_name, open, close) => {
-    // Nest each call as deeply as `callNestingMax` allows. Reserve two levels for the last program in the chain, and
-    // divide the remaining levels among the other programs. Then subtract the two levels that each program needs for
-    // its assignment and call.
+    // Split the nesting limit evenly among the calling programs. The first `- 2` leaves room for the final program's
+    // `return 1`. The second leaves room for each caller's own `x = p()`.
     const text = nestedChain(open, close, Math.floor((limits.callNestingMax - 2) / (limits.callDepthMax - 1)) - 2)
     expect(runsWithoutCrash(text, 1_000)).toBe(true)
     expect(new Memory().run(text).value).toBe(1n)

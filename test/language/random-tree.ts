@@ -245,10 +245,7 @@ export class TreeGenerator {
     return { type: this.#choices.chance(this.#module ? 10 : 30) ? 'abort' : 'return', value, at: 0 }
   }
 
-  /**
-   * Randomly generates either nothing or a call to one of the module's programs. The callee's return type matches
-   * `kind`.
-   */
+  /** Sometimes generates a call to a module program that returns `kind`. Otherwise returns undefined. */
   #programCall(kind: Kind, depth: number): CallExpression | undefined {
     const fitting = this.#module?.callees.filter(
       ({ result }) => kind === 'null' || (result && kindOfType(result)) === kind,
@@ -313,8 +310,7 @@ export class TreeGenerator {
   }
 
   /**
-   * Generates an expression that usually has the given kind. If `kind` is `'null'`, the result can be any expression,
-   * even an undefined variable.
+   * Generates an expression, usually of the given kind. The kind `'null'` means "anything", even an undefined variable.
    */
   expression(kind: Kind, depth: number): Expression {
     this.#nodesLeft -= 1

@@ -5,7 +5,7 @@ import type { ObservedResult, Workload, WorkloadCall } from './workload.ts'
 /** Calls operate on this many of the most recently created keys. */
 const RECENT = 6
 
-/** What callers have observed about an expiring key. `seenAt` and `goneAt` are event sequence numbers. */
+/** What callers have observed about an expiring key. `seenAt` and `goneAt` are logical times from `CallSequencer`. */
 interface Lease {
   readonly key: string
   /** The lease's time to live. It is constant, so that a renewal never shortens the lease. */
@@ -30,7 +30,7 @@ export function leasesWorkload(hasOwned = true): Workload {
 
   const take = (ms: number): Lease => {
     last += 1
-    // The trailing dot ensures that no key is a prefix of another.
+    // The key is also used as a scan prefix. Without the dot, `lease 1` would match `lease 10`.
     const lease = {
       key: `lease ${last}.`,
       ms,
@@ -48,8 +48,7 @@ export function leasesWorkload(hasOwned = true): Workload {
     lease.seenAt = Math.min(lease.seenAt, moments.now)
   }
   const missed = (lease: Lease, nowMs: number, begunAt: number): void => {
-    // Ignore a missing key if this call began before any caller had seen the key. The put that creates the key may
-    // still have been in flight.
+    // The key may not have been created yet. Its absence only counts if someone saw it before this call began.
     if (begunAt < lease.seenAt) return
     if (nowMs < lease.expiresMs) throw new Error(`${lease.key} was gone ${lease.expiresMs - nowMs} ms too early`)
     lease.goneAt = Math.min(lease.goneAt, moments.now)

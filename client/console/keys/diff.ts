@@ -7,8 +7,8 @@ export interface DiffLine {
 /** The number of unchanged lines to show before and after each change. */
 const CONTEXT_LINES = 1
 /**
- * To stay fast, the diff skips at most this many lines when it searches for the next line that both texts share. If it
- * finds none, it treats all remaining lines as changed.
+ * How many lines the diff looks ahead for a match. The limit keeps it fast. If there is no match, all remaining lines
+ * count as changed.
  */
 const DISTANCE_MAX = 1_000
 

@@ -31,9 +31,8 @@ function partialKey({ first: read, terms: [next] }: Sum, context: Context): void
 }
 
 /**
- * Detects a `put` whose key looks like a function call but is parsed as a variable. For example, `put key(id) -1`
- * writes `id - 1` to the key in the variable `key`. `put key(id) [1]` has the same problem. A space before the
- * parenthesis, as in `put key (n) - 1`, suppresses the warning.
+ * Detects a `put` whose key only looks like a function call. `put key(id) -1` parses as `put key (id - 1)`, where `key`
+ * is a variable. `put key(id) [1]` has the same problem. A space before the parenthesis suppresses the warning.
  */
 function ambiguousCall({ key, value }: Put, context: Context): void {
   if (key.type !== 'variable' || (value.type !== 'sum' && value.type !== 'path')) return

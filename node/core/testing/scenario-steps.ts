@@ -38,9 +38,8 @@ export function deliverUntilQuiet(world: World): void {
 }
 
 /**
- * Makes `node` a candidate by advancing its clock and the clocks of the nodes connected to it. In the meantime, only
- * pre-votes and their replies are delivered. For this step, the scenario prints only the event that started the new
- * ballot.
+ * Ticks `node` and its reachable peers until `node` becomes a candidate. Only pre-votes and their replies are
+ * delivered. The scenario's output omits everything before the event that starts the election.
  */
 export function tickUntilCandidate(world: World, node: Node): void {
   const held = world.network

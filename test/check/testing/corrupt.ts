@@ -143,8 +143,8 @@ export const listCorruptions: readonly Corruption[] = [
       )
       const lines = history.operations.flatMap(({ ops, outcome, completed }) => {
         const isSeen = ops.some((op) => op[0] === 'append' && seen.has(Number(op[2])))
-        // The anomaly requires that a different operation has read the appended element. Pick an operation without
-        // reads, so that it cannot be the reader itself.
+        // G1a means that one transaction read another's aborted write. Reading its own write would not count, so pick a
+        // transaction that only appends.
         return outcome === 'committed' && isSeen && ops.every(([kind]) => kind === 'append') ? [completed] : []
       })
       if (lines.length === 0) return null

@@ -41,10 +41,7 @@ export class Gate {
     await once(this.#server, 'listening')
   }
 
-  /**
-   * Call this when the network conditions between the gate's node and `other` change. Updates the connections that
-   * `other` has opened to the node.
-   */
+  /** Applies new network conditions to the connections from `other` to this gate's node. */
   changed(other: Party): void {
     for (const connection of this.#connections) if (connection.party === other) connection.update()
   }

@@ -125,8 +125,8 @@ export class Editor implements Reader {
     if (text.trim() === '') this.#finish()
     else if (line.trim() === '.edit' || command?.name === '.edit') await this.#edit(command ? '' : above)
     else if (command?.rest && (command.name === '.explain' || findUnclosedConstruct(command.rest))) {
-      // Treat all remaining lines as part of the command's argument. Otherwise, `.explain` would explain only the first
-      // line of a program, and the other lines would be run as new input.
+      // The argument may span several lines, e.g. a program after `.explain`. Pass all of them to the command, or the
+      // extra lines would run as new input.
       this.#finish()
       return { command: parseReplCommand(text) ?? command }
     } else if (command !== undefined) {
