@@ -27,12 +27,12 @@ export async function withCallerStack<T>(call: Promise<T>): Promise<T> {
 export async function addCallerStack(error: unknown): Promise<unknown> {
   if (!(error instanceof DecreeError) || errorsWithCallerStack.has(error)) return error
   errorsWithCallerStack.add(error)
-  // V8 may not see the whole chain of callers yet, because an async function that returns a promise takes one microtask
-  // to subscribe to that promise. Wait for that microtask.
+  // When an async function returns a promise, it only starts waiting for that promise one microtask later. Wait that
+  // long, or V8 may leave some callers out of the trace.
   await undefined
   if (error.retryable) {
-    // Under overload, thousands of calls fail with retryable errors at once, so this path must be fast. Overwriting the
-    // original stack trace with the current one is much cheaper than combining the two.
+    // Merging two stack traces is slow, and an overload causes thousands of retryable errors. For these errors, just
+    // replace the original trace.
     Error.captureStackTrace(error)
     return error
   }

@@ -49,10 +49,11 @@ export async function openData(
 }
 
 /**
- * Opens the store, and replaces damaged data if the node is configured to rejoin the cluster. If the data is damaged
- * and the node cannot rejoin, throws an error that explains how to recover.
+ * Opens the store. If the data is damaged and the node may rejoin the cluster, starts over with an empty store. If it
+ * may not rejoin, throws an error that explains how to recover.
  *
- * `replace` clears the data and returns extra text for the log message. Pass null if the data cannot be replaced.
+ * `replace` clears the damaged data, and returns a note for the log, e.g. where the old files went. Pass null if the
+ * data cannot be cleared.
  */
 async function openOrReplace(
   open: () => Promise<Store>,

@@ -86,8 +86,8 @@ function watching(resource: Resource): Prepare {
       const arrived = nextChange()
       known = await Promise.race([arrived, collection.update(client, known).then(() => arrived)])
     }
-    // The watch opens lazily, so make one change to open it now. If the watch opened later, the store might already
-    // have discarded the starting resource version.
+    // The watch does not open until we first wait for an event. By then, the store might have compacted the version
+    // that the watch starts from. Make one change now to force the watch open.
     await change()
     return [change]
   }

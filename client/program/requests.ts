@@ -54,8 +54,8 @@ export function listOf(value: WireValue | undefined): readonly WireValue[] {
 export type Reads = ReadonlyMap<string, WireValue | undefined>
 
 /**
- * Returns a result's `reads` as a map from key to encoded value. A value at the nesting limit must be fetched through
- * `reads`, because returning it inside a list or map would exceed the limit.
+ * Returns the values that a program read, by key. Use this to fetch stored values. If the program returned them in a
+ * list or map instead, the extra level could exceed the nesting limit.
  */
 export function readsOf(answer: ProgramResult): Reads {
   return new Map(answer.value.reads.map(({ key, value }) => [key, value]))
@@ -66,8 +66,8 @@ export interface State {
   /** The state includes every transaction up to this revision. */
   readonly at: bigint
   /**
-   * True if the state includes no transaction after revision `at`. Two states with the same revision are guaranteed to
-   * be identical only if both are exact.
+   * False if the read may also have seen transactions after revision `at`, which happens only on PostgreSQL. Two reads
+   * at the same revision can then return different data.
    */
   readonly isExact: boolean
 }

@@ -68,8 +68,8 @@ function run(timeoutMs: number): Promise<{ readonly end: string; readonly atMs: 
 }
 
 test('calls that are too close to their deadlines do not hold up new calls', async () => {
-  // Teach the client that responses take a second. Then reject one call as overloaded, which cuts the in-flight limit
-  // to 16.
+  // Respond slowly, so that the client expects each call to take a second. Then report an overload, so that the client
+  // lowers its in-flight limit to 16.
   serve = (_, answer) => setTimeout(() => answer(committed({})), 1_000)
   const first = Array.from({ length: 300 }, () => run(20_000))
   await vi.advanceTimersByTimeAsync(1_500)
@@ -78,8 +78,8 @@ test('calls that are too close to their deadlines do not hold up new calls', asy
   const refused = run(3_000)
   await vi.advanceTimersByTimeAsync(50)
   expect(await refused).toMatchObject({ end: 'overloaded none' })
-  // Send 16 calls to reach the in-flight limit. The server waits for more than half of their timeout, and then responds
-  // with redirects.
+  // Fill the in-flight limit with 16 calls, and redirect them after more than half of their timeout. They are then too
+  // close to their deadlines to be resent during an overload.
   const held: Answer[] = []
   serve = (_, answer) => held.push(answer)
   const late = Array.from({ length: 16 }, () => run(3_000))
@@ -129,8 +129,8 @@ test('a call is sent when an outage ends, even shortly before its deadline', asy
 test('acked does not advance past a call with an unknown outcome, even as later calls complete', async () => {
   let programs = 0
   serve = (request, answer) => {
-    // Respond only to programs 2 through 1,499. The first call's outcome stays unknown, because the server ignores both
-    // that call and all outcome queries.
+    // Never respond to the first call or to outcome queries, so that the first call's outcome stays unknown. Calls 2
+    // through 1,499 succeed.
     if (request.kind?.$case === 'program' && ++programs > 1 && programs < 1_500) answer(committed({}))
   }
   const unanswered = run(500)

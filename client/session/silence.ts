@@ -2,12 +2,13 @@ import { STREAM_WINDOW_BYTES } from '../../proto/transport/http2/frames.ts'
 import { LIMITS } from '../limits.ts'
 
 /**
- * Measures how long a stream has been silent, excluding delays that other traffic can explain.
+ * Measures how long a stream has been silent.
  *
- * The stream's data may be queued behind another stream's data on the same connection. The time that a slow network
- * would need to deliver that other data therefore does not count as silence. This allowance is capped at one
- * flow-control window, the most that can be queued. Without the cap, traffic from another node behind the same proxy
- * could hide the silence.
+ * A healthy stream can look silent while its data is queued behind other streams on the same connection. We therefore
+ * subtract the time that a slow network would need for their data.
+ *
+ * We allow for at most one flow-control window, the most that can be queued. Otherwise a busy node could mask a dead
+ * node behind the same proxy forever.
  */
 export class Silence {
   #ms = 0

@@ -5,13 +5,13 @@ import type { WatchBatch, WatchChange } from './options.ts'
 import type { WholeBatch } from './parts.ts'
 
 /**
- * When several watches receive the same batch, this cache lets them decode it only once. Each watch gives the
- * application a copy, which the application may modify.
+ * Caches decoded batches, because several watches can receive the same batch. The application may modify the changes,
+ * so it only ever gets copies.
  */
 const DECODED = new WeakMap<WholeBatch, readonly WatchChange[]>()
 /**
- * Ensures that a large change is decoded only once, even if it appears in several batches. That can happen because each
- * lagging watch merges its queued batches into a new batch.
+ * Caches large changes individually. A lagging watch merges its backlog into a new batch, which misses the per-batch
+ * cache above.
  */
 const DECODED_LARGE = new WeakMap<KeyChange, WatchChange>()
 const LARGE_BYTES = 512

@@ -8,10 +8,10 @@ interface Accepted {
 }
 
 /**
- * Finds an upper bound on the slots that were chosen before `begin` was called. After that call, a majority of the
- * members must report their last accepted slot. The highest reported slot is the bound.
+ * Finds an upper bound on the highest chosen slot, as of the call to `begin`. We ask a majority of the members for
+ * their last accepted slot, and take the maximum.
  *
- * This works because every chosen decree was accepted by a majority, which includes at least one reporting member. A
+ * Every chosen decree was accepted by a majority, so at least one of the members that respond has accepted it. A
  * member's accepted slot never decreases, so that member reports the decree's slot or a later one.
  */
 export class ChosenBound {
@@ -20,7 +20,7 @@ export class ChosenBound {
   #version = 0
   readonly #reports = new Map<NodeId, Accepted>()
 
-  /** Starts collecting ping responses to find an upper bound on the slots chosen so far. Discards earlier responses. */
+  /** Starts computing a new bound. Only pings sent from now on count. */
   begin(config: Config, nowMs: number): void {
     this.#sinceUs = Math.ceil(nowMs * 1_000)
     this.#version = config.version
@@ -33,10 +33,7 @@ export class ChosenBound {
     if (sentAtUs > this.#sinceUs && version > 0) this.#reports.set(from, { slot, version })
   }
 
-  /**
-   * Returns the upper bound on the slots chosen before `begin` was called, or null if it is not known yet. `slot` is
-   * the latest slot that this node has accepted.
-   */
+  /** Returns the bound, or null if it is not known yet. `slot` is this node's own last accepted slot. */
   read(config: Config, id: NodeId, slot: number, nowMs: number): number | null {
     // Start over if the configuration has changed. The bound relies on any two majorities sharing a member, which is
     // guaranteed only within one configuration or between consecutive ones.

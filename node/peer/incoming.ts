@@ -57,7 +57,8 @@ function readStream(call: PeerCall, provesPeers: boolean, events: IncomingEvents
   const refuse = (code: status, why: string, address = ''): void => {
     hasEnded = true
     events.ended()
-    // Omit the source port. It differs for each connection, which would defeat the deduplication of reports.
+    // The source port changes with every connection. Strip it, so that repeated errors from one host are recognized as
+    // duplicates.
     const from = peer?.address || address || call.getPeer().replace(/:\d+$/, '')
     // In grpc-js, emitting `error` ends a server's stream with a status.
     call.emit('error', { code, details: why })

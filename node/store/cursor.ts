@@ -43,8 +43,8 @@ export interface KeyRange {
 }
 
 /**
- * Splits the cursor range that a snapshot chunk covers into one key range per table. A table outside the range maps to
- * null.
+ * Returns the key range that a snapshot chunk covers in each table, or null for a table that it does not touch. One
+ * chunk can start in the entries and end in the sessions.
  */
 export function rangesOf({ behind, through, upTo }: WholeRange): Readonly<Record<Merged, KeyRange | null>> {
   const from = positionOf(behind)
@@ -57,8 +57,8 @@ export function rangesOf({ behind, through, upTo }: WholeRange): Readonly<Record
 }
 
 /**
- * Returns a predicate that tests whether an incoming snapshot has already delivered a key's state as of `slot` or
- * later. `sync` is the progress of the snapshot transfer, or null if no transfer is running.
+ * Returns a predicate for the keys that an incoming snapshot has already covered. It matches nothing if the snapshot is
+ * older than `slot`. `sync` is the snapshot's progress, or null if no snapshot is being received.
  */
 export function coveredBy(sync: SyncMark | null, slot: number): (table: Merged, key: string) => boolean {
   if (sync === null || slot > sync.upTo) return () => false

@@ -14,13 +14,10 @@ import {
 import type { Accepted, ChosenDecree, Decree, Write } from '../core/index.ts'
 import type { IdentityWrite } from './store.ts'
 
-// Encodes the Paxos core's writes for the write-ahead log. A decree that is first accepted and later merged is logged
-// only once.
+// Encodes the Paxos core's writes for the write-ahead log. The core usually writes a decree twice: when it accepts the
+// decree, and when it merges it into the data. To save space, we log the decree only the first time.
 
-/**
- * Encodes one write. `accepted` is what the node last accepted before this write. That decree is already on disk or in
- * the log, so a write that repeats it is encoded without the decree.
- */
+/** Encodes one write. The node's last accepted decree, `accepted`, is already stored, so it is not encoded again. */
 export function encodeWrite(write: Write | IdentityWrite, accepted: Accepted | null): LogWrite {
   switch (write.type) {
     case 'identity':
@@ -54,8 +51,8 @@ export function encodeWrite(write: Write | IdentityWrite, accepted: Accepted | n
 }
 
 /**
- * Decodes one write. Throws an Error on invalid input. To save space, a write can omit a decree that the node had
- * already accepted. The decree is then taken from `accepted`.
+ * Decodes one write, or throws an Error if it is invalid. `encodeWrite` leaves out the node's last accepted decree, so
+ * the caller must supply it as `accepted`.
  */
 export function decodeWrite({ write }: LogWrite, accepted: Accepted | null): Write | IdentityWrite {
   if (write === undefined) throw new Error('a write of an unknown type')

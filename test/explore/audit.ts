@@ -6,8 +6,8 @@ import { messageText, writesText } from './texts.ts'
 import type { Worlds } from './world.ts'
 
 /**
- * The maximum number of twins to keep per state. Twins are states of a cluster node that differ only in details that
- * the explorer ignores. The audit keeps the first twins it finds, because they take the fewest steps to reach.
+ * The number of twins to check per node state; see `Audit`. We keep the first ones found, because they take the fewest
+ * steps to reach.
  */
 const TWINS_MAX = 3
 
@@ -19,11 +19,12 @@ export interface Findings {
 }
 
 /**
- * Checks two assumptions that the explorer relies on. Create the audit before a run, and call `finish` afterwards.
- * - The explorer treats nodes as equal if they differ only in details that `texts.ts` omits. Such nodes, called twins,
- *   must react identically to every action that was tried on one of them.
- * - The explorer drops messages that `obsolete.ts` declares obsolete. The receiver must ignore those messages in every
- *   later state that the search reached.
+ * Checks that two of the explorer's shortcuts are safe. Create the audit before a run, and call `finish` afterwards.
+ *
+ * - The explorer treats two states of a node as one if `texts.ts` formats them the same. We check that these "twins"
+ *   react identically to every action that the explorer tried.
+ * - The explorer drops the messages that `obsolete.ts` declares obsolete. We check that the receiver would ignore them
+ *   in every later state that the search reached.
  */
 export class Audit {
   readonly #worlds: Worlds
@@ -91,8 +92,8 @@ export class Audit {
   }
 
   /**
-   * Serializes a transition's effects, so that two transitions can be compared. Only effects that matter to the
-   * explorer are included. For example, a queued duplicate of a message that was just sent is left out.
+   * Serializes a transition's effects for comparison. A node may send a message and also queue a copy behind a disk
+   * write. We ignore that copy, because the network can duplicate messages anyway.
    */
   #serialize({ next, sent, violation, outcome }: Transition): string {
     const { votes, wins, answered, merges } = outcome

@@ -113,8 +113,8 @@ export const RENAMED: readonly Names[] = RENAMINGS.map((renaming) => new Names(r
 export const NAMES = RENAMED[0] as Names
 
 /**
- * Creates a decree body such as `1A/2`: the ballot in which the decree was first proposed, and its slot. If `deletes`
- * is set, the decree also deletes the key written by the previous slot, as in `1A/2-1`.
+ * Creates a decree body. For example, `1A/2` is the decree first proposed in ballot 1A for slot 2. With `deletes`, the
+ * body is `1A/2-1`, which also deletes the key that slot 1 wrote.
  */
 export function bodyOf(ballot: Ballot, slot: number, deletes: boolean): Uint8Array {
   return new TextEncoder().encode(`${NAMES.ballot(ballot)}/${slot}${deletes && slot > 1 ? `-${slot - 1}` : ''}`)

@@ -12,8 +12,8 @@ const FRAME = Buffer.from(
 )
 
 /**
- * Opens a call from the HTTP thread to its node. Returns the thread's end (`line`), the node's end (`call`), and arrays
- * that record what the thread receives.
+ * Opens the in-process stream over which the HTTP thread sends requests to its node. `line` is the thread's end, and
+ * `call` is the node's end. The returned arrays record what the thread receives.
  */
 function open() {
   const greetings: Greeting[] = []

@@ -27,7 +27,7 @@ interface Written {
   readonly isDelete: boolean
 }
 
-/** Coverage events for keys that expire, and for keys that are deleted together with the key that owns them. */
+/** The cases of key expiry and key ownership that the simulation should exercise. */
 type Event = Extract<
   WitnessName,
   | 'expired key deleted'
@@ -59,7 +59,10 @@ export class Decrees {
   readonly #answeredWhenForwarded = new WeakMap<Request, number>()
   /** The expiry time of each expiring key. */
   readonly #expiries = new Map<string, number>()
-  /** The expiry time of each owner key in the `owners` workload. A program may delete such a key before it expires. */
+  /**
+   * The expiry times of the `owners` workload's keys that own other keys. These are kept apart from `#expiries`,
+   * because a program may legitimately delete them early.
+   */
   readonly #ownerExpiries = new Map<string, number>()
   /** Maps each owned key to its owner. */
   readonly #owned = new Map<string, string>()
@@ -116,19 +119,19 @@ export class Decrees {
   }
 
   /**
-   * Call this when a node forwards a request. Records the minimum revision that a forwarded read must see.
+   * Call this when a node forwards a request.
    *
-   * A read must see every revision that any client received before a cutoff. Normally, the cutoff is the read's arrival
-   * at the leader. However, the forwarding node can confirm the leader's authority in advance (`request.backing`). The
-   * cutoff is then the moment of forwarding. See rule E in docs/internals/protocol.md.
+   * A read must normally see every revision that clients received before it reached the leader. But with
+   * `request.backing`, the follower vouches for the leader at the time of forwarding. The read then only has to be
+   * current as of that time, so record the revision now. See rule E in docs/internals/protocol.md.
    */
   forwarded(request: Request): void {
     if (request.backing !== undefined) this.#answeredWhenForwarded.set(request, this.#answeredRevision)
   }
 
   /**
-   * Records a response that a forwarding node sent without waiting for the leader. As with any other response, later
-   * reads must see at least its revision.
+   * Call this when a follower finds a forwarded request's result in a chosen decree and answers the client itself.
+   * Later reads must see that revision.
    */
   answeredByFollower(response: Response): void {
     if (response.type === 'committed') this.#answeredRevision = Math.max(this.#answeredRevision, response.revision)
@@ -189,7 +192,10 @@ export class Decrees {
     }
   }
 
-  /** Checks that each stored `now()` value lies between the timestamps of the previous decree and this decree. */
+  /**
+   * Checks the times that programs got from `now()` and stored. Each must lie between the previous decree's timestamp
+   * and this decree's.
+   */
   #checkClock(slot: number, { timeMs, entries }: Patch): void {
     for (const [key, { value }] of entries) {
       if (key !== 'clock' && !key.startsWith('uuid ')) continue
@@ -232,8 +238,8 @@ export class Decrees {
   }
 
   /**
-   * Checks that an owner key is never rewritten once its deletion has begun. Deleting an owner and all the keys that it
-   * owns can take several decrees.
+   * Deleting a key that owns many others can take several decrees. Checks that nothing writes to the key in the
+   * meantime.
    */
   #checkOwnerDeletion(slot: number, { timeMs, entries }: Patch): void {
     for (const [key, { value, expiresMs }] of entries) {
@@ -280,8 +286,8 @@ export class Decrees {
         if (this.#results.has(request)) fail(`request ${request} was executed twice, the second time in slot ${slot}`)
         this.#results.set(request, decodeResult(result))
       }
-      // A client also acknowledges requests that it has given up on, so a missing result is ambiguous. Either the
-      // request never ran, or it ran in this batch and the result was omitted because the client no longer needed it.
+      // `acked` can skip over requests that the client gave up on. Decrees omit the results of those requests, so we
+      // cannot know whether they ran.
       for (let number = this.#acked.get(session) ?? 1; number < acked; number += 1) {
         if (!this.#results.has(`${session}/${number}`)) this.#indeterminate.add(`${session}/${number}`)
       }

@@ -36,7 +36,10 @@ export interface Backup {
 /** How a backup is saved. */
 export interface SaveOptions {
   readonly onProgress?: OnEntries | undefined
-  /** A hook for cleaning up the temporary file if the process is interrupted. See `writeWholeFile`. */
+  /**
+   * Arranges for the temporary file `partial` to be deleted if the process is interrupted. Returns a function that
+   * cancels this cleanup.
+   */
   readonly guard?: ((partial: string) => () => void) | undefined
   /** Whether to end the output stream after writing the backup. Default true. */
   readonly end?: boolean | undefined

@@ -39,7 +39,10 @@ export interface BackupTrailer {
   readonly sha256: string
 }
 
-/** Thrown for an invalid line in a backup file. The message is worded to follow a prefix such as `line 5`. */
+/**
+ * Thrown for an invalid line in a backup file. The message is a fragment such as "is not a valid entry", so that the
+ * caller can put "line 5" in front.
+ */
 export class LineError extends Error {
   override readonly name = 'LineError'
 }

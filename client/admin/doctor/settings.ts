@@ -74,8 +74,8 @@ export const volatileNodes: Rule = (view) => {
     remedy: isAlone
       ? 'Use this for tests only. Otherwise add a node that stores its data (NEW is its address; add its --data-dir and TLS options), then remove this one:'
       : 'Use this for tests only. Otherwise remove each of these nodes, one at a time, and restart it with its other options and --data-dir instead of --memory:',
-    // Remove each in-memory node first, and only then restart it. Stopping such a node destroys its data. If too many
-    // members lost their data, the cluster would have no majority, and no node could join.
+    // An in-memory node loses its data and its vote when it stops. If too many members did that, no majority would be
+    // left to let them rejoin. So remove each node from the cluster before restarting it.
     commands: isAlone
       ? [serverLine('NEW', [...members, 'NEW'], '--join'), ...addresses.map(remove)]
       : addresses.flatMap((address) => [remove(address), serverLine(address, members, '--join')]),
@@ -83,8 +83,8 @@ export const volatileNodes: Rule = (view) => {
 }
 
 /**
- * Reports nodes that would fail to restart because their `--node-ips` lists no other current member. The list does not
- * have to be exact, because each node stores the membership with its data.
+ * Reports nodes that would refuse to restart because their `--node-ips` is outdated. The list must name at least one
+ * other current member. One is enough, because each node stores the full membership with its data.
  */
 export const outdatedNodeIps: Rule = (view) => {
   const members = addressesOf(view)

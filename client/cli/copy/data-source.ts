@@ -9,7 +9,10 @@ export interface DataSource {
    * DecreeError on failure.
    */
   read(): AsyncIterable<BackupPiece>
-  /** Whether a key's expiry can be extended without a new revision. */
+  /**
+   * True if the source can extend a key's TTL without changing its revision, as etcd does when it renews a lease. The
+   * source and the copy may then have different expiry times for the same entry.
+   */
   readonly renewsSilently?: boolean
   /**
    * Returns how far cluster time is ahead of wall-clock time, in ms. Keys expire according to cluster time. If this

@@ -4,16 +4,15 @@ import { signal } from '@preact/signals'
 const COOLDOWN_FACTOR = 10
 const COOLDOWN_MS_MIN = 500
 /**
- * Each request counts for at most this many ms of a query's running time. A request that takes longer is mostly
- * waiting, for example during an outage. Counting that wait would needlessly lengthen the pause before the query is
- * repeated.
+ * When timing a query, we cap each request at this many ms. Otherwise a request that was stuck in an outage would make
+ * the query look expensive, and cause a long pause before the next refresh.
  */
 const STEP_MS_MAX = 50
 
 /** A running query. It yields a partial result after each request, and finally returns the complete result. */
 export type Steps<T> = AsyncGenerator<T, T, undefined>
 
-/** A query that consists of many requests. It runs only while it is displayed, and is rerun when its data changes. */
+/** Keeps a query's result up to date while it is on screen. Each run of the query can take many requests. */
 export class LiveQuery<T> {
   /**
    * The query's result, or null until the first response. During a refresh, the old result stays visible until the new

@@ -37,8 +37,8 @@ export const keyValues = {
     if (request.rangeEnd.length === 0 && revision === 0 && !request.serializable) return readKey(call, request)
     try {
       const history = new History(call, request.serializable)
-      // The response header must report a revision at least as new as every completed write. A read at an old revision
-      // does not contact the leader, so fetch the current revision separately.
+      // Even for a read of an old revision, the response header must report the current revision. Such a read bypasses
+      // the leader, so we have to ask for the current revision separately.
       const latest = revision > 0 && !request.serializable ? history.currentRevision() : 0
       const [{ entries, count, current }, confirmed] = await Promise.all([history.read(request, revision), latest])
       return { header: headerAt(Math.max(current, confirmed)), ...buildRangeResponse(request, entries, count) }

@@ -27,8 +27,8 @@ export interface Step {
  */
 export interface Plan {
   /**
-   * The comparisons of the transaction and of each nested transaction. The programs in txn-programs.ts receive this
-   * list as `$conditions`.
+   * One condition per transaction, including nested ones. A condition holds that transaction's comparisons. The
+   * programs in txn-programs.ts receive this list as `$conditions`.
    */
   readonly conditions: readonly Input[]
   /** The operations of all branches, in the order of the request. */
@@ -77,10 +77,11 @@ function encodeKeys(keys: KeyRange): { readonly [name: string]: Input } {
 }
 
 /**
- * Selects how the program handles the entries in a range:
+ * How many entries of a range the transaction's program returns. Returning a large range delays other programs, so we
+ * try these modes in order:
  *
- * - `few`: return the entries if the range is small. Abort if it is large, to avoid delaying other programs.
- * - `none`: only check that the access token may read the entries. They are read from the history afterwards.
+ * - `few`: return small ranges, and abort on a large one.
+ * - `none`: only check read access. We then fetch the entries from the node's history of recent revisions.
  * - `all`: return as many entries as the program limits allow.
  */
 export type ReturnMode = 'few' | 'none' | 'all'
@@ -100,7 +101,8 @@ export function encodeStep({ operation, keys, branch }: Step, returned: ReturnMo
     }
     case 'requestDeleteRange': {
       const { prevKv } = operation.value
-      // A delete must scan the range to count the deleted keys, even in `none` mode, which returns no entries.
+      // A delete has to count its keys, so it normally scans the whole range. It stops early only when it would have to
+      // return a large range in `few` mode.
       const bound = prevKv && returned === 'few' ? scanMax : null
       return { ...common, does: 'delete', limit: wanted(prevKv ? Infinity : 0), scanMax: bound }
     }
@@ -115,8 +117,8 @@ export function encodeStep({ operation, keys, branch }: Step, returned: ReturnMo
         lease: lease === 0n ? null : leaseKey(lease),
         keepsValue: ignoreValue,
         keepsLease: ignoreLease,
-        // In `none` mode, the response is built from the history. A value that is written and then deleted in the same
-        // transaction never reaches the history, so the program must abort in that case.
+        // In `none` mode, we fetch the entries from the node's history after the commit. The history never sees a value
+        // that one transaction both puts and deletes. Abort if that happens, so that we retry in `all` mode.
         mustRemain: returned === 'none' && hasDeletes,
       }
     }

@@ -62,7 +62,8 @@ for (const value of ['first', 'second']) {
 }
 
 heading('Software transactional memory')
-// Write both keys in one transaction. If their revisions differed, the client would report a conflict on every attempt.
+// The client reports a conflict if a key that it writes is newer than the oldest key that it read. Both keys must
+// therefore have the same revision, so write them in one transaction.
 const fill = (from: number) =>
   client.if('none', 'Create', '==', 0).then(client.put('from').value(from), client.put('to').value(0)).commit()
 await fill(10)

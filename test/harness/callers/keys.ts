@@ -20,7 +20,7 @@ export class Keys {
   readonly valueBytes: number
   readonly hasAccounts: boolean
   readonly prefix: string
-  /** The rows that all documents share; null if the values are strings. */
+  /** The `rows` field, which is the same in every document. Null if the values are strings. */
   readonly #rows: Document['rows'] | null
 
   constructor({ keys, valueBytes, rows, hasAccounts, prefix }: KeyOptions) {
