@@ -30,7 +30,8 @@ test('the plot has a chart for each workload and a line for each system, labelle
   expect(svg).toMatch(/^<svg .*<\/svg>$/s)
   const texts = [...svg.matchAll(/<text[^>]*>([^<]*)<\/text>/g)].map(([, text]) => text)
   for (const title of ['rmw', 'read', 'decree', 'etcd &lt;3&gt;']) expect(texts).toContain(title)
-  // Caller counts label only the p50 lines, so "17" appears once for each combination of system and workload.
+  // There are four p50 lines: two systems times two workloads. Only these lines label their points with the number of
+  // callers.
   expect(texts.filter((text) => text === '17')).toHaveLength(4)
   expect(svg).not.toMatch(/NaN/)
 })

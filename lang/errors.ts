@@ -41,7 +41,7 @@ export class LanguageError extends Error {
   readonly position?: Position
   /** Set only if the code is `limit_exceeded`. */
   readonly limit?: LimitDetails
-  /** The name of the caller's parameter that was unexpected or had the wrong type. */
+  /** The name of the offending parameter, if the caller passed an unexpected one or one of the wrong type. */
   readonly parameter?: string
 
   constructor(

@@ -14,8 +14,8 @@ export function maxKey(one: string, other: string): string {
 }
 
 /**
- * Returns the upper bound of a scan. By default, this is a string that sorts after all keys with `prefix`. A non-empty
- * `to` replaces the default if it sorts earlier. The bound need not be a valid key.
+ * Returns the upper bound of a scan: `to` or the end of the prefix's range, whichever comes first. An empty `to` is
+ * ignored. The result need not be a valid key.
  */
 export function endOfScan(prefix: string, to: string): string {
   const end = prefix + AFTER_ALL_KEYS
@@ -41,8 +41,8 @@ export function prefixProblem(value: Value): string | undefined {
 }
 
 /**
- * Validates a key or key fragment with `problemOf` and returns it, or throws `invalid_key`. `role` names the value in
- * the error message.
+ * Returns `value`, or throws `invalid_key` if the validator `problemOf` rejects it. The error message refers to the
+ * value as `role`.
  */
 export function checkedKey(
   value: Value,

@@ -40,8 +40,8 @@ export function isMap(value: Opened): value is ReadonlyMap<string, Value> {
 export function compareKeys(a: string, b: string): number {
   if (a === b) return 0
   const length = Math.min(a.length, b.length)
-  // Use the native comparison where possible, because it is much faster for long strings. It gives code point order as
-  // long as one of the strings contains only code units below U+D800.
+  // `<` is much faster for long strings. It can get the order wrong only if both strings contain a code unit of U+D800
+  // or above.
   if (length > SHORT_UNITS && (!HIGH_CODE_UNIT.test(a) || !HIGH_CODE_UNIT.test(b))) return a < b ? -1 : 1
   // Bisect to find the first difference. Comparing slices for equality is much faster than looping over code units.
   let [from, to] = [0, length]
@@ -75,10 +75,10 @@ export type Spend = (units: number) => void
 /**
  * Whether two values are equal. Ints and floats are compared by their exact numeric values.
  *
- * Unless `isStrict` is set, null equals the empty string, even inside lists and maps. This is because an absent key
- * reads as the empty string.
+ * Programs can treat an absent key as an empty string, so null equals `""`, even inside lists and maps. `isStrict`
+ * turns this off.
  *
- * Throws a TokenError if the values are nested too deeply. `at` is the index of the token that the error points to.
+ * Throws a TokenError at token index `at` if the values are nested too deeply.
  */
 export function equalValues(a: Value, b: Value, spend: Spend = FREE, at?: number, isStrict = false): boolean {
   return areEqual(a, b, 0, spend, at, isStrict)
@@ -169,8 +169,5 @@ function FREE(): void {}
 
 /** Up to this length, looping over code units is as fast as the native string comparison. */
 const SHORT_UNITS = 64
-/**
- * Matches code units from U+D800 upwards. Testing a Latin-1 string is cheap, because V8 knows without scanning the
- * string that it cannot match.
- */
+/** Matches code units from U+D800 upwards. The test is cheap for Latin-1 strings, which V8 rejects without a scan. */
 const HIGH_CODE_UNIT = /[\ud800-\uffff]/

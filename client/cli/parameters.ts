@@ -34,7 +34,7 @@ export function parseParameters({
 /** Where a value comes from, for error messages. */
 interface ValueSource {
   readonly from: string
-  /** A hint that tells the user how to pass the value as a string instead. */
+  /** Advice on how to pass the value as a plain string. Shown if the text is JSON that Decree cannot store. */
   readonly asString: string
   readonly encoding?: string | undefined
 }

@@ -2,15 +2,15 @@ import { ValueListTag, ValuePairTag, ValueTag } from '../../proto/gen/decree/v1/
 import type { WireValue } from '../../proto/wire/wire-value.ts'
 import { DecreeError, missingKind } from '../errors.ts'
 
-/** A value's type, identified by the protobuf tag of the field that holds its contents. */
+/** A value's type. Each type is stored in a different protobuf field, so the field's tag identifies the type. */
 export type Kind = ValueTag
 
 /**
- * A cursor that navigates an encoded value without allocating. `kind`, `item` and `pair` each select a byte range, from
- * `start` to `end`. The other methods decode the selected range.
+ * Reads an encoded value in place, without allocating. The reader always has one byte range selected, from `start` to
+ * `end`. `kind`, `item` and `pair` move the selection, and the other methods decode it.
  *
- * As the protobuf specification requires, unknown fields are skipped, and if a field occurs more than once, the last
- * occurrence wins. Methods throw `protocol_error` for malformed data.
+ * As protobuf requires, the reader skips unknown fields and uses the last occurrence of a duplicate field. Methods
+ * throw `protocol_error` for malformed data.
  */
 export class ValueReader {
   readonly bytes: Buffer
@@ -60,8 +60,8 @@ export class ValueReader {
   }
 
   /**
-   * Selects the first list item or map entry between the offsets `from` and `limit`. The same code handles both,
-   * because they have the same protobuf tag. Returns the offset after the item, or 0 if no item remains.
+   * Selects the first list item between the offsets `from` and `limit`. Returns the offset after the item, or 0 if
+   * there is none. This also works for map entries, which have the same protobuf tag.
    */
   item(from: number, limit: number): number {
     for (let at = from; at < limit; at = this.end) if (this.#field(at, limit) === ValueListTag.items) return this.end

@@ -91,8 +91,8 @@ export function renderLayout(layout: Layout, level: number, columnsMax: number):
 }
 
 /**
- * Whether the output up to the next line break fits within `columns`. The output starts with `first` and continues with
- * the tasks in `rest`.
+ * Whether `first` fits in the `columns` that remain on this line. Any text that follows it in `rest` must fit too, up
+ * to the next line break.
  */
 function fits(first: Task, rest: readonly Task[], columns: number): boolean {
   let left = columns

@@ -10,8 +10,8 @@ export function onPrepare(step: Step, from: NodeId, { ballot }: Body<'prepare'>)
   const { state } = step
   const isOwner = ballot.node === from
   if (!isOwner || step.rules.refusesPrepare(state.promised, ballot, isOwner)) return refuse(step, from, ballot)
-  // If the sender is no longer a member, it may not know about its removal. Reply with the configuration instead of a
-  // promise, so that the sender cannot disrupt the cluster.
+  // A removed node may not know about its removal, and its elections would disrupt the cluster. Send it the current
+  // configuration instead of a promise.
   if (from !== state.id && !step.isMember(from) && state.settledVersion >= state.config.version) {
     return sendConfig(step, from)
   }
@@ -53,9 +53,12 @@ export function onAccept(step: Step, from: NodeId, message: Body<'accept'>): voi
   const before = state.accepted
   const isRepetition = before !== null && before.slot === slot && compareBallots(before.ballot, ballot) === 0
   if (!isRepetition) {
-    // Check whether the decree that this node accepted earlier (`before`) was chosen (rules A3 and A4). A proposal for
-    // a later slot proves that some decree was chosen for `before.slot`. We know that it was `before.decree` only if
-    // `before.ballot` is at least `origin`, the ballot in which the incoming decree was first proposed.
+    // We are about to overwrite our last accepted decree, so merge it first if we know that it was chosen (rules A3 and
+    // A4).
+    //
+    // The new decree was first proposed in ballot `origin`, and all earlier slots were decided by then. From that
+    // ballot on, any proposal for an earlier slot carries the chosen decree. So ours was chosen if we accepted it in
+    // `origin` or later.
     const ownIsChosen = before !== null && before.slot < slot && rules.isChosenOne(before, origin)
     const holdsPrevious =
       slot === 1 || rules.isMerged(state.marks, slot - 1) || (ownIsChosen && before.slot === slot - 1)

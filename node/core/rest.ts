@@ -2,19 +2,20 @@ import type { CoreOptions } from './options.ts'
 import type { Rules } from './rules.ts'
 import type { Leading, State } from './state.ts'
 
-/** The grace period for a heartbeat. A sleeping follower wakes up this many ticks after the heartbeat was expected. */
+/** If a heartbeat is this many ticks late, the follower stops deferring ticks. See `restTicks`. */
 const OVERDUE_TICKS = 2
 
 /**
- * Returns how many ticks the host may sleep before the core has work to do, such as failure detection. The result is at
- * least 1. On waking, the host may deliver all the missed ticks at once. It must deliver them before it delivers any
- * other event.
+ * Returns the number of ticks until the core next has work to do. The result is at least 1.
+ *
+ * To save wakeups, the host may defer these ticks and deliver them in one batch. It must deliver them before any other
+ * event.
  */
 export function restTicks(state: Readonly<State>, options: CoreOptions, rules: Rules): number {
   const { phase, tick } = state
   if (state.sync !== null || state.marks.complete < state.knownChosen) return 1
-  // Do not sleep while a write is pending, because a slow disk can stall the whole process. The host would then deliver
-  // all the missed ticks together, and the core could wrongly conclude that its peers had been silent.
+  // A slow disk can stall the whole process. Deferred ticks would still be delivered after the stall, and the core
+  // would blame its peers for the silence. So do not defer ticks while a write is pending.
   if (state.durableToken < state.token) return 1
   if (phase.type === 'leading') {
     const heartbeatAt = tick - (tick % options.heartbeatTicks) + options.heartbeatTicks
@@ -23,13 +24,13 @@ export function restTicks(state: Readonly<State>, options: CoreOptions, rules: R
     return Math.max(1, Math.min(heartbeatAt, rotateAt) - tick)
   }
   if (phase.type !== 'follower') return 1
-  // Wake up as soon as a heartbeat is overdue, instead of sleeping until the election timeout. A sleeping node does not
-  // notice if its own machine is paused, so it could mistake such a pause for the leader's silence.
+  // Deferred ticks count even if this machine was paused. If we deferred them all the way to the election timeout, our
+  // own pause could look like a dead leader. So defer them only until the next heartbeat is overdue.
   const overdueAt = state.leaderHeardAt + options.heartbeatTicks + OVERDUE_TICKS
   return state.electionAt > overdueAt + 1 ? Math.max(1, overdueAt - tick) : 1
 }
 
-/** Whether the leader has nothing in progress, and has been in contact with a majority at or after tick `since`. */
+/** Whether the leader has nothing in progress and has recently heard from a majority (at tick `since` or later). */
 function isIdle({ id }: Readonly<State>, phase: Leading, since: number, rules: Rules): boolean {
   if (phase.stage !== 'established' || phase.inFlight !== null || phase.handoff !== null || phase.wantsRound)
     return false

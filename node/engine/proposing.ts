@@ -22,7 +22,7 @@ export class Proposing {
   readonly #timing: Distances['timing']
   readonly #host: ProposingHost
   #isDue = false
-  /** The scheduled start time of a delayed slot, on the host's clock. Slots are delayed to wait for more callers. */
+  /** When the delayed proposal is due, on the host's clock. See `#waitsForCallers`. */
   #beginAtMs = 0
 
   constructor(executor: Executor, timing: Distances['timing'], host: ProposingHost) {
@@ -46,8 +46,8 @@ export class Proposing {
   }
 
   /**
-   * Proposes the next batch and starts a heartbeat round to confirm reads. Each step is skipped if it is unnecessary or
-   * not currently possible.
+   * Proposes the next batch, if possible. If reads are waiting, also sends heartbeats to confirm that this node still
+   * leads.
    */
   propose(): void {
     const core = this.#host.core()
@@ -57,9 +57,8 @@ export class Proposing {
     if (this.#executor.isTurnLong) return this.proposeSoon()
     const isNeeded = core.canPropose && core.wantsDecree
     if (isNeeded || (core.canPropose && this.#executor.hasBatch && !this.#waitsForCallers())) {
-      // Sending votes to all members lets followers learn that a slot is chosen without waiting for the leader.
-      // Followers can therefore notify watches sooner. In a cluster whose members are far apart, they can also respond
-      // to their clients sooner.
+      // If followers see all the votes, they learn that a slot is chosen without waiting for the leader. This speeds up
+      // watches. If the members are far apart, it also speeds up forwarded requests.
       const votesToAll = this.#timing.isOn || this.#host.isWatched()
       const batch = this.#executor.takeBatch(isNeeded, votesToAll)
       if (batch !== null) this.#host.step({ type: 'propose', body: batch.body, count: batch.count, votesToAll })
@@ -69,7 +68,8 @@ export class Proposing {
   }
 
   /**
-   * Returns whether the next slot should be delayed to wait for more callers. If so, sets a timer to start the slot.
+   * Clients that just got a response often send another request right away. A short delay lets those requests join the
+   * next batch (see `SlotTiming`). Returns true if we should wait, and sets a timer to propose later.
    */
   #waitsForCallers(): boolean {
     if (!this.#timing.isOn) return false

@@ -172,8 +172,8 @@ describe('work that is not charged for value size', () => {
   const VALUE = `"${'x'.repeat(1_000)}"`
 
   /**
-   * Calls `act`, then drives the leader until `isDone` returns true. Each iteration simulates one event loop turn and
-   * commits a decree. Returns the largest number of values read in one iteration.
+   * Calls `act`, then runs event loop turns until `isDone` returns true, committing one decree per turn. Returns the
+   * most values that the leader read from its store in a single turn.
    */
   async function maxReadsPerTurn(leader: TestLeader, act: () => void, isDone: () => boolean): Promise<number> {
     const { get } = leader.view

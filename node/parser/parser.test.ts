@@ -14,7 +14,7 @@ const large = (last: string) => `x = ${Array(600).fill('1').join('+')}; put "a" 
 /** A program with many distinct statements. */
 const long = (last: string) => `${differentStatements(80)} put "a" ${last};`
 
-/** Returns the parse job that an empty program cache creates for `text`. */
+/** Returns the job that the parser thread would receive for the program `text`. */
 function jobOf(text: string): ParseJob {
   const prepared = new ProgramCache(1_000_000).prepare(text)
   if (!('shape' in prepared)) throw new Error('the program is too small to need a parse job')

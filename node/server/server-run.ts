@@ -53,8 +53,8 @@ export class ServerRun {
   /** Resolves when the HTTP and etcd frontends are serving. See `start`. */
   #httpReady: Promise<void> = Promise.resolve()
   /**
-   * Stops the node. Until the node has started, this is a placeholder that only logs a message. Nothing more is needed
-   * at that stage, because no client is waiting and the data on disk is safe.
+   * Stops the node. Startup replaces this stub. Until then, no client is waiting and the data on disk is safe, so the
+   * stub only logs.
    */
   #stopNode = async () => this.#log.info({}, 'stopped')
   #stopping: Promise<void> | null = null
@@ -251,8 +251,8 @@ export class ServerRun {
   }
 
   /**
-   * Restarts the node without exiting the process. This is the last step in recovering from deleted data files, and
-   * runs once the files have been rewritten.
+   * Restarts the node within this process, after its deleted data files have been rewritten. `timeMs` is when the
+   * deletion was noticed.
    */
   async #restart(timeMs: number): Promise<void> {
     this.#deletedFiles = { timeMs, saved: true, why: '' }

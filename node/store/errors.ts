@@ -21,16 +21,16 @@ export class StoreError extends Error {
 }
 
 /**
- * Thrown when a write has failed or may not have become durable. The message is one sentence that states which case
- * applies. The store accepts no further writes.
+ * Thrown when a write has failed or may not be durable. The message explains why in one sentence. The store accepts no
+ * further writes.
  */
 export class WriteError extends Error {
   override readonly name = 'WriteError'
 }
 
 /**
- * Reports that the store's files were deleted while it was open, and that the store has saved its data to new files.
- * The store accepts no further writes until it is reopened.
+ * Someone deleted the files of an open store, so the store saved its data to new files. It must be reopened before it
+ * accepts writes again.
  */
 export class RewrittenError extends WriteError {}
 

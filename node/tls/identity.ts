@@ -30,7 +30,7 @@ export class NodeIdentity {
   #identity: TlsIdentity
   #context: SecureContext
   #serverOptions: SecureContextOptions
-  /** The last error logged about the files, kept to avoid logging it repeatedly. */
+  /** The last error from reloading the TLS files, so that we do not log it twice. */
   #lastError = ''
   /** Called when the files have changed. */
   onChanged: () => void = () => {}

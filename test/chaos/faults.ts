@@ -11,9 +11,12 @@ import type { FaultContext } from './storm.ts'
 /** A kind of fault that can be injected into the cluster. */
 export interface Fault {
   readonly name: string
-  /** The network condition that the test network must be able to simulate for this fault. */
+  /** The fault can run only if the test network can simulate this condition. */
   readonly needs?: ConditionName
-  /** The minimum cluster size. In a smaller cluster, this fault would be equivalent to another fault. */
+  /**
+   * The smallest cluster in which the fault is useful. For example, with three nodes, cutting off a minority is the
+   * same as cutting off one node.
+   */
   readonly nodesMin?: number
   /** Injects the fault and then repairs it. Does nothing and returns false if the fault is currently impossible. */
   strike(field: FaultContext): Promise<boolean>

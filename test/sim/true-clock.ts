@@ -10,16 +10,15 @@ export const WALL_CLOCK_MS = 1_700_000_000_000
  */
 const TOLERANCE_MS = 1_700
 /**
- * The fastest that decree timestamps may advance, relative to real time, while they are ahead of the members' wall
- * clocks. The intended rate is 0.5, which lets the wall clocks catch up. The rest is a margin for a monotonic clock
- * that runs fast.
+ * When decree timestamps get ahead of the wall clocks, they should advance at half speed until the clocks catch up. We
+ * allow a higher rate, because a node's monotonic clock may run fast.
  */
 const SLOWED_RATE_MAX = 0.7
 
 /**
- * Computes an upper bound on decree timestamps. Normally, the bound is the latest time that a majority of the members'
- * clocks have reached. If the clocks are set back, the bound does not move back with them, but keeps advancing at the
- * reduced rate `SLOWED_RATE_MAX`.
+ * Checks that decree timestamps do not run ahead of the members' clocks. The upper bound follows the majority, e.g. the
+ * middle clock of three. Timestamps cannot go backwards, so setting the clocks back only slows the bound to
+ * `SLOWED_RATE_MAX`.
  */
 export class TrueClock {
   #latestMs = 0
@@ -27,8 +26,8 @@ export class TrueClock {
   #updatedAtMs = 0
 
   /**
-   * Updates the upper bound on decree timestamps. A majority of the clocks are ahead by at least `majoritySkewMs`, and
-   * no clock is ahead by more than `largestSkewMs`.
+   * Advances the upper bound on decree timestamps. Both skews are relative to true time: `majoritySkewMs` is that of
+   * the median clock, and `largestSkewMs` is that of the clock furthest ahead.
    */
   update(nowMs: number, majoritySkewMs: number, largestSkewMs: number): void {
     // Until the first decree, allow for the largest skew of any clock. A new cluster takes its time from its first

@@ -69,8 +69,8 @@ export function methodsOf(place: EtcdEndpoint, hasHistory: boolean): ReadonlyMap
 }
 
 /**
- * Serves a streaming RPC. If `leadership` is given, the returned promise rejects when the node loses its leader. The
- * rejection alone does not stop the handler. To stop it, close the RPC, which aborts `call.signal`.
+ * Serves a streaming RPC. Pass `leadership` to make the promise reject when the node loses its leader. The handler then
+ * keeps running until the caller closes the RPC, which aborts `call.signal`.
  */
 export function converse(
   method: Method,

@@ -42,8 +42,8 @@ async function* eventsOf(follow: ReturnType<typeof createSharedPoller>, signal: 
 
 const POLL_INTERVAL_MS = 1_000
 /**
- * How long to wait before polling after a node exits, in ms. If several nodes exit together, one poll then reports them
- * all.
+ * A broken connection to a node triggers an early poll. We wait this many ms first, so that one poll covers several
+ * nodes that exit together.
  */
 const EXIT_DEBOUNCE_MS = 50
 /**
@@ -79,7 +79,7 @@ function createSharedPoller(sessions: SessionPool, token: string, access: Cluste
     }
     askedMs = performance.now()
     await poll.round()
-    // A node that rejects the token appears unreachable, so check whether the token is still valid.
+    // To the poller, a rejected token looks like an unreachable node. Check the token to find out which it is.
     if (poll.nodes.some(({ server }) => !server.reached)) await sessions.admission.check(token)
     latest = topJson(poll.nodes)
     return latest

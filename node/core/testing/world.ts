@@ -126,7 +126,7 @@ export class World {
       this.#send([{ cluster, from: idOf(node.name), to, body }])
     }
     while (!node.isSlow && node.underWay.length > 0) this.persistOldest(node)
-    // The host shuts a removed node down cleanly, so no write is lost.
+    // A removed node shuts down cleanly. Model that as a crash in which all pending writes reach the disk.
     if (notices.some(({ type }) => type === 'removed')) this.crash(node, node.underWay.length)
   }
 

@@ -19,7 +19,9 @@ export class Mirror {
   expirations = 0
   readonly collection: Collection
   readonly #client: KubeClient
-  /** The version ranges that the mirror has watched (start exclusive). The last one is the current range. */
+  /**
+   * The ranges of resource versions that the mirror has watched, each as `(after, until]`. The last is still growing.
+   */
   readonly #watched: { readonly after: number; until: number }[] = []
   readonly #seen = new Set<number>()
   readonly #running: Promise<void>
@@ -38,7 +40,7 @@ export class Mirror {
     return this.#watched.length > 0
   }
 
-  /** Whether the mirror missed the event for `version`, even though it was watching when that change was made. */
+  /** Whether the watch should have delivered an event for this resource version, but did not. */
   hasMissed(version: number): boolean {
     return !this.#seen.has(version) && this.#watched.some(({ after, until }) => after < version && version <= until)
   }
@@ -124,8 +126,8 @@ export class Mirror {
 }
 
 /**
- * Whether the object has an update counter. Watch bookmarks have no counter. Neither do the objects that the controller
- * manager adds to each namespace.
+ * Whether the object has the `updates` label, which the test puts on all its objects. This excludes watch bookmarks and
+ * the objects that Kubernetes itself adds to each namespace.
  */
 export function hasUpdateCounter(object: KubeObject): boolean {
   return !Number.isNaN(updatesOf(object))

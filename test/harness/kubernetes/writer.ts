@@ -7,9 +7,9 @@ const RETRY_MS = 200
 const WRITE_MS_MAX = 180_000
 
 /**
- * Modifies its own set of objects in a collection, one request at a time, and tracks their expected state. Every write
- * is conditional, and is retried until its outcome is known. The methods reject if a response is inconsistent with an
- * earlier acknowledged write.
+ * Creates and modifies objects in a collection, one request at a time. Writers do not share objects, so each knows what
+ * state to expect. Every write is conditional, and is retried until its outcome is known. The methods reject if a
+ * response contradicts an acknowledged write.
  */
 export class Writer {
   readonly collection: Collection
@@ -23,8 +23,8 @@ export class Writer {
   readonly #name: string
   readonly #clients: readonly KubeClient[]
   /**
-   * The names of objects whose create request was retried. The writer never deletes these objects, because a delayed
-   * attempt could recreate them.
+   * The names of objects that must never be deleted. We had to retry their creation, so the first request may still be
+   * in flight and could bring a deleted object back.
    */
   readonly #permanent = new Set<string>()
   #requests = 0
