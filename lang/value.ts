@@ -32,9 +32,8 @@ export abstract class Encoded {
   abstract open(): Container
 
   /**
-   * Returns a copy that reports its decoding work. The copy calls `onOpen` whenever it or a nested list or map is
-   * decoded. `onOpen` receives the decoded size of that one level (see `decodedBytes`), excluding any lists and maps
-   * inside it.
+   * Returns a copy that calls `onOpen` for each list or map that it decodes, at any depth. `bytes` is the decoded size
+   * of that list or map (see `decodedBytes`), not counting the lists and maps inside it.
    */
   abstract metered(onOpen: (bytes: number) => void): Encoded
 

@@ -16,10 +16,7 @@ export const ENTRY_POINTS = [
   'node/parser/worker',
 ]
 
-/**
- * The subdirectory of dist/ for the package's exported modules. It also holds the bundler's shared chunks, which the
- * entry points import too.
- */
+/** The subdirectory of dist/ for the package's exported modules, and for code that several bundles share. */
 export const PACKAGE_DIRECTORY = 'package'
 
 /** The web console's directory, both in the sources and in dist/. */
@@ -36,7 +33,7 @@ export const GRAMMAR = 'lang/parse/grammar'
  */
 export const WIRE_VALUE = 'proto/wire/wire-value.ts'
 
-/** The module that must run before grpc-js is loaded, and therefore needs a separate chunk. */
+/** This module must run before grpc-js is loaded, so the bundler has to put it in a file of its own. */
 export const REQUIRE_SHIM = 'proto/transport/require-for-bundles.ts'
 
 /** Everything in dist/ that the bundling step writes. */

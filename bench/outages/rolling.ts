@@ -11,8 +11,8 @@ import { waitFor } from '../../test/support/wait.ts'
 import { distributionCells, ms } from './report.ts'
 
 /**
- * The number of concurrent callers. Each can use any node. Their combined call rate is `SHARE_OF_PEAK` times the peak
- * throughput.
+ * The load during the restarts: `CALLERS` concurrent callers, together running at `SHARE_OF_PEAK` of the peak
+ * throughput. Callers are not tied to one node.
  */
 const CALLERS = 16
 const SHARE_OF_PEAK = 0.5
@@ -21,9 +21,8 @@ const LATENCY_MS_MAX = 150
 const WARM_UP_MS = 3_000
 const PEAK_MS = 3_000
 /**
- * The measurement periods around a restart:
- * - `BASELINE_MS`: before the node is stopped.
- * - `TAIL_MS`: after the node exits, and again after it has restarted and caught up.
+ * We measure normal latency for `BASELINE_MS` before stopping a node. We keep measuring for `TAIL_MS` after it exits,
+ * and again after it has restarted and caught up.
  */
 const BASELINE_MS = 1_000
 const TAIL_MS = 500

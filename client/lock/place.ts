@@ -37,10 +37,7 @@ type Ahead = readonly (readonly [key: string, owner: Value])[]
 
 type LockRequest = readonly [text: string, parameters: Parameters]
 
-/**
- * The request timeout for deleting a queue entry after the caller has stopped waiting. If the cluster is unreachable,
- * the entry is left to expire.
- */
+/** How long we try to delete our queue entry when we give up on a lock. After that, the entry is left to expire. */
 const LEAVE_TIMEOUT_MS = 1_000
 
 export type LockPlace = NonNullable<Awaited<ReturnType<typeof enqueue>>>
@@ -166,9 +163,8 @@ export function valueIn({ changes, reset }: WatchBatch, key: string): Value | un
 }
 
 /**
- * Adds an entry (a "place") to the back of a lock's queue. The entry is stored as a key. That key is deleted when the
- * caller leaves the queue, or after `ttlMs` without a renewal. If this function fails, it removes the entry, provided
- * that the cluster is reachable.
+ * Joins the back of a lock's queue, and returns the new entry (a "place"). The entry is a key that expires unless it is
+ * renewed within `ttlMs`. On failure, this tries to remove the entry again.
  */
 async function enqueue(
   store: LockStore,
@@ -213,8 +209,8 @@ async function enqueue(
     },
 
     /**
-     * How much longer the queue entry is guaranteed to exist. The entry may last a little longer, because the client
-     * starts its countdown when it sends a renewal, before the cluster executes that renewal.
+     * A lower bound on the time until the queue entry expires. We count from when we sent the last successful renewal,
+     * and the cluster started counting a little later.
      */
     get leftMs(): number {
       return Math.max(0, endMs - performance.now())
@@ -251,8 +247,8 @@ async function enqueue(
     if (result.status === 'committed') place.revision = result.revision
   }
 
-  // For a plain lock, count joining the queue as the first renewal. An election candidate must instead send a real
-  // renewal immediately, because it is the renewal program (`LEAD`) that publishes the leader's value.
+  // Joining the queue starts the TTL, so a plain lock need not renew yet. An election candidate must renew right away,
+  // because only a renewal publishes the winner's value (see `LEAD`).
   if (candidacy === undefined) renewed(takenAtMs, ahead, result)
   return place
 }
@@ -284,8 +280,8 @@ async function leaveIfEnqueued(store: LockStore, error: unknown): Promise<void> 
 }
 
 /**
- * Waits for a queue entry to be deleted. Ignores retryable errors and a closed connection, since the entry expires
- * anyway.
+ * Awaits a request to leave the queue. Retryable errors and a closed connection are harmless, because the queue entry
+ * expires anyway.
  */
 async function ignoreTransientErrors(leaving: Promise<unknown>): Promise<void> {
   try {

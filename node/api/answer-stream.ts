@@ -130,8 +130,8 @@ export class AnswerStream {
   }
 
   /**
-   * Ends the call if the stream is closing and all requests have been read and answered. The `AnswerStreamOwner` must
-   * call this after reading its last request.
+   * Finishes closing the stream if no requests or responses remain. The receiving half of the stream must call this
+   * after it reads its last request.
    */
   endIfDone(): void {
     if (!this.#isClosing || this.#isOver || this.#inFlight > 0 || this.bytes > 0 || this.#owner.hasUnread()) return

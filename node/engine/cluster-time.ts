@@ -3,20 +3,23 @@ import type { Distances } from '../distance/index.ts'
 /** A period without a leader counts as an outage if it lasts longer than this many ms. Elections are shorter. */
 const LEADERLESS_MS_MAX = 1_000
 /**
- * The cluster clock may jump forward by this many ms before the jump counts as an outage. Smaller jumps can result from
- * clock corrections or from the permitted clock skew.
+ * If the cluster clock jumps forward by more than this, we assume that the machines were suspended and count an outage.
+ * Clock corrections and the permitted skew cause smaller jumps.
  */
 const CLOCK_JUMP_MS_MAX = 2_000
-/** All nodes detect a clock jump within this many ms. Until then, the uptime that a peer reports cannot be trusted. */
+/**
+ * After a clock jump, a peer may take this long to notice it and reset its uptime. We ignore the peers' uptimes in the
+ * meantime.
+ */
 const JUMP_DETECTION_MS = 2_000
 
 /**
- * Tracks the cluster's time and uptime. The time comes from the members' clocks. The uptime is how long the cluster has
- * been available for writes, as far as this node knows. After an outage, the leader suspends key expiry until the
- * cluster has been up long enough for clients to renew their keys.
+ * Tracks the cluster's time, which comes from the members' clocks, and the cluster's uptime.
  *
- * Uptime is measured in ms on the monotonic clock. Every node tracks the uptime, because any node can become the next
- * leader. A node that has just started learns the uptime from its peers.
+ * Clients cannot renew their keys during an outage, so the leader suspends key expiry for a grace period afterwards.
+ * For that it needs the uptime: how long the cluster has been accepting writes, in ms on the monotonic clock.
+ *
+ * Any node may become the leader, so every node tracks the uptime. A newly started node learns it from its peers.
  */
 export class ClusterTime {
   readonly #clock: Distances['clock']
@@ -36,8 +39,8 @@ export class ClusterTime {
   }
 
   /**
-   * Returns the time according to the members' clocks, in ms since 1970, or null if it is unknown. Set `isNew` if the
-   * cluster has no decree yet. This node's own clock then serves as a fallback.
+   * Returns the time according to the members' clocks, in ms since 1970, or null if it is unknown. A cluster with no
+   * decrees yet (`isNew`) falls back on this node's own clock.
    */
   read(isNew: boolean): number | null {
     const nowMs = this.#nowMs()
@@ -52,7 +55,10 @@ export class ClusterTime {
     return this.#clock.aheadMs
   }
 
-  /** Call this after deliberately advancing all clocks by `ms`. The skipped time counts as uptime, not as an outage. */
+  /**
+   * Lets an in-process cluster skip ahead in time without the jump counting as an outage. Advance all clocks by `ms`
+   * first. The skipped time counts as uptime.
+   */
   advance(ms: number): void {
     this.#clock.advance(ms, this.#nowMs())
     this.#sinceMs -= ms
@@ -60,8 +66,8 @@ export class ClusterTime {
   }
 
   /**
-   * Call this when the node becomes the leader of a new cluster. It enables key expiry immediately. No grace period is
-   * needed, because there are no keys to renew yet.
+   * Call this when the node becomes the leader of a new cluster. Key expiry normally waits after startup, so that
+   * clients can renew their keys. A new cluster has no keys, so we skip that wait.
    */
   onClusterCreated(): void {
     this.#sinceMs = Number.NEGATIVE_INFINITY
@@ -81,7 +87,7 @@ export class ClusterTime {
    */
   onPong(servedMs: number, askedAtMs: number): void {
     const nowMs = this.#nowMs()
-    // Ignore a late response, because an outage may have occurred while the response was in transit.
+    // The uptime in a late response may predate an outage, so ignore it.
     const isLate = nowMs - askedAtMs > LEADERLESS_MS_MAX
     if (servedMs === 0 || isLate || nowMs - this.#lastAvailableAtMs > LEADERLESS_MS_MAX) return
     if (nowMs - this.#jumpedAtMs < JUMP_DETECTION_MS) return

@@ -10,10 +10,7 @@ const CONFIG: Config = {
 const MARKS = { complete: 10, from: 11, applied: 10, floor: 0 }
 const LEADER = { counter: 1, node: 'b' }
 
-/**
- * A test node whose store is up to date through slot 10. The `tick` method returns null if the node can serve watchers.
- * If the node cannot, `tick` returns the reason.
- */
+/** A test node that is up to date through slot 10. `tick` returns why it cannot serve watchers, or null if it can. */
 class Node {
   readonly #core = new Core('a', {
     config: CONFIG,

@@ -13,8 +13,7 @@ export interface Request {
    *
    * - `s<revision>` for a client session.
    * - `l<id>` or `x<id>` for a one-request session.
-   * - `r<lane>` for a read-only request that has no session. The lane number identifies the client's stream, and each
-   *   stream is scheduled like a session.
+   * - `r<lane>` for a read without a session. `lane` identifies the client's stream, for fair scheduling.
    * - An empty string for a request that opens a session.
    */
   readonly session: string
@@ -27,8 +26,8 @@ export interface Request {
   /** The sender of the request. Undefined for in-process requests, which are unrestricted. */
   readonly caller?: Caller | undefined
   /**
-   * Set only on forwarded requests: the ballot that the forwarding node had promised. The leader uses it to check that
-   * the forwarding node had not moved on to another leader. See `Backing`.
+   * Set only on forwarded requests. It shows whether the forwarding node still recognized this leader, which can save a
+   * read from waiting for a heartbeat round. See `Backing`.
    */
   readonly backing?: Backing | undefined
   readonly kind: ProgramCall | { readonly type: 'open' } | { readonly type: 'outcome'; readonly number: number }
@@ -46,8 +45,8 @@ export interface ProgramCall {
    */
   readonly managesLeases?: boolean
   /**
-   * Set if the client asks for raw stored rows. The node that received the request reads those rows from its own store,
-   * so the executor ignores this field.
+   * Set if the client wants to read key ranges directly instead of running a program. The node that received the
+   * request serves them from its own store, so the executor ignores this field.
    */
   readonly rows?: RowsQuery
 }
@@ -81,7 +80,7 @@ export type Response =
  */
 export const RETRY_RESPONSE: Response = { type: 'redirect', leader: null, proposed: true }
 
-/** Receives the response to a request. A caller that has already run `encodeResult` passes the output as `encoded`. */
+/** Delivers the response to a request. If the result is already encoded, pass `encoded` to avoid encoding it twice. */
 export type Respond = (response: Response, encoded?: Uint8Array) => void
 
 /** An operation on access tokens. */

@@ -88,7 +88,7 @@ describe('LogOutput', () => {
   })
 })
 
-// Linux only, because other platforms cannot reopen a descriptor with different flags.
+// `writerTo` reopens the pipe in non-blocking mode, which works only on Linux.
 describe.runIf(process.platform === 'linux')('a full pipe', () => {
   it('fails a write immediately, but remains blocking for other processes', () => {
     const directory = mkdtempSync(join(tmpdir(), 'decree-pipe-'))

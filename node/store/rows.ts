@@ -8,7 +8,7 @@ import { type ReadValue, readTrusted, trustedValue } from '../codec/encoded-valu
 import { asBuffer, asBytes } from '../codec/records.ts'
 import { writeValueField } from '../codec/value-writer.ts'
 
-/** A key's latest state. In the merged state, an entry whose value is `null` is a tombstone: the key does not exist. */
+/** A key's latest state. A stored entry with a `null` value is a tombstone: the key has been deleted. */
 export interface Entry {
   /** The slot of the decree that wrote this entry. */
   readonly slot: number
@@ -23,8 +23,8 @@ export interface Entry {
    */
   readonly expiresMs?: number
   /**
-   * The revision at which the key was created. If this field is absent and `version` is 0, the key was created at
-   * `revision`. If it is absent for a later version, the creation revision is unknown.
+   * The revision at which the key was created. For version 0, it equals `revision` and may be omitted. For later
+   * versions, it is absent only if it is unknown.
    */
   readonly created?: number
   /** The owning key, if any. Deleting the owner also deletes this key. */

@@ -23,8 +23,8 @@ const INJECTOR_COUNT = 2
 /** The delay before retrying a fault that is currently impossible, in ms. */
 const RETRY_MS = 50
 /**
- * The maximum duration of fault injection, as a multiple of the planned duration. A slow machine may need the extra
- * time to complete enough commits and to inject every fault kind.
+ * A slow machine may not reach the required number of commits or inject every kind of fault in the planned time. Fault
+ * injection may then run up to this many times as long.
  */
 const OVERRUN_FACTOR_MAX = 3
 /** How often to check whether fault injection should stop, in ms. */

@@ -28,8 +28,8 @@ import { waitFor } from '../support/wait.ts'
 const program = (text: string) => ({ text, parameters: [] })
 
 /**
- * The requests to send to each gRPC method. If a method takes a program or a key, its requests try to read
- * `secret/key`. The other methods get an empty request.
+ * Test requests for every gRPC method. They try to read `secret/key` where the method allows it, and are otherwise
+ * empty.
  */
 const PROBES: Readonly<Record<string, readonly Uint8Array[]>> = {
   '/client.KV/execute': [LattiStoreRequest.encode({ id: 1n, timeout: 0n, body: 'get "secret/key";' }).finish()],

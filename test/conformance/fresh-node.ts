@@ -30,9 +30,9 @@ export async function startFreshNode(): Promise<FreshNode> {
     throw new Error(why, { cause: error })
   }
   const server = new Server(SERVER_OPTIONS)
-  // The node must advertise the address that it listens on. Otherwise the client would see two addresses, and would
-  // resend a slow request to the second one. With one attempt unanswered, even a compile error would then have the
-  // outcome `unknown`.
+  // Listen first, so that the node can advertise its real address. The client would mistake any other address for a
+  // second node, and resend slow requests there. Those attempts would never be answered, so even a definite failure
+  // would be reported as `unknown`.
   const address = await listen(server)
   const store = await openMemoryStore()
   const { peers } = await connectPeers(createMemoryNetwork(), address)

@@ -53,8 +53,8 @@ function checkWin({ invariants, chosenIn }: History, node: NodeId, { ballot, vie
 }
 
 /**
- * Checks the rows against which a new leader will execute programs. The rows must reflect every decree chosen before
- * `slot`. A key is not checked if it is deleted by `proposed`, the decree that the leader re-proposes for `slot`.
+ * Checks that a new leader's rows reflect every decree chosen before `slot`. The leader may or may not have merged
+ * `proposed`, the decree for `slot` itself, so skip any key that this decree deletes.
  */
 function checkRows(
   chosen: ReadonlyMap<number, string>,
@@ -63,8 +63,8 @@ function checkRows(
   slot: number,
   proposed: string | null,
 ): void {
-  // Skip the check if the new leader has already merged a slot above `slot`. Such a slot was chosen in a higher ballot,
-  // so this leader has been superseded.
+  // If the leader has merged a slot above `slot`, a newer leader must have got that slot chosen. This leader can no
+  // longer commit anything, so its rows do not matter.
   if ([...merged.keys()].some((above) => above > slot)) return
   const deleted = new Set([...chosen].map(([below, body]) => (below < slot ? deletedBy(body) : null)))
   for (const [key, body] of chosen) {

@@ -10,7 +10,7 @@ import type { World } from './world.ts'
  * passes to another node.
  */
 const RETRY_INTERVAL_MS = 250
-/** Long enough for an idle session to expire, and for its tombstone to be dropped. */
+/** How long members stay down. In this time, an idle session can expire and its tombstone can be dropped. */
 const ABSENCE_MS = 3_000
 
 /** Restarts a member and immediately makes it the leader. The handoff often arrives before the member's first tick. */
@@ -29,12 +29,12 @@ export const HANDOFF_TO_RESTARTED: Fault = {
 }
 
 /**
- * Keeps a minority of the members down until the running members have dropped tombstones that the minority missed.
+ * Makes stale members try to catch up from each other. They stay down until the others have deleted rows and dropped
+ * the tombstones.
  *
- * A node that is far behind fetches data from the next member after the leader in id order, skipping itself. The fault
- * therefore stops the members that directly follow the leader. For example, if A leads a cluster of A to E, the fault
- * stops B and C, which will later try to catch up from each other. C restarts either together with B, or after B has
- * received a whole snapshot.
+ * A node that is far behind fetches from the first member after the leader in id order, other than itself. So if A
+ * leads a cluster of A to E, we stop B and C: B will ask C, and C will ask B. C restarts either together with B, or
+ * after B has received a whole snapshot.
  */
 export const MINORITY_ABSENT: Fault = {
   name: 'long absence of a minority',
@@ -47,8 +47,8 @@ export const MINORITY_ABSENT: Fault = {
     const [first] = absent
     if (first === undefined) return false
     for (const machine of absent) {
-      // Deleting a row leaves a tombstone only if the row has been checkpointed, so force a checkpoint by stopping
-      // gracefully.
+      // Stop gracefully, so that the node checkpoints its rows to disk. Otherwise, deleting those rows later would
+      // leave no tombstones on this node.
       machine.stop(100)
       machine.mayStart = false
     }
@@ -70,8 +70,8 @@ export const REMOVED_WHILE_ABSENT = afterOthersAreReplaced('removed while all ot
 )
 
 /**
- * Restarts a member after all of its former peers have been replaced. At that point the new members have no leader, and
- * cannot form a majority without the restarted member.
+ * Replaces all of a member's peers while it is down. Then stops half of the new members, including the leader, and
+ * restarts the old member. The remaining members need its vote, although it has never heard of them.
  */
 export const NEEDED_AFTER_ABSENCE = afterOthersAreReplaced('needed after all others are replaced', (world, absent) => {
   const running = world.machines.filter((machine) => machine !== absent && isMember(world, machine))

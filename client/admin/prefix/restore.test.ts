@@ -99,7 +99,7 @@ async function owners(prefix: string): Promise<unknown> {
 }
 
 test('owned keys are restored with their owners, unless the owner is missing', async () => {
-  // The owner "s/z" sorts after the key that it owns. The other two owners are outside the restored prefix.
+  // "s/a" comes before its owner "s/z" in the backup. The owners "kept" and "lost" are outside the restored prefix.
   await change((db) =>
     db.run(`
       put "s/z" 1; put "kept" 1; put "lost" 1;

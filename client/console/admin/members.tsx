@@ -12,7 +12,9 @@ import { Table } from '../ui/table.tsx'
 /** The state of the dialog that asks the user whether to remove a member. */
 interface Removal {
   readonly address: string
-  /** The cluster's reason for requiring an extra confirmation. Null if the removal has not been requested yet. */
+  /**
+   * The cluster may refuse a removal until the user confirms it again. This is its warning, or null on the first try.
+   */
   readonly warning: string | null
 }
 
@@ -126,7 +128,7 @@ export function Members() {
 }
 
 interface MemberDialogProps {
-  /** Called to add the node. `body` is the request body, and `onDone` must run once the node has become a member. */
+  /** Sends the request to add a node. Must call `onDone` once the node is a member. */
   readonly onAdd: (body: string, onDone: () => void) => void
   readonly onClose: () => void
 }

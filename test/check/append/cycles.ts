@@ -18,8 +18,8 @@ export interface CycleStep extends Pick<Step, 'kind'> {
 }
 
 /**
- * Returns one short cycle for each strongly connected component. Cycles with fewer kinds of edges are preferred,
- * because they indicate more severe anomalies. An empty result means that a valid order of the operations exists.
+ * Returns one short cycle per strongly connected component, preferring the most severe anomaly (see `LEVELS`). If there
+ * are no cycles, the operations have a valid order.
  */
 export function cyclesOf(graph: Graph): readonly Cycle[] {
   const sccs = components(graph, ALL)
@@ -67,8 +67,8 @@ function shortCycle(graph: Graph, scc: readonly number[], mask: number, search: 
 }
 
 /**
- * Finds a cycle that consists of exactly one `rw` edge plus edges of the kinds in `mask`. The search stops after
- * `VISITS_MAX` visits, so it can miss a cycle. The caller then reports a less severe anomaly.
+ * Finds a cycle with exactly one read-write (`rw`) edge. The other edges must match `mask`. The search gives up after
+ * visiting `VISITS_MAX` nodes, and the caller then settles for a less severe anomaly.
  */
 function cycleWithOneRwEdge(
   graph: Graph,
@@ -115,8 +115,8 @@ class Search {
   }
 
   /**
-   * Uses breadth-first search to find the path through the fewest operations, and returns its edges. Helper nodes
-   * (graph nodes that are not operations) do not count toward the length. If `from` equals `to`, the path is a cycle.
+   * Finds a shortest path by breadth-first search, and returns its edges. Only operations count toward the length, not
+   * helper nodes (see `Graph`). If `from` equals `to`, finds a cycle.
    */
   path(from: number, to: number, mask: number): readonly number[] | undefined {
     const { first, target, kind, operations } = this.#graph
@@ -124,8 +124,8 @@ class Search {
     let current = [from]
     while (current.length > 0) {
       const following: number[] = []
-      // Helper nodes do not count toward a path's length. A helper's successors therefore belong to the current search
-      // depth, and are appended to `current` while this loop is running.
+      // Passing through a helper node is free, so its successors join the current level. `current` therefore grows
+      // during this loop.
       for (const node of current) {
         this.visits += 1
         for (let edge = first[node] ?? 0; edge < (first[node + 1] ?? 0); edge += 1) {
@@ -156,8 +156,8 @@ class Search {
 }
 
 /**
- * Converts a cycle's edges to steps between operations. Edges that pass through helper nodes (nodes that are not
- * operations; see `Graph`) are collapsed into one step, which takes its kind from the first edge.
+ * Converts a cycle's edges to steps between operations. A path A → helper → B becomes the single step A → B, with the
+ * kind of its first edge. See `Graph`.
  */
 function stepsOf(graph: Graph, edges: readonly number[]): readonly CycleStep[] {
   const { source, target, kind, key, operations } = graph
@@ -193,5 +193,5 @@ const COMPONENTS_MAX = 10
 const STARTS_MAX = 16
 /** Maximum number of nodes visited when searching for a cycle with one `rw` edge. */
 const VISITS_MAX = 3_000_000
-/** The search stops once it finds a cycle with at most this many edges, counting edges to and from helper nodes. */
+/** A cycle with this many graph edges is short enough to report, so we stop looking for a shorter one. */
 const SHORT_ENOUGH = 4
