@@ -24,8 +24,8 @@ export interface Target {
 interface Plan {
   readonly request: ChangeMembersRequest
   /**
-   * The membership to wait for. Null if the node to remove is not in the member list. The request is still sent in that
-   * case, so that the leader can confirm that there is nothing to do.
+   * The change is complete once the member list meets this goal. Null if the operator is removing a node that is not a
+   * member. We still send that request, so the leader can confirm that there is nothing to do.
    */
   readonly target: Target | null
   /** The message to show on completion. */
@@ -86,9 +86,8 @@ function removalWarning(
   members: readonly MemberStatus[],
 ): string | null {
   const rest = members.filter((member) => member !== leaving)
-  // Skip the warning in these cases:
-  // - The removal would destroy the majority. The leader rejects such a removal anyway.
-  // - The member is already down, so removing it does not reduce fault tolerance.
+  // Removing a member that is already down costs no fault tolerance, so it needs no warning. Neither does a removal
+  // that leaves no majority running, because the leader will reject it.
   if (rest.length === 0 || !isUp(servers, leaving) || toleratedFailures(servers, rest) !== 0) return null
   const needed = rest.filter((member) => isUp(servers, member)).map(({ address }) => address)
   if (rest.length === 1)
@@ -106,7 +105,7 @@ async function identifyNewNode(
   const node = await fetchNodeStatus(access, address, { timeoutMs: NEW_NODE_TIMEOUT_MS })
   const start = `\`${serverLine(address, [...members.map((member) => member.address), address])}\``
   if (!node.reached) {
-    // If a pending change is already adding this node, use the ID recorded in that change.
+    // We cannot ask the node for its id, but the leader knows the id if it has already started adding the node.
     if (change?.add?.address === address) return change.add
     const isMember = wish.type === 'add' && members.some((member) => member.address === address)
     if (isMember) throw new AdminRejection(`${address} is already a member, but cannot be reached: ${node.why}.`)

@@ -2,11 +2,10 @@ import { costs } from '../limits.ts'
 import type { Spend } from '../values.ts'
 
 /**
- * The relative costs, or weights, of basic operations. Processing one byte has a weight of 1. Each operation was
- * measured with its largest allowed arguments.
+ * The relative costs of basic operations, where processing one byte has a weight of 1. Each operation was measured with
+ * its largest allowed arguments.
  *
- * Programs are charged in cost units, and one cost unit equals a weight of 64. That much work should take at most 0.2
- * µs on a small machine.
+ * A program pays one cost unit for a weight of 64. One unit should take at most 200 ns on a small machine.
  */
 export const weights = {
   /** The cost of copying one list element. */
@@ -32,7 +31,7 @@ export const weights = {
   call: 64,
   /** The cost of parsing or formatting a date. */
   date: 512,
-  /** The cost of exact arithmetic on a float's decimal digits. */
+  /** The cost of processing a float's exact decimal digits, e.g. to round it to two places. */
   decimal: 1_536,
   /** The fixed cost of a SHA-256 hash, excluding the per-byte cost of its input. */
   hash: 768,
@@ -77,8 +76,8 @@ const COMPARED_UNITS_PER_WEIGHT = 128
 const SMALL_ENTRIES = 2_000
 
 /**
- * Accumulates the costs of small operations and charges them whenever they add up to a whole cost unit. Add each cost
- * before doing the work.
+ * Charges for operations that are too small to cost a whole unit each. It adds up their weights and carries the
+ * remainder forward. Call `add` before doing the work.
  */
 export class Meter {
   readonly #spend: Spend

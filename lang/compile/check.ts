@@ -44,7 +44,10 @@ export interface KeyUse {
 export interface Facts {
   /** Maps each variable name to its zero-based slot in the frame. */
   readonly variables: ReadonlyMap<string, number>
-  /** The number of comprehension variables. Their slots come after those of the ordinary variables. */
+  /**
+   * The number of comprehension variables, such as `x` in `[x + 1 for x in list]`. The frame stores them after the
+   * ordinary variables.
+   */
   readonly localCount: number
   /**
    * Maps token indexes to comprehension variables, which are numbered from 0. Two kinds of token have an entry:
@@ -80,17 +83,17 @@ export interface Facts {
    */
   readonly computedKeys: ReadonlySet<KeyUse['right']>
   /**
-   * The constant keys of each map literal. `bind` checks them for duplicates once the literal values are known.
-   *
-   * A map is omitted if it has only one constant key. It is also omitted if its keys are all unquoted names, because
-   * the checker has already compared those.
+   * The constant keys of each map that still needs a duplicate check. In `{"a": 1, "b": 2}` the keys are literals, so
+   * the check must wait until `bind` knows their values. `{a: 1, b: 2}` is checked right away and is not listed.
    */
   readonly mapKeys: readonly (readonly MapKey[])[]
   /** Whether there is a statement that writes, even in a branch that never runs. */
   readonly canWrite: boolean
   /**
-   * True for a non-module program that uses `delete scan`. Such a program must track concatenations with null at run
-   * time (see `NullJoins`). Otherwise, `delete scan ("user/" + id)` would delete every user if `id` were null.
+   * Whether the program has a `delete scan` that must be guarded against null at run time (see `NullJoins`). If `id` is
+   * null, an unguarded `delete scan ("user/" + id)` deletes every user.
+   *
+   * Always false in a module, where `"user/" + null` is already an error.
    */
   readonly deletesRanges: boolean
   /** Whether there is a `ttl` or an `expires`, even in a branch that never runs. */
@@ -130,8 +133,8 @@ class Checker {
     usesExpiry: false,
   }
   /**
-   * The token index of each variable's first use. A use may appear before the assignment in the source, so unassigned
-   * variables are reported only at the end.
+   * The token index of each variable's first use. The assignment may come later in the source, so we check the whole
+   * program before reporting a variable as unassigned.
    */
   readonly #uses = new Map<string, number>()
   /** The tokens of variables that are used as a key or as the prefix of a scan. */
@@ -292,8 +295,8 @@ class Checker {
 
   #ttl(ttl: Expression): void {
     this.#facts.usesExpiry = true
-    // Do not report the `keep` in `ttl keep` as an unassigned variable. If the program has no variable of that name,
-    // `keep` is a keyword.
+    // The `keep` in `ttl keep` is parsed as a variable, but acts as a keyword unless the program assigns to it. Skip
+    // it, or we would report it as unassigned.
     if (!isKeep(ttl)) this.#expression(ttl)
   }
 

@@ -8,7 +8,7 @@ export interface KeySet {
   readonly keys: readonly string[]
   /** The names of the parameters that are used as keys, without `$`, in source order. */
   readonly parameters: readonly string[]
-  /** Whether there are other keys, which are computed at run time. */
+  /** Whether the set also includes keys computed at run time, such as `"user/" + id`. */
   readonly computed: boolean
 }
 
@@ -18,7 +18,9 @@ export interface KeySets {
   readonly reads: KeySet
   /** The key prefixes read by `scan`. */
   readonly scans: KeySet
-  /** The keys written by `put` and `delete`. Keys that are deleted implicitly with their owner are not included. */
+  /**
+   * The keys passed to `put` and `delete`. Deleting a key also deletes any keys that it owns, but those are not listed.
+   */
   readonly writes: KeySet
 }
 

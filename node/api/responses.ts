@@ -8,9 +8,9 @@ import { reasonOf } from '../shared/reason.ts'
 /**
  * Encodes a response without its request number.
  *
- * If a value in the response is nested too deeply, encodes an error instead. In practice, only read-only programs
- * should get this error, because a write fails at an earlier stage. However, this function cannot tell whether a
- * committed program wrote anything. The error's `outcome` is therefore `unknown`, unless the program aborted.
+ * A result that is nested too deeply is replaced with an error. This should happen only to read-only programs, because
+ * a program that writes would have failed earlier. We cannot verify that here, so the error for a committed program has
+ * the outcome `unknown`.
  */
 export function encodeResponse(response: Response): Uint8Array {
   if (response.type === 'opened') {

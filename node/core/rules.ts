@@ -17,15 +17,16 @@ export interface Rules {
    */
   isMerged(marks: Marks, slot: number): boolean
   /**
-   * Whether the `accepted` decree is certain to be the one chosen for its slot (rules A3, A4 and F). The caller must
-   * know that some decree was chosen for that slot in ballot `chosenIn`.
+   * Given that the slot was decided in ballot `chosenIn`, whether `accepted` must be the chosen decree (rules A3, A4
+   * and F). From that ballot on, every proposal for the slot carries the chosen decree. An earlier ballot may have
+   * proposed a different one.
    */
   isChosenOne(accepted: Accepted, chosenIn: Ballot): boolean
   /** Whether a vote counts for this node's accepted decree. Both the ballot and the slot must match (rule D). */
   isVoteFor(accepted: Accepted, ballot: Ballot, slot: number): boolean
   /**
-   * Whether a node that lacks the previous slot's patch may accept a decree. Rule A3 forbids this: the node must reply
-   * with a `missing` message instead. Returns true only in tests that deliberately break the rule.
+   * Whether a node may accept a decree for slot N without having the changes of slot N - 1. Rule A3 forbids this: the
+   * node must reply `missing`. True only in tests that break the rule.
    */
   mayAcceptWithoutPrevious(): boolean
   /**
@@ -34,8 +35,8 @@ export interface Rules {
    */
   writesBeforeMissing(): boolean
   /**
-   * Whether an acceptor must refuse a `prepare` message (rule B). It refuses any ballot below the promised ballot. Only
-   * the ballot's owner may request the same promise again.
+   * Whether an acceptor must refuse a `prepare` message (rule B). The ballot must be higher than the promised one,
+   * unless the owner of the promised ballot is repeating its request.
    */
   refusesPrepare(promised: Ballot, ballot: Ballot, isOwner: boolean): boolean
   /**
@@ -44,8 +45,8 @@ export interface Rules {
    */
   completeThrough(marks: Marks): number
   /**
-   * Returns the slot up to which this node may drop tombstones, given that all members have merged every slot up to
-   * `collectable`.
+   * Returns the slot up to which this node may drop tombstones. All members have merged every slot up to `collectable`,
+   * but the result is also limited by this node's own progress.
    */
   floorOf(marks: Marks, collectable: number): number
   /**
@@ -54,9 +55,8 @@ export interface Rules {
    */
   isBelowFloor(after: number, floor: number): boolean
   /**
-   * Whether a node that has received a full snapshot may finish its sync. The snapshot covers all slots up to `upTo`.
-   * The peers that sent it may have dropped tombstones up to slot `floor`. If `floor` is above `upTo`, the node could
-   * have missed deletions and must start over.
+   * Whether a sync may end after receiving a full snapshot of the slots up to `upTo`. The senders may have dropped
+   * tombstones up to slot `floor`. If that is beyond `upTo`, deletions may be missing and the sync must start over.
    */
   mayEnd(upTo: number, floor: number): boolean
   /**
@@ -65,15 +65,15 @@ export interface Rules {
    */
   isQuorum(config: Config, has: (id: NodeId) => boolean): boolean
   /**
-   * Whether a node is sufficiently caught up for a membership change in `slot`. `complete` is the slot up to which the
-   * node has durably merged all slots. A majority of the new configuration must pass this check.
+   * Whether a node is ready for a membership change in `slot`: it must have durably merged every slot up to `slot - 2`.
+   * A majority of the new configuration must be ready.
    */
   hasEnough(complete: number, slot: number): boolean
   /** Whether one decree may both add and remove a member. Always false: replacing a member takes two decrees. */
   replacesAtOnce(): boolean
   /**
-   * Whether a removed member may shut down. An election may still need that member's promise until a slot has been
-   * chosen under the new configuration.
+   * Whether a removed member may shut down. It must stay until the new configuration has chosen a slot, because an
+   * election before then may need its promise.
    */
   mayDismiss(config: Config, settledVersion: number): boolean
 }

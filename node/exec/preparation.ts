@@ -64,8 +64,8 @@ export class Preparation {
   }
 
   /**
-   * Finishes preparing a request that has waited in the executor's queue. The result has the same meaning as in
-   * `prepare`.
+   * Finishes preparing a request that has waited in the executor's queue. Returns null if the request was rejected or
+   * must wait for the parser.
    */
   resume(waiting: WaitingWork, nowMs: number): Work | null {
     const { request, respond, program, named, parsed } = waiting
@@ -81,8 +81,10 @@ export class Preparation {
   }
 
   /**
-   * Called when the parser finishes its job. `outcome` is null if the parser died. Returns the waiting requests that
-   * can now proceed. They keep their space in the `WaitingRoom`.
+   * Handles the result of a parse job, and returns the requests that can now proceed. `outcome` is null if the parser
+   * died.
+   *
+   * The returned requests still count towards the `WaitingRoom` limits.
    */
   parsed(outcome: ParseOutcome | null): readonly WaitingWork[] {
     const { job, text, waiting } = this.#parked.end()
@@ -92,7 +94,7 @@ export class Preparation {
       for (const { respond } of waiting) this.#host.answer(respond, PARSER_EXITED)
       return []
     }
-    // Compile now even if no request is still waiting, so that later requests find the result in the cache.
+    // The requests may all have timed out by now. Compile the program anyway, so that a retry finds it in the cache.
     const first = this.#compiler.finish(text, job, outcome)
     const parsed = { job, outcome }
     return waiting.map(({ request, respond, named, text: own, bytes }) => {
@@ -134,8 +136,8 @@ export class Preparation {
 }
 
 /**
- * Wraps `work.respond` so that the response includes the compiler's notes about the program. The notes are only sent to
- * the client. They are not stored with the request's result.
+ * Adds the compiler's warnings (`notes`) to the response on its way to the client. The stored result does not include
+ * them.
  */
 function withNotes(work: Work): Work {
   const { respond, program } = work

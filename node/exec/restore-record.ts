@@ -5,13 +5,13 @@ import type { Layer, Layers } from './layers.ts'
 import { recordResult } from './sessions.ts'
 
 /**
- * The progress of a restore. It is stored in a dedicated session, in the same way as a request's result, so that a new
- * leader can recover it.
+ * The progress of a restore, which must survive a leader change. Request results already do, so each restore gets its
+ * own session and saves its progress there as if it were a result.
  */
 export interface Restore extends RestoreProgress {
-  /** The session that stores the progress record. Each new restore gets a session name with a higher number. */
+  /** The restore's session. Its id is a revision, so the latest restore has the highest id. */
   readonly session: string
-  /** The sequence number of the latest progress record in the session. */
+  /** How many times the progress has been saved. This serves as the request number in the session. */
   readonly step: number
 }
 
@@ -43,8 +43,10 @@ export function latestRestore({ view, flight }: Pick<Layers, 'view' | 'flight'>)
 }
 
 /**
- * Records a restore's progress in the batch being built. `before` is the previous progress, or null for a new restore.
- * For a new restore, the caller must first advance `building.revision`, because that revision becomes the session id.
+ * Saves a restore's progress in the batch being built.
+ *
+ * To start a new restore, advance `building.revision` and pass null for `before`. The fresh revision serves as a unique
+ * id for the restore's session.
  */
 export function recordRestore(building: Layer, before: Restore | null, progress: RestoreProgress): Restore {
   const session = before?.session ?? sessionName('restore', building.revision)

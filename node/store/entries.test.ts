@@ -10,8 +10,8 @@ import type { RowChange } from './tables.ts'
 import { NO_FEATURES_USED } from './testing/conformance.ts'
 
 /**
- * The test keys. There are enough of them to form the long runs of deleted keys that `Gaps` tracks. They sort
- * differently in UTF-8 and in UTF-16.
+ * These keys sort differently in UTF-8 and UTF-16. We need many of them to test how scans skip long runs of deleted
+ * keys (see `Gaps`).
  */
 const KEYS = ['a', 'b', '\ue000', '😀'].flatMap((one) => Array.from({ length: 12 }, (_, n) => `${one}${n}`))
 

@@ -28,7 +28,8 @@ it('a key stays deleted if the checkpoint that removes its tombstone is interrup
     const store = await openMemoryStore(disk)
     await store.write([deleted, ahead])
     await hashState(store)
-    // The late put exists only in the log, while the newer tombstone that overrides it is already in the tables.
+    // Hashing forces a checkpoint, so the tombstone is now in the tables. Log the older put, then crash during the
+    // checkpoint that drops the tombstone. Replaying the log must not bring the key back.
     await store.write([put, complete(3)])
     await store.write([complete(5)])
     hashState(store).catch(() => undefined)

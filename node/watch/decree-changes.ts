@@ -14,7 +14,7 @@ interface DecreePosition {
   readonly slot: number
   /** The last revision of the previous slot. */
   readonly before: number
-  /** The time at which the decree was read, in ticks (see `WatchHub.ticks`). */
+  /** The value of `WatchHub.ticks` when the hub read the decree. Used to measure how far a watch lags behind. */
   readonly tick: number
 }
 
@@ -33,8 +33,8 @@ export class DecreeChanges implements DecreePosition {
    */
   readonly isWhole: boolean
   /**
-   * Whether a restore from backup begins in this decree. If so, watches must resend all entries, because clients may
-   * still hold state from the old cluster.
+   * Whether this decree starts a restore from backup. Clients may still hold data from before the restore, so their
+   * watches must resend all entries.
    */
   readonly beginsRestore: boolean
   /** The changes, split into blocks. If `isWhole` is true, the changes are in revision order. */
@@ -48,8 +48,8 @@ export class DecreeChanges implements DecreePosition {
   /** Reads the body of a decree. Throws an Error if it is malformed. */
   static *read(place: DecreePosition, body: Uint8Array, bounds: Bounds): Steps<DecreeChanges> {
     const { revision, isWhole, entries, replaced } = yield* readBody(body, bounds)
-    // If the decree records every write, send one batch per transaction. That requires `replaced`, the writes that were
-    // overwritten within this decree. If it does not record every write, send only each key's final state.
+    // `entries` holds the last write to each key, and `replaced` holds the earlier ones. If no write is missing, we can
+    // rebuild the individual transactions. Otherwise we send the final state as one batch.
     const batches = isWhole ? yield* groupByRevision([entries, replaced], bounds) : [entries]
     return new DecreeChanges(place, revision, isWhole, yield* splitIntoBlocks(body, batches, bounds), body.length)
   }
@@ -89,14 +89,11 @@ export class DecreeChanges implements DecreePosition {
   }
 
   /**
-   * Groups changes into batches for a client. `indexes` selects the changes from the block. Changes up to revision
-   * `known` are skipped.
+   * Builds the batches to send to a client: one per transaction if `isWhole`, otherwise one for the entire decree.
    *
-   * Each transaction normally becomes one batch. If the transactions cannot be separated (see `isWhole`), the entire
-   * decree becomes one batch.
-   *
-   * A batch can span several blocks. Set `isOpen` if the client has received the start of a batch and is waiting for
-   * the rest.
+   * @param indexes The positions in `block` of the changes that the client watches.
+   * @param known The client already has all changes up to this revision.
+   * @param isOpen Whether the client is waiting for the rest of a batch that began in an earlier block.
    */
   batchesOf(block: ChangeBlock, indexes: readonly number[], known: number, isOpen: boolean): readonly Batch[] {
     const batches: (Batch & { readonly changes: Uint8Array[] })[] = []
@@ -145,7 +142,7 @@ function* splitIntoBlocks(
   const pending: Change[] = []
   let bytes = 0
   for (const batch of batches) {
-    /** The number of pending changes that belong to earlier batches. */
+    /** Where this batch starts in `pending`. If the block fills up, we cut it here to avoid splitting the batch. */
     let earlier = pending.length
     for (const change of batch) {
       const size = change.end - change.start

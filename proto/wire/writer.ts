@@ -3,8 +3,8 @@ import { BinaryWriter } from '@bufbuild/protobuf/wire'
 /** Minimum size of a writer's buffer. */
 const BUFFER_BYTES = 16 * 1024
 /**
- * `finishShared` copies a message into a new array if the message is larger than this. For a large message, allocating
- * the array is cheap compared with encoding.
+ * The largest message that `finishShared` returns without copying. Beyond this size, allocating a copy costs little
+ * compared with the encoding itself.
  */
 const SHARED_BYTES_MAX = 2 * 1024
 /**

@@ -18,8 +18,8 @@ it('client handoff transfers leadership to a given member, or to any member, wit
       status: 0,
       stdout: expect.stringContaining(`${second} is now the leader; `),
     })
-    // Wait for the new leader to take over. The old leader responds as soon as it has promised the new ballot, at which
-    // point its successor may still be waiting for a disk write.
+    // The command returns as soon as the old leader has stepped down. The new leader may still be writing to disk, so
+    // wait for it to take over.
     expect(await leaderOf(cluster.addresses)).toBe(second)
     expect(await handOff(second)).toMatchObject({ status: 0, stdout: `${second} is already the leader\n` })
     const { status, stdout } = await handOff('--json')

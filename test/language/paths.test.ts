@@ -23,8 +23,8 @@ const MODULES = rounds(500, 40)
 const PAIRS_PER_MUTATION = rounds(150, 12)
 
 /**
- * The program size for tests that compare a program with a mutated copy. The size is small because the reference
- * grammar takes about 100 µs per token on invalid input.
+ * The approximate number of syntax tree nodes in a program that we mutate. Keep it small: the reference grammar takes
+ * about 100 µs per token on invalid input.
  */
 const SMALL = 18
 

@@ -68,8 +68,7 @@ describe('the CommonJS build in a Jest-like sandbox', () => {
 
 it('Node.js resolves import and require to the same build, so that they share error classes', async () => {
   const require = createRequire(import.meta.url)
-  // The package refers to itself by name here. Node.js resolves that name by the same rules as in an application that
-  // depends on `decree`.
+  // Node.js lets a package import itself by name, so `decree` resolves here just as it would in an application.
   expect(require.resolve('decree')).toBe(fileOf('index').replace(/\.cjs$/, '.js'))
   expect(import.meta.resolve('decree/local')).toBe(new URL('../../dist/package/local.js', import.meta.url).href)
 })

@@ -3,7 +3,7 @@ import type { Random } from '../support/random.ts'
 import { CallSequencer } from './call-sequencer.ts'
 import type { Workload, WorkloadCall } from './workload.ts'
 
-/** The maximum number of active callers. When a new caller exceeds the limit, the oldest caller stops making calls. */
+/** Only this many of the most recent callers keep making calls. */
 const RECENT = 6
 
 /** A caller that has joined the lock's wait queue. */
@@ -16,7 +16,7 @@ interface Caller {
 /** A caller that was seen to hold the lock. */
 interface Holder {
   readonly token: number
-  /** When the caller was seen holding the lock, on the logical clock `CallSequencer.now`. */
+  /** The logical time (`CallSequencer.now`) at which a response showed that the caller held the lock. */
   readonly seenAt: number
 }
 

@@ -81,9 +81,10 @@ export async function issue(
 }
 
 /**
- * Adds the existing certificate's host names to the subject, so that a renewal preserves them. Throws `UsageError` if
- * the renewal would overwrite an unrelated file. For example, a client may have the same name as a node, and therefore
- * the same file names.
+ * Carries the old certificate's host names over to its renewal.
+ *
+ * Throws `UsageError` rather than overwrite someone else's files. For example, a client and a node named `db1` would
+ * both use `db1.pem`.
  */
 function withExistingNames(owner: CertificateSubject, { certificate, key }: CertificateFiles): CertificateSubject {
   const [earlier, earlierKey] = [readIfExists(certificate), readIfExists(key)]
@@ -104,9 +105,11 @@ function withExistingNames(owner: CertificateSubject, { certificate, key }: Cert
 }
 
 /**
- * Writes a certificate and its key. The key is written first, so that it is already in place when another process
- * notices the new certificate. The two files therefore disagree for less than a millisecond. A process that sees this
- * mismatch must reread both files.
+ * Writes a certificate and its key. The two files cannot be replaced atomically. The key goes first, so a process that
+ * notices the new certificate also finds the new key.
+ *
+ * For less than a millisecond, the new key sits next to the old certificate. A process that sees this mismatch must
+ * reread both files.
  */
 function write(place: CertificateFiles, { certificate, key, expires }: CertificateWithKey): WrittenCertificate {
   try {

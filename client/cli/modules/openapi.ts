@@ -68,8 +68,8 @@ function committedSchema({ result }: ExportedProgram): object {
 }
 
 /**
- * Whether a type describes an argument or a result. The schemas differ, because only a returned record may have fields
- * that its type does not declare.
+ * Where a type is used. A record may have undeclared fields in a result but not in an argument, so the two need
+ * different schemas.
  */
 type Use = 'argument' | 'result'
 

@@ -23,8 +23,8 @@ export interface EtcdEndpoint {
 }
 
 /**
- * Creates the Cluster service. Its member list combines each member's host with this node's etcd port. Clients replace
- * their configured endpoints with that list, so all nodes must serve etcd on the same port.
+ * Creates etcd's Cluster service. All nodes must serve etcd on the same port: we advertise our own port for every
+ * member, and clients switch to the advertised endpoints.
  */
 export const cluster = ({ url }: EtcdEndpoint): ServiceHandlers<typeof ClusterDefinition> => ({
   async memberList(call, { linearizable }) {

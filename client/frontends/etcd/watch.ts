@@ -21,7 +21,7 @@ interface WatchContext {
   readonly outbox: Outbox
   readonly token: string
   /**
-   * Whether the server keeps a history. If not, changes are merged, and clients receive only the latest event per key.
+   * Whether the server keeps past revisions. Without them, a client may see only the last of several changes to a key.
    */
   readonly hasHistory: boolean
 }
@@ -91,8 +91,8 @@ export class EtcdWatch implements FeedConsumer {
   }
 
   /**
-   * Whether a progress notification may report `revision`. All events up to that revision must have been queued for the
-   * client, and no higher revision may have been reported. If so, records `revision` as reported.
+   * Claims `revision` for a progress notification. Returns false if the watch has not reached that revision yet, or has
+   * already reported a later one.
    */
   isAt(revision: number): boolean {
     this.#context.feed.credit(this.#feedId)
@@ -159,12 +159,11 @@ export class EtcdWatch implements FeedConsumer {
   }
 
   /**
-   * Whether a batch may be missing events that the client wants. For example, a merged batch contains only the latest
-   * change to each key.
+   * Whether a batch may be missing events that the client needs. For example, a merged batch keeps only the last change
+   * to each key.
    *
-   * A merged batch is acceptable if all its changes are at revision `after + 1`, the first revision that the client
-   * needs. Merging can then have removed only changes from earlier revisions. This exception lets a client start a
-   * watch at the oldest readable revision, as it can in etcd.
+   * Merging is not always a loss. If the client watches from revision 10 and a key last changed at 10, the overwritten
+   * changes predate the watch. Accepting such a batch lets a watch start at the oldest readable revision, as in etcd.
    */
   #lacksEvents({ reset, merged, revision }: WatchBatch, changes: readonly KeyChange[]): boolean {
     if (reset && this.after > 0) return true
@@ -180,8 +179,8 @@ export class EtcdWatch implements FeedConsumer {
    * from there.
    */
   #cancelAsCompacted(revision: number): void {
-    // This watch failed at revision `after + 1`, so never report that as `compactRevision`. Some clients simply restart
-    // the watch from `compactRevision`, and would fail there forever.
+    // Some clients simply restart the watch from `compactRevision`. Pointing them at the revision that just failed
+    // (`after + 1`) would make them loop forever.
     const compactRevision = BigInt(revision === this.after + 1 ? revision + 1 : revision)
     this.#context.outbox.add({ ...watchResponse(this.#id, revision), canceled: true, compactRevision })
     this.close()
@@ -206,7 +205,8 @@ export class EtcdWatch implements FeedConsumer {
   #resume(): void {
     const { feed } = this.#context
     if (this.#isClosed) return
-    // Never add a watch to a full feed. The node would respond by closing the feed, which other clients also use.
+    // Enforce the watch limit here. Otherwise the node would close the whole feed, and cut off the other clients that
+    // share it.
     if (feed.isFull) this.end(new EtcdError(status.RESOURCE_EXHAUSTED, 'too many watches'))
     else this.#feedId = feed.add(this)
   }

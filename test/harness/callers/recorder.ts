@@ -49,8 +49,8 @@ export class Recorder {
   readonly counts = { calls: 0, committed: 0, refused: 0, unknown: 0 }
   readonly #file: number
   /**
-   * The operations with an unknown outcome, keyed by the name of the calling process. Each entry holds the operation's
-   * error code and marker key (see `MARK`).
+   * The calls whose outcome is unknown, by calling process. At the end of the run, we look for the key `mark` on disk
+   * to see whether the call took effect.
    */
   readonly #unknown = new Map<string, { readonly mark: string | null; readonly code: string }>()
   #marks = 0
