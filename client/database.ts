@@ -58,8 +58,8 @@ import { Watches } from './watch/watches.ts'
 const OPTIONS = 'the options'
 
 /**
- * Emits a process warning for each note about a likely mistake in a program. All connections share this instance, so an
- * application gets each warning once even if it connects repeatedly.
+ * Warns about likely mistakes in programs. All connections share this instance, so reconnecting does not repeat the
+ * warnings.
  */
 const NOTE_WARNINGS = new NoteWarnings()
 
@@ -243,9 +243,10 @@ export class Database implements AsyncDisposable {
   }
 
   /**
-   * Counts the keys that start with `prefix` in a single state of the store, without transferring them. If the server
-   * keeps no history, the library falls back to scanning the keys page by page, and the pages may see different states.
-   * Throws `DecreeError`.
+   * Counts the keys that start with `prefix`. Throws `DecreeError`.
+   *
+   * The server normally counts them in one snapshot, without transferring them. If it keeps no history, the library
+   * scans the keys page by page instead, so concurrent writes can affect the count.
    */
   async count(prefix: string, options: CountOptions = {}): Promise<number> {
     validateCallOptions(options, OPTIONS)

@@ -243,7 +243,9 @@ const keys: readonly RunawayProgram[] = [
   },
 ]
 
-/** A runaway program may take at most this many times as long to hit a limit as a plain arithmetic loop does. */
+/**
+ * The time allowed for a runaway program to hit a limit, as a multiple of the time that a plain arithmetic loop takes.
+ */
 const SLOWDOWN_MAX = 25
 
 describe('a limit stops a runaway program, in a time comparable to that of plain arithmetic', () => {
@@ -291,8 +293,8 @@ describe('parse time is bounded for any input', () => {
 
   test('maximum nesting takes at most five times as long as a flat list with the same token count', () => {
     const depth = limits.nestingMax - 1
-    // Use one long statement per program. Repeating a short statement would distort the timing, because the parser
-    // would parse that statement only once.
+    // The parser reuses its result for identical statements, so repeating a short one would measure almost nothing. Use
+    // one long statement instead.
     const parser = (item: string, count: number) => {
       const job = prepare(`x = [${`${item},`.repeat(count)}];`)
       if (!('shape' in job)) throw new Error('it was parsed immediately')

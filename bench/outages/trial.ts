@@ -16,9 +16,11 @@ const RESUME_MS_MAX = 60_000
 
 /** The outages measured in one phase of a trial. */
 export interface PhaseOutages extends Outages {
-  /** One of the callers can fail over to any node. This is the longest time that it went without a response. */
+  /** The longest gap between responses for the caller that can fail over between nodes. */
   readonly libraryMs: number
-  /** The longest gap between responses from the echo server. A long gap means that the machine itself stalled. */
+  /**
+   * The longest stall of the machine itself. We measure it by calling an echo server that the fault does not affect.
+   */
   readonly machineMs: number
 }
 
@@ -79,8 +81,8 @@ export async function runTrial(
 }
 
 /**
- * Waits until every caller has received a response later than `afterMs`. If `only` is set, waits for just the caller
- * with that index.
+ * Waits until every caller has had a response since the time `afterMs`. To wait for a single caller, pass its index as
+ * `only`.
  */
 async function waitForResponses(callers: TrialCallers, afterMs: number, only?: number): Promise<void> {
   const isAnswered = async () =>

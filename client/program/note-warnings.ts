@@ -21,14 +21,14 @@ const KEY_LENGTH = 2_000
 const SHOWN_LENGTH = 120
 
 /**
- * Matches the strings and numbers in a note's message. The message may truncate a long string and lose the closing
- * quote, so the pattern does not require one.
+ * Matches the strings and numbers in a note's message. The closing quote is optional, because messages truncate long
+ * strings.
  */
 const QUOTED_VALUES = /"(?:\\.|[^"\\])*"?|-?\d[\d.,]*/g
 
 /**
- * Emits each note once as a process warning. Duplicate detection ignores the strings and numbers in both the program
- * and the note.
+ * Reports likely mistakes in programs ("notes") as process warnings, once each. An application may run the same program
+ * with many different values, so we ignore strings and numbers when looking for duplicates.
  */
 export class NoteWarnings {
   readonly #emitted = new Set<string>()

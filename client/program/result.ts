@@ -22,8 +22,8 @@ export type Result<Returned extends Value = Value, Aborted extends Value = Retur
       /** The value that the program returned. Null if the program returned nothing, or if `complete` is false. */
       readonly value: Returned
       /**
-       * False if the transaction committed but its result was lost, in which case `reads` is empty. The cluster may
-       * discard a large result, so a retried request can find that the result is gone.
+       * False if the transaction committed but its result was lost. This can happen when a request is retried, because
+       * the cluster does not always keep large results. `reads` is then empty.
        */
       readonly complete: boolean
       /** Warnings about probable mistakes in the program. Absent if there are none. */
@@ -38,8 +38,8 @@ export type Result<Returned extends Value = Value, Aborted extends Value = Retur
     }
 
 /**
- * The result of calling a module's program. `value` has the program's return type only if `complete` is true. Checking
- * `complete` is enough to establish that the program committed and that its return value is available.
+ * The result of calling a module's program. Check `complete` before using `value`. If it is true, the program committed
+ * and `value` has the program's return type.
  */
 export type CallResult<Returned = Value> = { readonly notes?: readonly Note[] } & (
   | { readonly status: 'committed'; readonly revision: bigint; readonly complete: true; readonly value: Returned }

@@ -115,9 +115,10 @@ return [found, revisions${includeExpiry ? ', ends' : ''}];
 }
 
 /**
- * Rewrites a page-fetching program to deliver the values in the result's `reads` instead of in its return value. The
- * return value wraps each value in three lists, which pushes deeply nested values over the nesting limit. Returns
- * undefined if the program does not fetch values.
+ * Builds a fallback for a page program, or returns undefined if the program fetches no values.
+ *
+ * The normal program returns `[[[key, value], …], …]`. Those three extra levels can push a deeply nested value over the
+ * nesting limit. The fallback calls `get` on each key instead, so the values arrive unwrapped in the result's `reads`.
  */
 function withValuesInReads(text: string): string | undefined {
   if (!text.includes('found = scan ')) return undefined
@@ -187,8 +188,7 @@ export async function* scanPages(
         if (fallback === undefined) throw error
         ;[program, fallback] = [fallback, undefined]
       }
-      // Retry with a smaller page. Later entries may be smaller, so the reduction is temporary: each successful page
-      // doubles `sizeMax`.
+      // Retry with fewer entries. The page size grows back after each success, in case only a few entries were large.
       sizeMax = Math.max(1, Math.floor(asked / 4))
       size = sizeMax
       continue

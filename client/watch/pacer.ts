@@ -4,13 +4,12 @@ import { setImmediate } from '../../proto/util/timers.ts'
 export type Delivery = (nowMs: number) => number
 
 /**
- * The delivery budget for one event loop turn: a time limit and a byte limit. A time limit alone is not enough, because
- * a delivery only resolves a promise. The application processes the batch afterwards, and the byte limit bounds that
- * work.
+ * The delivery budget for one turn of the event loop. The application processes a batch only after the delivery has
+ * returned, so the time limit misses that work. We limit the bytes as well to keep it bounded.
  */
 const TURN_MS_MAX = 5
 const TURN_BYTES_MAX = 256 * 1024
-/** The delivery budget is reset whenever this many bytes have been received within one turn of the event loop. */
+/** Receiving this many bytes earns a fresh delivery budget within the same turn (see `Pacer.arrived`). */
 const RENEWAL_BYTES = 64 * 1024
 
 interface Turn {
@@ -28,7 +27,7 @@ interface Turn {
  */
 export class Pacer {
   readonly #queue: Delivery[] = []
-  /** The budget usage in the current turn of the event loop, or null if nothing has been delivered yet. */
+  /** How much of this turn's budget has been spent. Null until the turn's first delivery. */
   #turn: Turn | null = null
   #isDelivering = false
 
@@ -40,8 +39,8 @@ export class Pacer {
   }
 
   /**
-   * Records the arrival of a batch, and resets the budget every `RENEWAL_BYTES`. A single turn can read megabytes from
-   * the sockets, so without the reset even fast readers would fall behind.
+   * Records that a batch has arrived. The sockets can supply megabytes in one turn, far more than one budget lets us
+   * deliver. Even fast readers would fall behind, so we renew the budget for every `RENEWAL_BYTES` received.
    */
   arrived(bytes: number, nowMs: number): void {
     if (this.#turn === null) return

@@ -40,8 +40,8 @@ export function statementHint(word: string, isInModule: boolean): string {
   return nearest !== undefined && nearest[0] === lower[0] ? `did you mean ${nearest}?` : TOUR
 }
 
-// These constants specify where in the grammar a hint applies. Each is a token that the parser expects only in that
-// context. For example, `abort` is expected only at the start of a statement.
+// The tokens that the parser expected reveal where the error is. For example, if `abort` would have been valid, the
+// error is at the start of a statement. Each constant names a position by such a token.
 const ANYWHERE = ''
 const STATEMENT = '"abort"'
 const DECLARATION = '"program"'

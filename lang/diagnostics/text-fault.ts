@@ -30,8 +30,10 @@ function describeCharacter(character: string, code: string): readonly [what: str
 }
 
 /**
- * Builds the error for an unterminated string that begins at `start`. `suspect` is the offset of an earlier multi-line
- * string, if there is one. That string may be the one that actually lacks its closing quote.
+ * Builds the error for an unterminated string that begins at `start`.
+ *
+ * The real mistake may be earlier: a string with a missing quote runs on until the next string begins. If an earlier
+ * string spans several lines, pass its offset as `suspect` so the error can mention it.
  */
 export function unclosedString(text: string, start: number, suspect: number | undefined): SourceTextError {
   const sentence = 'this string has no closing quote'

@@ -58,8 +58,8 @@ export class JsonScanner {
   }
 
   /**
-   * Whether the exact text `"$bytes"` is at the current position. The same key written with escape sequences does not
-   * match, and is treated as an ordinary key.
+   * Whether the scanner is at `"$bytes"`, the key that marks a byte string. The spelling must be exact, because an
+   * ordinary map escapes this key to avoid being read as bytes.
    */
   isAtBytesKey(): boolean {
     return this.units[this.at + 1] === DOLLAR && this.text.startsWith('"$bytes"', this.at)

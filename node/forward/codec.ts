@@ -31,13 +31,15 @@ import { decodeResultKind } from '../exec/results.ts'
 export const FORWARD_PROTOCOL_VERSION = 1
 
 /**
- * Encodes a `ForwardFrame` with one request. `nowMs` must come from the same clock as `request.deadlineMs`, because
- * their difference is sent as the timeout. `backing` is the ballot that this node has promised (see `Engine.backing`).
+ * Encodes a `ForwardFrame` with one request. The deadline is sent as a timeout, so `nowMs` must come from the same
+ * clock as `request.deadlineMs`.
+ *
+ * `backing` is this node's promised ballot. The leader can use it to confirm its leadership before a read.
  */
 export function encodeForwarded(id: number, request: Request, nowMs: number, backing: Backing | null): Uint8Array {
   const { acked, number, deadlineMs, kind } = request
-  // For a request without a session, `request.session` holds a lane number, which identifies the client's stream. Send
-  // that number in a separate field, because older leaders would mistake it for a session id.
+  // A client stream without a session gets a placeholder, called a lane, so the leader can schedule it fairly. Older
+  // leaders would mistake a lane for a real session, so it travels in a separate field.
   const isLane = isOfKind('reads', request.session)
   const session = isLane ? '' : request.session
   const lane = isLane ? Number(sessionId(request.session)) : 0

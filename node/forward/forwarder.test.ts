@@ -32,7 +32,10 @@ const REQUEST: Request = {
 /** A fake node whose responses are controlled by the test. */
 class FakeNode implements ForwardingNode {
   readonly asked: { readonly request: Request; readonly respond: Respond }[] = []
-  /** Maps each forwarded request to the callback that reports its outcome. */
+  /**
+   * The callbacks registered by `watchForwarded`. A test calls one to simulate finding the request's result in a chosen
+   * decree.
+   */
   readonly passed = new Map<Request, Respond>()
   answer: (request: Request) => Response | null
   leader: { readonly address: string } | null = null
@@ -253,8 +256,8 @@ describe('a node that forwards requests', () => {
     await waitForRequests(leader, 1)
     follower.passed.get(request)?.(DONE)
     expect(answers).toEqual([DONE])
-    // The client already has a response, so the leader's late response is dropped. The follower then stops watching for
-    // the outcome.
+    // The leader's late reply must not reach the client a second time. Once the follower has unregistered its callback,
+    // we know that it has handled the reply.
     leader.asked[0]?.respond(DONE)
     await expect.poll(() => follower.passed.size, { interval: 5, timeout: TIMEOUT_MS }).toBe(0)
     expect(answers).toHaveLength(1)

@@ -4,7 +4,7 @@ import { between, CLIENTS } from '../harness/network/network.ts'
 import { Nodes } from '../harness/network/nodes.ts'
 import { ProxyNetwork } from '../harness/network/proxied.ts'
 
-/** A generous call timeout. Each call takes a second or two, and the proxies need CPU time too. */
+/** A generous call timeout. Each call takes a second or two, and simulating the slow links costs CPU time too. */
 const TIMEOUT_MS = 20_000
 /** 4 Mbit/s */
 const SLOW = { type: 'slow', bytesPerSecond: 500_000 } as const
@@ -16,8 +16,8 @@ describe('a cluster with slow network links', { timeout: 120_000 }, () => {
 
   beforeEach(async () => {
     network = await ProxyNetwork.open(3)
-    // Use a long failure detection timeout. The proxies run in the test process, so heartbeats are delayed while it is
-    // busy.
+    // All traffic passes through proxies in this process, so a busy test delays heartbeats. Raise `--suspect`, or the
+    // nodes would take the delay for a failure.
     nodes = new Nodes(network, ['--rotate', 'off', '--suspect', '1s'])
     for (const address of nodes.addresses) nodes.start(address)
     await nodes.settled()

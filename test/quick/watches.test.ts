@@ -72,8 +72,8 @@ class Server {
   }
 
   /**
-   * Picks a random watch, and sends it part of a batch if it is behind. Watches with an identical `WatchState` may
-   * share that message. The server may also send a progress report to the watches that are up to date.
+   * Sends a random watch the next part of a batch, or possibly a progress report. One message may also serve other
+   * watches that are in the same state.
    */
   send(): void {
     const [watch, sent] = this.#random.pick([...this.#sent]) ?? []
@@ -111,8 +111,8 @@ class Server {
   }
 
   /**
-   * Sends a progress report if every idle watch is up to date. A watch is idle if it has received its first batch and
-   * has no batch in progress. Progress reports apply only to idle watches.
+   * Sends a progress report, unless it would make a watch skip changes. A report declares all watches up to date,
+   * except those that are in the middle of a batch or still waiting for their first.
    */
   #progress(): void {
     for (const sent of this.#sent.values()) {

@@ -7,16 +7,16 @@ import { UsageError } from '../usage.ts'
  */
 const NULL_MARK = /\\N(?<=(?:^|[\t,;|])..)(?=[\t,;|\n]|$)/m
 
-/** Whether the text contains a `\N` cell, which would make an import reject the table. */
+/** Whether the text contains a `\N` cell. An import rejects such a file as a database dump. */
 export function hasNullMark(text: string): boolean {
   return NULL_MARK.test(text)
 }
 
 /**
- * Yields a table's text unchanged, while checking that it is not a database dump in text format. Such dumps would be
- * misread, because they use escapes that CSV does not support.
+ * Passes CSV text through, but throws `UsageError` at the first `\N` cell. `name` is the file name for the error.
  *
- * Throws a `UsageError` if a cell is `\N`, which is how dumps write null. `name` is the file name to show in the error.
+ * A database dump in text format looks like CSV, but we would misread its escapes. We recognize a dump by its use of
+ * `\N` for null.
  */
 export async function* withoutNullMarks(texts: AsyncIterable<string>, name: string): AsyncGenerator<string> {
   let lines = 0

@@ -94,9 +94,11 @@ export function createSource(files: readonly string[], stdin: Readable, options:
     /** Whether the files can be read a second time. */
     isRepeatable: !files.includes(STDIN),
     /**
-     * Reads all files once, without parsing their entries. Returns their total size and a hash that identifies the
-     * import. The hash covers the file contents, the read options and `purpose`, which is the import's key prefix.
-     * Throws `UsageError` if a file is unreadable, for example because it has the wrong encoding.
+     * Makes a first pass over the files without parsing their entries. Throws `UsageError` if a file is unreadable,
+     * e.g. because of its encoding.
+     *
+     * Returns the total size and a hash that identifies the import. Two imports have the same hash if their contents,
+     * options and key prefix (`purpose`) match.
      */
     async check(purpose: string, onProgress: () => void): Promise<{ readonly bytes: number; readonly hash: string }> {
       const hash = createHash('sha256').update(JSON.stringify([options, purpose]))

@@ -14,8 +14,8 @@ import { bytesOf, LEASE_KEY_PREFIX, leaseId, leaseKey } from './keys.ts'
 /** Shorter TTLs are raised to this minimum. etcd does the same, so that a lease can outlast a leader election. */
 const SECONDS_MIN = 2n
 /**
- * The maximum TTL, as in etcd. Decree caps a key's TTL at `TTL_MS_MAX` (ten years), so a longer lease expires after ten
- * years unless it is renewed.
+ * The longest TTL that etcd accepts. We accept it too, but a lease that is never renewed expires after ten years at
+ * most (`TTL_MS_MAX`).
  */
 const SECONDS_MAX = 9_000_000_000n
 
@@ -37,8 +37,8 @@ const READ_LEASE_WITH_KEYS = leaseQuery('owned($lease)')
 const READ_LEASE_PAGE = leaseQuery('owned($lease, $after, $limit)')
 
 /**
- * The page size for listing leases. A page must fit within the ordinary program limits, because leaders running an
- * older version do not grant higher limits to etcd requests.
+ * The page size for listing leases. An older leader does not raise its limits for etcd requests, so a page must be
+ * small enough for an ordinary program to read.
  */
 const LEASES_PER_PAGE = 2_000
 const KEYS_PER_PAGE = 16_384
@@ -49,9 +49,8 @@ export const leases = {
   async leaseGrant(call, { ID, TTL }) {
     const seconds = TTL < SECONDS_MIN ? SECONDS_MIN : TTL
     if (seconds > SECONDS_MAX) throw leaseTooLong()
-    // If the client did not choose an id, generate a random one. Use only 49 bits, so that JavaScript and JSON clients
-    // can represent the id exactly. Changing this format can affect CoreDNS, which interprets the low 32 bits of a
-    // lease id as a time value.
+    // Generated ids have only 49 bits, so they fit in a JavaScript or JSON number. Take care when changing the format:
+    // CoreDNS reads the low 32 bits as a time.
     const id = ID === 0n ? BigInt(randomBytes(6).readUIntBE(0, 6)) + (1n << 48n) : ID
     const answer = await run(call, GRANT, { lease: leaseKey(id), seconds }, LEASE_ACCESS)
     if (answer.$case === 'aborted') throw leaseExists()
@@ -100,8 +99,8 @@ export const leases = {
 } satisfies ServiceHandlers<typeof LeaseDefinition>
 
 /**
- * Returns a lease's remaining time as etcd would report it. `leftMs` is the remaining TTL of the lease's key, which may
- * have been capped at `TTL_MS_MAX`.
+ * Returns a lease's remaining time as etcd would report it. `leftMs` is the time until the lease's key expires. If we
+ * shortened a very long lease to `TTL_MS_MAX`, the difference is added back.
  */
 function secondsLeft(leftMs: bigint, grantedSeconds: bigint): bigint {
   const cutOffMs = grantedSeconds * 1_000n - TTL_MS_MAX
@@ -111,10 +110,7 @@ function secondsLeft(leftMs: bigint, grantedSeconds: bigint): bigint {
   return ms > 0n ? (ms - 1n) / 1_000n : 0n
 }
 
-/**
- * Reads a lease by running the program `text`, which must come from `leaseQuery`. If the program returns keys attached
- * to the lease, they are in the result's `owned` field.
- */
+/** Runs one of the `READ_LEASE*` programs. Returns the response and any attached keys that the program listed. */
 async function readLease(call: EtcdCall, lease: string, text = READ_LEASE, parameters: Parameters = {}) {
   const answer = await run(call, text, { lease, ...parameters })
   const { value } = answer.value

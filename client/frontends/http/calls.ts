@@ -41,13 +41,13 @@ export interface HttpProgram {
   readonly text: string
   readonly parameters: { readonly [name: string]: Parsed }
   /**
-   * A stable name for a program that is built into this API. Retries are recognized by this name and the parameters
-   * instead of by the program text, which may differ between Decree versions.
+   * Identifies a built-in program when we match a retry to its original request. The text would not do, because the
+   * retry may reach a Decree version with a different text.
    */
   readonly name?: string
   /**
-   * True if the HTTP client supplied the program, and false if the program is built into this API. The client never
-   * sees a built-in program, so errors from such a program omit references to the source code.
+   * Whether the HTTP client wrote the program. If not, errors leave out source positions and parameter names, which
+   * would mean nothing to the client.
    */
   readonly isOfClient?: boolean
   /** Whether the `Idempotency-Key` header is honoured. Default true. */
@@ -57,8 +57,8 @@ export interface HttpProgram {
 }
 
 /**
- * Runs a program. If the request has an idempotency key, a retry within ten minutes returns the original result.
- * However, the key has no effect on a read-only program, which runs again on every retry.
+ * Runs a program. With an `Idempotency-Key` header, retrying a write within ten minutes returns the original result. A
+ * read-only program simply runs again.
  */
 export async function runCall(
   sessions: SessionPool,

@@ -18,10 +18,10 @@ export interface DialResult {
 }
 
 /**
- * Connects to whichever of a host's IP addresses sends data first. A completed TCP handshake is not enough, because the
- * handshake succeeds even if the server process is hung. Calls `done` once, asynchronously.
+ * Connects to a host that may have several IP addresses. A hung server still completes the TCP handshake, so we pick
+ * the first connection that actually receives data. Calls `done` once, asynchronously.
  *
- * Returns a function that cancels the attempt. After cancellation, `done` is not called.
+ * Returns a function that cancels the attempt without calling `done`.
  */
 export function dial(address: string, secure: Secure, done: (outcome: DialResult | Error) => void): () => void {
   const host = hostOf(address)

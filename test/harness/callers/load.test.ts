@@ -148,7 +148,7 @@ describe('callers', () => {
     second.start({ workload: 'rmw', callers: 5 })
     while (own.calls < 200) await new Promise(setImmediate)
     const { operations } = await second.stop()
-    // With five callers and two processes, the second process runs the second and the fourth caller.
+    // Caller n uses the keys with `key % 5 === n`. The second of two processes runs callers 1 and 3.
     expect([...own.keys].sort()).toEqual([1, 3])
     expect(operations.length % FIELDS).toBe(0)
   })

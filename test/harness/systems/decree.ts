@@ -24,8 +24,8 @@ const SLOW_DISK = ['env', `NODE_OPTIONS=--import=${new URL('slow-disk.js', impor
 export const REDIS_SETTINGS = { ...DURABLE, 'auto-aof-rewrite-percentage': '0', 'repl-diskless-sync-delay': '0' }
 
 /**
- * The cluster variant. Selects either how callers connect (plain, with certificates, with access tokens, over HTTP, or
- * over the etcd protocol) or where each server stores its data (in a dedicated Redis, or on a slow disk).
+ * The cluster setup. `redis` and `slow-disk` change where each server stores its data. The other variants determine how
+ * callers connect.
  */
 export type ClusterVariant = 'plain' | 'tls' | 'tokens' | 'http' | 'etcd' | 'redis' | 'slow-disk'
 

@@ -63,8 +63,8 @@ export class EtcdCallers implements Driver {
 
   async fill(from: number, to: number): Promise<void> {
     for (const keys of groups(from, to, Math.max(1, Math.floor(FILL_BYTES_MAX / this.#keys.valueBytes)))) {
-      // Write the keys only if they do not exist. Otherwise an abandoned attempt could arrive late and overwrite newer
-      // values.
+      // We retry failed requests, but etcd may still apply the original much later. Write only if the keys do not
+      // exist, so that it cannot overwrite newer values.
       const writes = keys.map((key) => {
         return { key: this.#keys.nameOf(key), value: textOf(this.#keys.firstValue(key)), modRevision: 0 }
       })
@@ -154,7 +154,8 @@ export class EtcdCallers implements Driver {
         modRevision,
       })),
     )
-    // No other caller writes this key, so the conflict comes from a failed call whose write arrived late.
+    // Each key has only one writer, but that writer can conflict with itself: etcd may apply an earlier write after we
+    // have given up on it.
     if (!answer.succeeded) throw new FailedCall('conflict', false, 'The key has changed.')
     const { revision } = answer
     for (const [key, , value] of writes) {
