@@ -6,7 +6,7 @@ import type { Calls } from './callers.ts'
 import { FAULTS, type Fault, FOLLOWER_MS_MAX, PASS_RATE_MIN, RETURN_MS_MAX, type Role } from './faults.ts'
 import type { PhaseOutages, Trial } from './trial.ts'
 
-/** The trials that ran against one system. All of them used the same number of calls per increment. */
+/** The trials that ran against one system with one workload. */
 export interface Pass {
   readonly system: string
   readonly calls: Calls

@@ -12,10 +12,7 @@ const FAILURE_NOTICE_DELAY_MS = 100
 /** How long to wait for any response before notifying the user. */
 const NO_RESPONSE_NOTICE_DELAY_MS = 1_000
 
-/**
- * Connects to the cluster that a command targets. If `willWrite` is true, opens the write session immediately instead
- * of at the first write.
- */
+/** Connects to the cluster. Writes need a session; set `willWrite` to open it now rather than at the first write. */
 export type Connect = (willWrite: boolean) => Promise<ClusterConnection>
 
 /**

@@ -41,7 +41,10 @@ export class UnknownOutcomes {
   /** The pending outcome queries, oldest first. */
   readonly open = new Set<SessionCall>()
 
-  /** Creates an outcome query for a call. The query replaces the call and inherits its sequence number. */
+  /**
+   * Creates a query that asks the cluster whether `call` took effect. The session sends it in place of `call`, under
+   * the same sequence number.
+   */
   createQuery(call: SessionCall): SessionCall {
     const { number, bytes, session } = call
     const kind = { $case: 'outcome', value: { number } } as const

@@ -19,8 +19,8 @@ export interface Routine {
   /** The total number of the program's parameters and variables. */
   readonly slots: number
   /**
-   * Runs the program and returns its result. The arguments must have the declared types. The `args` array is reused to
-   * store the program's variables.
+   * Runs the program and returns its result. The arguments must have the declared types. This modifies `args`, because
+   * the program stores its variables there.
    */
   run(frame: Frame, args: Value[]): Value
 }

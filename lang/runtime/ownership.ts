@@ -18,8 +18,8 @@ export class Ownership {
   }
 
   /**
-   * Records that `key` is about to be written with this owner. `entry` is the owner's entry. Throws a TokenError if the
-   * owner cannot own the key.
+   * Attaches `key` to `owner`, or throws a TokenError if that is not allowed. Call this before writing the key. `entry`
+   * is the owner's entry.
    */
   add(owner: string, entry: Pick<Written, 'value' | 'owner'> | undefined, key: string, at: number): void {
     const [own, owned] = [JSON.stringify(owner), JSON.stringify(key)]
@@ -63,8 +63,8 @@ export class Ownership {
   }
 
   /**
-   * Whether `owner` owns any key outside the given prefixes. When the search reaches a stored key under one of the
-   * prefixes, it seeks past that whole prefix instead of visiting each key. `onSeek` is called for each seek.
+   * Whether `owner` owns any key outside `prefixes`. It may own very many keys, so the search seeks past each prefix
+   * instead of reading through it. `onSeek` lets the caller charge for each seek.
    */
   hasKeyOutside(owner: string, prefixes: readonly string[], onSeek: () => void): boolean {
     const prefixOf = (key: string) => prefixes.find((prefix) => key.startsWith(prefix))

@@ -19,8 +19,8 @@ export function checkParameters(given: ReadonlyMap<string, Value>, facts: Facts)
   let checked = given
   for (const [name, value] of given) {
     bytes += valueBytes(value, limits.parametersBytesMax - bytes)
-    // Check the size before creating the canonical copy. An oversized value may reference the same list or map many
-    // times, so a copy might not fit in memory.
+    // Check the size before copying. A value that contains the same list many times takes little memory, but its copy
+    // could be enormous.
     if (bytes > limits.parametersBytesMax) throw tooLarge(bytes, name)
     const canonical = canonicalValue(value, name, 0)
     if (!Object.is(canonical, value)) checked = new Map(checked).set(name, canonical)

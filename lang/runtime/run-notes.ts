@@ -9,9 +9,10 @@ export class RunNotes {
    */
   found: Map<number, string> | undefined = undefined
   /**
-   * The strings that were built with a null operand, such as `"user/" + null`. Strings are looked up by content, so an
-   * unrelated string with the same content can trigger a false warning. We accept that because this set, unlike the
-   * `NullJoins` tracker, costs nothing until a program actually concatenates a string with null.
+   * The results of concatenations with null, such as `"user/" + null`.
+   *
+   * An unrelated `"user/"` matches too, and causes a false warning. Tracking variables as `NullJoins` does would slow
+   * down every program, whereas this set costs nothing until a null is concatenated.
    */
   #builtFromNull: Set<Value> | undefined = undefined
 
@@ -21,8 +22,8 @@ export class RunNotes {
   }
 
   /**
-   * Tracks strings that have a null part, so that `usedAsKey` can warn about them. Call this after computing `sum =
-   * left + right`. The sum is tracked if either operand is null or is itself a tracked string.
+   * Call this after computing `left + right`. If a null went into the resulting string, even indirectly, `usedAsKey`
+   * will warn about that string.
    */
   recordAddition(left: Value, right: Value, sum: Value): void {
     if (typeof sum !== 'string' || sum === '' || sum.length > limits.keyBytesMax) return

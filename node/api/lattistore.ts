@@ -17,10 +17,11 @@ import { receiveMessage } from './unary.ts'
 type Result = NonNullable<WireResponse['result']>
 
 /**
- * Serves the LattiStore API (`client.KV`) for LattiStore's clients and test harness. Each request runs in a separate
- * session named after the request id, so that a retry gets the original response. A request with id 0 (proto3's value
- * for a missing id) is never treated as a retry. `intake` schedules the decoding of large requests, so that they do not
- * block the node.
+ * Serves the LattiStore API (`client.KV`) for LattiStore's clients and test harness. Large requests are decoded through
+ * `intake`, so they do not block the node.
+ *
+ * A retry must get the original response, so each request id gets a session that remembers it. Id 0 means that the
+ * client sent no id, and never counts as a retry.
  */
 export function serveLattiStore(server: Server, handler: ApiHandler, intake: Intake): void {
   const execute: handleUnaryCall<Buffer, WireResponse> = (call, send) => {

@@ -16,13 +16,12 @@ interface Shape {
 }
 
 /**
- * Holds requests that are waiting for the parser thread. A request waits if its program's shape (the text without
- * literal values) is not cached and is too large to parse on the main thread. Shapes are parsed one at a time. Requests
- * with the same shape share one parse job, which is skipped if none of them is still waiting.
+ * Holds requests while the parser thread parses their programs. This is needed for uncached programs that are too large
+ * to parse on the main thread.
  *
- * Sessions take turns, so a session with many new shapes cannot starve the others. Each session's shapes are parsed in
- * arrival order. All single-request sessions of the same `SessionKind` share one turn. Otherwise a client could gain
- * extra turns at no cost by using a new session for every request.
+ * Programs that differ only in their literals have the same "shape" and share one parse job. Jobs run one at a time,
+ * and are skipped if nobody is waiting any more. Sessions take turns, so one session with many new shapes cannot starve
+ * the others.
  */
 export class ParkedWork {
   readonly #room: WaitingRoom
@@ -30,10 +29,7 @@ export class ParkedWork {
   readonly #shapes = new Map<string, Shape>()
   /** The sessions in round-robin order. Each maps to the program shapes that it is waiting for, oldest first. */
   readonly #turns = new Map<string, Set<string>>()
-  /**
-   * The parse job in progress. `text` is one of the programs that need the job, and `turn` identifies the session that
-   * is being served.
-   */
+  /** The parse job in progress, with the program text and the scheduling key for which it was started. */
   #current: { readonly job: ParseJob; readonly text: string; readonly turn: string } | null = null
   /** No waiting request has a deadline earlier than this time. */
   #earliestMs = Number.POSITIVE_INFINITY
@@ -69,9 +65,10 @@ export class ParkedWork {
   }
 
   /**
-   * Ends the current parse job and returns the requests that were waiting for it. They keep their space in the
-   * `WaitingRoom`. The returned `text` is the source of the program for which the job was started. With it, the caller
-   * can compile and cache that program even if no requests remain.
+   * Ends the current parse job and returns the requests that were waiting for it. They still count towards the
+   * `WaitingRoom` limits.
+   *
+   * Also returns the program's text, so the caller can compile and cache it even if every request has timed out.
    */
   end(): { readonly job: ParseJob; readonly text: string; readonly waiting: readonly Parked[] } {
     const ended = this.#current
@@ -140,9 +137,11 @@ export class ParkedWork {
 }
 
 /**
- * Returns the key that groups requests for round-robin scheduling. The key normally identifies the request's session,
- * or the client's stream if there is no session. All single-request sessions of the same `SessionKind` share one key:
- * the first character of the session name, which encodes the kind.
+ * Requests with the same key share one turn at the parser. Normally, each session or sessionless stream gets its own
+ * turn.
+ *
+ * Some APIs create a session for every request, which would earn their clients unlimited turns. We group those sessions
+ * by kind, which is the first character of the name.
  */
 function schedulingKey({ request: { session } }: Parked): string {
   const hasMany = isOfKind('client', session) || isOfKind('reads', session)

@@ -23,9 +23,8 @@ export class PastState {
   readonly #undone = new Map<string, PatchEntry | undefined>()
   readonly #undoneKeys = new SortedKeys([])
   /**
-   * Deleting a key also deletes the keys that it owns, and this can take several transactions. The map has an entry for
-   * each owning key whose deletion started or finished after `revision`. The value is true if the deletion was in
-   * progress at `revision`.
+   * Whether each owner key was in the middle of being deleted at `revision`. (Deleting all the keys that it owns can
+   * take several transactions.) An owner is listed only if its deletion has started or finished since then.
    */
   readonly #wasMarked = new Map<string, boolean>()
 
@@ -37,7 +36,9 @@ export class PastState {
     this.#cursor = { revision, skipped: 0 }
   }
 
-  /** Whether the window has dropped changes that this state needs. */
+  /**
+   * Whether this state can no longer be rebuilt, because the history has discarded changes that we have yet to undo.
+   */
   get isLost(): boolean {
     return this.#cursor.revision < this.#window.start
   }
@@ -65,9 +66,11 @@ export class PastState {
   }
 
   /**
-   * Scans `range` as of `revision`. The range must lie within the prefix that was passed to the constructor. A key that
-   * did not exist at `revision` may be yielded with an undefined entry. If `keysOnly` is set, do not rely on the
-   * contents of the entries. The iteration rules of `ReadView.scan` apply.
+   * Scans `range`, which must lie within this state's prefix. As with `ReadView.scan`, finish iterating in this event
+   * loop turn, before anything is written.
+   *
+   * An undefined entry means that the key did not exist at `revision`. With `keysOnly`, the other entries may be
+   * placeholders.
    */
   scan(range: ScanRange, keysOnly: boolean): Iterable<Keyed<PatchEntry | undefined>> {
     const [prefix, from, to, isReverse] = range

@@ -61,7 +61,8 @@ describe('a ping', () => {
     const told: PeerMessage = { type, ping: { ...answer, level: 3 } }
     const wire = encodePeerMessage(told)
     expect(decodePeerMessage(wire)).toEqual(told)
-    // Nodes at the earliest feature levels use the `expires` and `tokens` flags instead of the `level` field.
+    // Old versions have no `level` field. They announce their features with two flags, so we must still send and
+    // understand those.
     const { body } = wire
     if (body?.$case !== 'pong') throw new Error('expected a pong')
     expect(body.value).toMatchObject({ expires: true, tokens: true })

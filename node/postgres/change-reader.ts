@@ -8,8 +8,8 @@ type ReadStatementName = 'changes' | 'names' | 'range'
 const TRIES_MAX = 10
 
 /**
- * Runs the queries for watches, one at a time, on a dedicated connection. Each query reads a serializable snapshot. A
- * query never waits for another transaction, because other applications may run transactions that take hours.
+ * Runs the queries for watches, one at a time, on a dedicated connection. Each query reads a serializable snapshot.
+ * Other applications may keep transactions open for hours, so a query must never wait for one to finish.
  */
 export type ChangeReader = ReturnType<typeof changeReader>
 

@@ -22,8 +22,8 @@ export class Overlay<T extends { readonly slot: number }> {
   }
 
   /**
-   * Sets a row. `isStored` says whether the disk has a live row for the key, and is used only if the overlay has no row
-   * for the key yet.
+   * Sets a row. Pass `isStored` as true if the key has a live row on disk. The flag is ignored if the overlay already
+   * knows the key.
    */
   set(key: string, value: T, isStored: boolean): void {
     const before = this.#changed.rows.get(key)
@@ -35,14 +35,16 @@ export class Overlay<T extends { readonly slot: number }> {
     }
     const frozen = this.#frozen?.rows.get(key)
     this.#changed.set(key, value, frozen === undefined ? isStored : !this.#isDead(frozen))
-    // Live rows and tombstones are scanned separately. When a key is deleted or recreated, one of those scans would
-    // still find its old row in `#frozen`, so hide that row.
+    // A scan of live rows does not see tombstones, so it would still return the frozen row of a key that was just
+    // deleted. Hide that row. The reverse applies when a deleted key is recreated.
     if (frozen !== undefined && this.#isDead(frozen) !== isDead) this.#frozen?.hide(key)
   }
 
   /**
-   * Removes the key's tombstone if it was written in `slot`. Call this once merging no longer needs the tombstone. If
-   * the deleted row is still on disk, the tombstone is kept so that the next checkpoint removes that row.
+   * Garbage-collects the tombstone that `slot` wrote for `key`. Call this only when no older write can still be merged,
+   * or the key could come back.
+   *
+   * If the deleted row is still on disk, the tombstone stays: the next checkpoint needs it to remove that row.
    */
   forget(key: string, slot: number): void {
     const held = this.#changed.rows.get(key)
@@ -104,7 +106,10 @@ export interface Frozen<T> {
 
 class Generation<T> {
   readonly rows = new Map<string, T>()
-  /** The keys in `rows` that have an older live row, either on disk or in the checkpoint being written. */
+  /**
+   * The keys in `rows` that shadow a live row on disk, or one that a checkpoint is writing. Deleting such a key must
+   * also remove it from disk.
+   */
   readonly stored = new Set<string>()
   hiding = 0
   readonly #isDead: (value: T) => boolean
@@ -149,7 +154,8 @@ class Generation<T> {
   }
 
   /**
-   * Returns all rows in key order. Call this right after freezing the generation, before `hide` can exclude any rows.
+   * Returns all rows in key order, for a checkpoint. Call this right after freezing. Later writes can hide rows in this
+   * generation, and the checkpoint would miss them.
    */
   inOrder(): Frozen<T>['inOrder'] {
     const rows = mergeScans([this.#withValues(this.#living.toArray()), this.#withValues(this.#dead.toArray())])

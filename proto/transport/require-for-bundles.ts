@@ -1,9 +1,8 @@
 import { createRequire } from 'node:module'
 
 /**
- * When esbuild bundles CommonJS packages into an ES module, it keeps their `require` calls, although ES modules have no
- * `require`. We therefore define a global `require`, which `load-grpc.ts` later removes. The path passed to
- * `createRequire` does not matter, because the remaining calls load only Node.js built-ins.
+ * ES modules have no `require`, but CommonJS packages still call it after esbuild has bundled them into one. We supply
+ * a global `require` until `load-grpc.ts` removes it. It only loads Node.js built-ins, so any base path will do.
  */
 export const scope: { require?: NodeJS.Require | undefined } = globalThis
 

@@ -43,9 +43,8 @@ const MUTANT_BOUNDS: Readonly<Record<string, Partial<Bounds>>> = {
 }
 
 /**
- * The explorer cannot detect this mutant, so only the random walk test covers it. The mutant loses data only after two
- * consecutive membership changes, such as from five members to three. After a single change, enough nodes still have
- * each old slot. The explorer is limited to three nodes and one change.
+ * This mutant loses data only after two membership changes in a row, e.g. from five members to four to three. The
+ * explorer is limited to three nodes and one change, so we leave this mutant to the random walk test.
  */
 const UNDETECTABLE_MUTANT = 'members changed without a complete majority'
 

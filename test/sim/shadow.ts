@@ -45,12 +45,12 @@ export class Shadow {
   }
 
   /**
-   * Checks the old process's response to a request that arrived after the disk takeover. The old process must not count
-   * itself towards the majority that confirms a read, because the new process may have promised a higher ballot.
+   * Checks a response to a request that arrived after the disk takeover. The new process may have promised a higher
+   * ballot by then. The old process may therefore serve a read only if a majority of the cluster confirms it, not
+   * counting the old process's own vote.
    *
-   * We check this rule directly, because a violation rarely causes a stale read. For a read to be stale, the other
-   * nodes would have to elect a leader and commit a write before the old process receives a write or hands off
-   * leadership.
+   * Looking for stale reads would rarely catch a violation. The old process usually receives a write or hands off
+   * leadership before a new leader can commit anything.
    */
   checkResponse({ kind }: Request, response: Response): void {
     if (kind.type !== 'program' || canWrite(kind.text) || response.type !== 'committed') return

@@ -46,8 +46,10 @@ export async function* mergeJoin<A extends { readonly key: string }, B extends {
 }
 
 /**
- * Like `entriesOf`, but skips keys that were being deleted when the backup was taken. An owner key, such as a lease,
- * can be marked as deleted while some of its keys still exist. Both the marked owner and its keys are skipped.
+ * Like `entriesOf`, but skips keys that were being deleted when the backup was taken.
+ *
+ * Deleting a key that owns others, such as a lease, can take several transactions. The backup may have caught this
+ * halfway, so we skip both the owner and its remaining keys.
  */
 export async function* liveEntriesOf(
   backup: Pick<BackupFile, 'read'>,
@@ -56,7 +58,7 @@ export async function* liveEntriesOf(
   let marked: Set<string> | undefined
   for await (const page of entriesOf(backup, prefix)) {
     if (marked === undefined && page.some(({ owner }) => owner !== '')) {
-      // Collect the owner keys that are marked for deletion. They can be outside the prefix, so scan the whole backup.
+      // Find the owners that were being deleted. An owner can be outside the prefix, so scan the whole backup.
       marked = new Set()
       for await (const found of backup.read()) {
         for (const { key, expiresMs } of found) if (expiresMs === MARKED_MS) marked.add(key)

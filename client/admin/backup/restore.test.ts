@@ -13,8 +13,10 @@ const HINT = /^.* If no token was required before, the backup has probably been 
 const refusal = (message: string, outcome: Outcome) => new DecreeError('not_allowed', message, { outcome })
 
 /**
- * Simulates restoring `count` entries. By default, the first entry holds the access tokens. The request that starts at
- * index `refused` fails with `error`.
+ * Restores `count` entries to a fake cluster, 1,000 per request. Once the cluster has `refused` entries, it rejects
+ * further requests with `error`.
+ *
+ * `first` is the backup's first key. The default is the key that stores the access tokens.
  */
 function restore(count: number, refused: number, error: DecreeError, first = '\0access'): Promise<void> {
   const entries = Array.from({ length: count }, (_, index): PatchEntry => {
@@ -55,11 +57,11 @@ it('reports an unknown outcome if a request times out without a response', async
 
 it('adds no hint to other rejections', async () => {
   const error = refusal(NO_TOKEN, 'unknown')
-  // The hint applies only if the backup contains tokens and the last request was rejected. Each of these two cases
-  // breaks one condition.
+  // A restore can lock itself out, but only on its last request and only if the backup contains access tokens. Here we
+  // reject an earlier request, and then use a backup without tokens.
   await expect(restore(MANY, 0, error)).rejects.toBe(error)
   await expect(restore(MANY, 1_000, error, 'a')).rejects.toBe(error)
-  // The outcome `none` shows that the request had no effect, so the restore cannot be what turned authentication on.
+  // The only request had no effect, so the backup cannot have been restored.
   const first = refusal(NO_TOKEN, 'none')
   await expect(restore(2, 0, first)).rejects.toBe(first)
   const invalid = new DecreeError('invalid_argument', 'the access tokens are damaged')

@@ -32,7 +32,8 @@ export async function* comparePrefix(
 ): AsyncGenerator<ComparedKey, void, undefined> {
   const timeMs = await createClusterClock(request)
   const hasExpired = ({ expiresMs = 0 }: Pick<FoundEntry, 'expiresMs'>) => expiresMs !== 0 && expiresMs <= timeMs()
-  // This cluster's clock is `aheadMs` ahead of real time, so shift the backup's expiry times by the same amount.
+  // Keys expire by the cluster's clock, which can be ahead of real time after a clock fault. Shift the backup's expiry
+  // times to match.
   const savedEntries = flattenChunks(liveEntriesOf(backup, prefix), (entries) => {
     return entries.map((entry) => shiftExpiry(entry, aheadMs))
   })
@@ -73,9 +74,8 @@ function differenceOf(
 ): Difference | null {
   if (saved === undefined) return present === undefined ? null : 'added'
   if (present === undefined) return 'missing'
-  // Allow the expiry times to differ by up to `aheadMs`, which is how far the cluster's clock is ahead of real time.
-  // `comparePrefix` has added this offset to the backup's expiry times. The offset varies over time, so even an
-  // unmodified key may not match exactly.
+  // We shifted the backup's expiry times by `aheadMs`, the current lead of the cluster's clock over real time. The lead
+  // may have been different when the key was written, so tolerate an error of that size.
   const isSame =
     (present.owner ?? '') === saved.owner &&
     Math.abs((present.expiresMs ?? 0) - saved.expiresMs) <= aheadMs &&

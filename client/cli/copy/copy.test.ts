@@ -84,7 +84,7 @@ describe('client copy', () => {
       })
     await expect(begin()).rejects.toBe(interrupted)
     await withStores((source, target) => copyEntries(source, target, ({ entries }) => sent.push(entries)))
-    // The resumed copy learns from its first request how many entries the target already has.
+    // The target kept 1,000 entries from the interrupted copy, so the reported progress starts there.
     expect(sent[0]).toBe(1_000)
     expect(sent[1]).toBe(2_000)
     expect(sent.at(-1)).toBe(COUNT + 2)
@@ -177,7 +177,8 @@ describe('verification after a copy', () => {
     expect(await compared(created), 'not every store keeps `created`').toEqual({ changed: 0, wrong: null })
     rmSync(to, { recursive: true })
     expect(await compared(without)).toEqual({ changed: 0, wrong: 'key 1000' })
-    // An owned key that exists in only one store is not a mismatch, because its owner may have expired in the other.
+    // A key disappears when its owner expires, and one store may get there first. An extra key is therefore not a
+    // mismatch if it has an owner.
     const owned = ({ state, entries }: BackupPiece): BackupPiece => {
       const more = entries.map((entry) => ({ ...entry, key: `${entry.key}!`, owner: 'session' }))
       return { state, entries: [...entries, ...more.slice(-1)] }

@@ -51,9 +51,8 @@ export function TreeView({ tree, counts, isSelected, onSelect }: TreeViewProps) 
     element.scrollTop = Math.max(start + ROW_HEIGHT - element.clientHeight, Math.min(element.scrollTop, start))
   }
   /**
-   * Handles a click or key press on a row. The first click on a folder selects it without expanding it, so that other
-   * folders are not pushed out of view. Further clicks expand or collapse the folder. Set `toggles` to expand or
-   * collapse a folder even if it is not selected.
+   * Handles a click or key press on a row. Expanding a folder pushes other folders out of view, so the first click only
+   * selects it. Set `toggles` to skip that step.
    */
   const activate = (row: Row, toggles = false) => {
     if (row.type === 'more') tree.load(row.parent, true)

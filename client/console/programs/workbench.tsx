@@ -26,8 +26,7 @@ export function Workbench() {
   const place = useRef<HTMLElement>(null)
   const openHere = (program: string, given?: ParameterInputs) => {
     open(program, given)
-    // Move the focus to the editor panel. On a small screen, the user has had to scroll far past that panel to reach
-    // the examples or the history.
+    // On a small screen, the examples and the history are far below the editor, so take the user back up to it.
     place.current?.focus({ preventScroll: true })
     // Scroll only after the new program has rendered, because the program determines the panel's height.
     queueMicrotask(() => place.current?.scrollIntoView({ block: 'nearest' }))

@@ -10,8 +10,10 @@ export type KeyRange = string | readonly Span[]
 const LEASE_KEYS: readonly Span[] = [[LEASE_KEY_PREFIX, afterPrefix(LEASE_KEY_PREFIX)]]
 
 /**
- * Converts the etcd byte range [`key`, `end`) to a range of stored keys that excludes lease keys. As in etcd, an empty
- * `end` selects only `key`, and a single zero byte means "no bound".
+ * Converts the etcd range [`key`, `end`) to Decree keys. As in etcd, an empty `end` selects only `key`, and a single
+ * zero byte means "no bound".
+ *
+ * Decree stores leases as keys too, so those are cut out of the range.
  */
 export function rangeOf(key: Buffer, end: Buffer): KeyRange {
   if (end.length === 0) return keyOf(key)
@@ -51,11 +53,10 @@ function spansBetween(from: Buffer, to: Buffer): readonly Span[] {
 }
 
 /**
- * Whether the range can be read as a simple prefix scan. Two conditions must hold:
+ * Whether a prefix scan for `from` is equivalent to the range, as it is for the range from `a/` to `a0`.
  *
- * - The range contains exactly the keys that start with `from`, like the range from `a/` to `a0`.
- * - `from` does not end with an incomplete UTF-8 sequence. Such a sequence has no fixed encoding in a Decree key,
- *   because the encoding depends on the bytes that follow.
+ * The prefix must not end in the middle of a UTF-8 character. We would escape those bytes as invalid, and the scan
+ * would miss keys that contain the whole character.
  */
 function isPrefixRange(from: Buffer, to: Buffer): boolean {
   const last = from.length - 1
@@ -63,7 +64,7 @@ function isPrefixRange(from: Buffer, to: Buffer): boolean {
   return from.compare(to, 0, last, 0, last) === 0 && ((from[last] ?? 0) < 0x80 || isPlain(from))
 }
 
-/** Returns the length of the bounds' common prefix, excluding a trailing UTF-8 sequence that may be incomplete. */
+/** Returns the length of the common prefix, shortened if it might otherwise split a UTF-8 character. */
 function commonLength(one: Buffer, other: Buffer): number {
   let length = 0
   while (length < one.length && one[length] === other[length]) length += 1

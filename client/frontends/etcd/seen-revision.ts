@@ -1,14 +1,14 @@
 import type { SessionPool } from '../shared/session-pool.ts'
 
-// Tracks the highest revision reported to any client, so that serializable reads can wait for the local node to reach
-// it. In etcd, a member applies a write before responding, so its serializable reads always include that write. A
-// Decree node, however, can forward the leader's result before it has applied the write locally.
+// After writing through an etcd member, a client sees its write even in that member's serializable (local) reads. A
+// Decree node, however, may relay the leader's response before applying the write itself. So we track the highest
+// revision reported to any client, and make serializable reads wait for it.
 
 const seen = new WeakMap<SessionPool, number>()
 
 /**
- * Records a revision that is being reported to a client. Revisions are tracked per session pool, because each etcd port
- * has its own pool.
+ * Records that a client is about to see `revision`. `sessions` serves only to identify the etcd port, which has a pool
+ * of its own.
  */
 export function noteRevision(sessions: SessionPool, revision: number): void {
   if (revision > seenRevision(sessions)) seen.set(sessions, revision)

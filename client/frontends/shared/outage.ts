@@ -16,8 +16,8 @@ export class Outage {
   #timer: NodeJS.Timeout | undefined
 
   /**
-   * Called when a call that started at `startMs` (from `performance.now()`) has timed out. Records the start of an
-   * outage if `isLeaderless` confirms that the node has no leader.
+   * Checks whether a call timed out because there is no leader. If so, the outage is dated from the start of that call.
+   * `startMs` comes from `performance.now()`.
    */
   async onCallTimeout(startMs: number, isLeaderless: () => Promise<boolean>): Promise<void> {
     if (this.#sinceMs !== null || !(await isLeaderless())) return
@@ -26,8 +26,8 @@ export class Outage {
   }
 
   /**
-   * Fails a call early instead of letting it wait for a leader. Throws `unreachable` if the current outage has already
-   * outlasted both the call's timeout and `FAILOVER_MS`.
+   * Throws `unreachable` if waiting for a leader looks hopeless: the outage has already lasted longer than the call
+   * would wait, and longer than a normal failover.
    */
   check(timeoutMs: number): void {
     if (this.#sinceMs === null || performance.now() - this.#sinceMs < Math.max(timeoutMs, FAILOVER_MS)) return

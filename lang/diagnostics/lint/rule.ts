@@ -3,9 +3,10 @@ import type { Value } from '../../value.ts'
 import type { Source } from './source.ts'
 
 /**
- * The part of a lint rule that depends on literal values. Programs that differ only in their literals share one syntax
- * tree, and each rule runs once per tree. To inspect the literals, a rule creates a `Check`, which runs for every new
- * program text. Checks must be fast when there is nothing to report.
+ * The part of a lint rule that looks at literal values.
+ *
+ * A rule runs once per syntax tree, but `get "a";` and `get "b";` share the same tree. A `Check` runs for every new
+ * program text instead, so it must be fast when there is nothing to report.
  */
 export type Check = (source: Source) => void
 

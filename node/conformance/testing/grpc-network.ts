@@ -5,7 +5,10 @@ import { SERVER_OPTIONS } from '../../shared/limits.ts'
 
 const NODE = '0000000000000001'
 
-/** Adapts the gRPC peer transport to `Network` by wrapping arbitrary bytes in peer messages that carry a payload. */
+/**
+ * Adapts the gRPC peer transport to `Network`. The transport carries only peer messages, so raw bytes are disguised as
+ * sync chunks or handoffs.
+ */
 export function grpcNetwork(): Network {
   return {
     connect: async (address, events) => {

@@ -9,8 +9,8 @@ import { beginCopy, COPY_DIRECTORY, DATA_FILE, removeCopy } from './compaction.t
 // lmdb's pages have no checksums, and a damaged page can make lmdb miss rows or crash the process. A node therefore
 // writes a digest of the whole data file at shutdown and verifies it at startup.
 //
-// The digest is stored in `COPY_DIRECTORY`, because every Decree version that could replace the data file, including
-// older ones, deletes that directory first. A digest thus never outlives the file that it describes.
+// An older Decree version could change the data file and leave a stale digest behind. To prevent that, we keep the
+// digest in compaction's temporary directory (`COPY_DIRECTORY`), which older versions delete at startup.
 
 const DIGEST_FILE = 'digest'
 

@@ -11,27 +11,30 @@ export interface ReplayOptions {
   /** Compiles the programs. Default: a cache shared by all replays of this process. */
   readonly programs?: Programs
   /**
-   * The maximum number of program runs beyond those needed for one full replay. The checker uses the extra runs to
-   * search for the revisions at which unknown-outcome programs took effect. Default: 200,000.
+   * The search budget, in program runs, for finding out when programs with an unknown outcome took effect. The first
+   * full replay does not count towards it. Default: 200,000.
    */
   readonly runsMax?: number
 }
 
 /**
- * Executes the committed programs serially in revision order. Checks that they produce the reported results, and that
- * this order agrees with real time.
+ * Replays the committed programs one by one in revision order. They must produce the results that the clients saw, and
+ * their order must agree with real time. An aborted program must produce its result in some state that it could have
+ * seen.
  *
- * A program with an unknown outcome may have taken effect at any revision that no other operation reported, or not at
- * all. (Opening a session also consumes an unreported revision.) Such a program is inserted into the replay only if
- * that is necessary to explain a result; see `place`. The verdict is undecided if this search takes too long, or if a
- * committed program cannot be replayed or has no revision. An aborted program must produce its result on one of the
- * states that it could have seen.
+ * A program with an unknown outcome may have committed in any gap between the reported revisions. A gap proves nothing,
+ * though, because opening a session also uses a revision. We insert such a program only if a result cannot be explained
+ * without it (see `place`).
+ *
+ * The verdict is undecided if that search takes too long, or if a committed program has no revision or cannot be
+ * replayed.
  */
 export function judgeReplay(operations: readonly Operation[], options: ReplayOptions = {}): Verdict {
   const { programs = CACHE, runsMax = RUNS_MAX } = options
   const findings = new Findings('replay')
   const entries = entriesOf(operations, programs)
-  // Without any programs there is nothing to execute, but the revisions can still be checked.
+  // Some histories record no program texts at all. Do not report those as undecided, because we can still check the
+  // order of their revisions.
   const opaque = operations.some(({ program }) => program !== null) ? entries.opaque : []
   for (const { operation, why } of opaque) {
     const message = `cannot replay the history, because line ${operation.line} committed and ${why}`
@@ -83,8 +86,8 @@ function report(outcome: Outcome, entries: Entries, operations: readonly Operati
       // The mismatch is inconclusive if an unknown-outcome program uses randomness, because its writes cannot be
       // reproduced.
       const isByChance = entries.unknown.some(({ reach }) => reach.isRandom)
-      // The mismatch is also inconclusive if the program reads revisions, because the replay can only guess the
-      // revisions of unknown-outcome programs.
+      // We can only guess at which revision a program with an unknown outcome committed. A wrong guess could cause the
+      // mismatch if this program asks for a key's revision.
       const isGuessed = entry.reach.asksRevision && entries.unknown.length > 0
       const isDecided = outcome.type === 'disagrees' && !sequence.isAmbiguous && !isByChance && !isGuessed
       const where = answer.revision === undefined ? '' : ` at revision ${answer.revision}`

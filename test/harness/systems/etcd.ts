@@ -23,8 +23,8 @@ export class EtcdNodes extends Processes {
   readonly #prefixOf: (address: string) => readonly string[]
 
   /**
-   * Each member listens for clients at its address, and uses the next port for peer traffic. `prefixOf` returns the
-   * command-line prefix used to start a member.
+   * Each member serves clients at its address, and peers on the next port. `prefixOf` can return a wrapper command
+   * under which to run the member's `etcd`.
    */
   constructor(addresses: readonly string[], prefixOf: (address: string) => readonly string[] = () => []) {
     super(addresses)
