@@ -64,8 +64,7 @@ export type ConnectArgument<T extends { readonly servers: unknown }> = T | T['se
  * Converts the arguments of a connect function to an options object. If `servers` is omitted, environment variables
  * supply the addresses, as well as defaults for the certificates and the token.
  *
- * Passing `undefined` is an error rather than an omission, because the application may have passed an unset variable by
- * mistake.
+ * Unlike `connect()`, `connect(undefined)` is an error: the application may have passed an unset variable by mistake.
  */
 export function withServers<T extends AccessOptions & { readonly servers: string | readonly string[] }>(
   args: readonly ConnectArgument<T>[],
@@ -89,7 +88,7 @@ function accessInEnvironment(given: AccessOptions): AccessOptions {
   const [ca, cert, key] = [variable('ca'), variable('cert'), variable('key')]
   const isNamed = given.tls === undefined && (ca ?? cert ?? key) !== undefined
   const access = {
-    // Despite the cast, `ca` may be undefined. The validation below reports that as an error.
+    // The cast is safe because `credentialsOf` below rejects a missing `ca`.
     ...(isNamed && { tls: { ca, cert, key } as TlsOptions }),
     ...(given.token === undefined && { token: variable('token') }),
   }

@@ -7,15 +7,14 @@ import { MODULE_KEY_PREFIX } from '../../proto/wire/entries-format.ts'
 
 export const SUMMARY_PREFIX = `${MODULE_KEY_PREFIX}/`
 /**
- * The key prefix for full modules. It sorts after `SUMMARY_PREFIX`, so summaries are restored first. An unfinished
- * restore therefore never leaves a module without its summary.
+ * The key prefix for full modules. It must sort after `SUMMARY_PREFIX`, so that summaries are restored first. To undo
+ * an unfinished restore, we find the modules through their summaries.
  */
 export const FULL_MODULE_PREFIX = `${MODULE_KEY_PREFIX}:`
 
 /**
- * A marker key that is written whenever a token is granted permission to call stored programs. Older versions do not
- * know about these grants, and would drop them when rewriting the tokens. To prevent that, any decree, snapshot or
- * backup that contains this key uses a format that older versions reject.
+ * A marker key, written when a token is granted permission to call stored programs. Older versions would silently drop
+ * these grants. So any decree, snapshot or backup with this key uses a format that they reject.
  */
 export const GRANTS_KEY = `${MODULE_KEY_PREFIX} grants`
 
@@ -39,8 +38,8 @@ export function decodeModule(value: Value): StoredModule {
 }
 
 /**
- * Validates a module entry in a backup. The value must decode successfully, and the module's name must match the key.
- * `GRANTS_KEY` holds no module, so it is always accepted.
+ * Whether an entry from a backup holds a valid module whose name matches the key. `GRANTS_KEY` is only a marker, so its
+ * value is not checked.
  */
 export function isValidModuleEntry(key: string, value: Value): boolean {
   try {

@@ -72,9 +72,9 @@ function catchUpBeforeLeading(step: Step, phase: Leading): void {
   const { state, rules } = step
   const last = (phase.reproposed?.slot ?? 1) - 1
   if (rules.completeThrough(state.marks) < last && phase.reproposed !== null) {
-    // Look for the chosen decree of slot `last` in the promises, to avoid fetching it. Slot `last + 1` was first
-    // proposed in ballot `reproposed.origin`, so slot `last` was already decided by then. Any decree accepted for
-    // `last` in that ballot or a later one must therefore be the chosen decree.
+    // One of the promises may already contain the chosen decree for `last`, which saves us a fetch. That slot was
+    // decided no later than ballot `origin`, in which the next slot was first proposed. Once a slot is decided, Paxos
+    // allows no other decree for it. So we can trust any decree accepted in `origin` or later.
     for (const { accepted } of phase.promises.values()) {
       if (accepted?.slot === last && rules.isChosenOne(accepted, phase.reproposed.origin)) {
         merge(step, last, accepted.decree)
@@ -87,8 +87,8 @@ function catchUpBeforeLeading(step: Step, phase: Leading): void {
   if (phase.union === null && best !== undefined && best[1].complete >= last) {
     return startSync(step, best[0])
   }
-  // No single node that elected this leader has every slot up to `last`. Together, however, those nodes have merged all
-  // the slots, so sync from each node in turn.
+  // None of the nodes that elected us has every slot up to `last`, so sync from each in turn. One of them merged `last`
+  // when it accepted the next slot. Each earlier slot was merged by a majority, which must overlap ours.
   phase.union ??= [...phase.promises.keys()].filter((id) => id !== state.id)
   const source = phase.union[0]
   if (source !== undefined) return startSync(step, source, true)
@@ -216,12 +216,11 @@ export function onMissing(step: Step, from: NodeId, message: Body<'missing'>): v
 }
 
 /**
- * Handles a refusal. The leader abandons its ballot if the sender has promised a higher one (rule C).
+ * Handles a refusal. The leader abandons its ballot only if the sender has promised a higher one (rule C).
  *
- * A node may also refuse just because it has accepted a higher slot. The leader ignores that kind of refusal. It
- * started from the highest slot reported by the majority that elected it, so that majority can still supply enough
- * votes. Holding a new election instead could cause a livelock: if the same majority always responded first, every new
- * leader would get the same refusal.
+ * A node also refuses if it has accepted a higher slot. That node cannot be part of the majority that elected us, so we
+ * do not need its vote. A new election could even livelock: the same majority might elect us every time, and the same
+ * node would refuse again.
  */
 export function onRefused(step: Step, message: Body<'refused'>): void {
   const { state, options } = step

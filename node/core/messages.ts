@@ -9,8 +9,8 @@ export interface Message {
 }
 
 /**
- * Describes how up to date a candidate is. Elections favour the candidate with the highest `acceptedSlot`. Ties are
- * broken by `acceptedBallot`, and then by `complete`.
+ * Describes how up to date a candidate is. Elections compare the fields in order, and favour higher values. The
+ * candidate has merged every slot up to `complete`.
  */
 export interface Credentials {
   readonly acceptedSlot: number
@@ -47,10 +47,10 @@ export type MessageBody =
   /** A vote for a decree, sent when the accepted decree is durable. */
   | { readonly type: 'voted'; readonly ballot: Ballot; readonly slot: number }
   /**
-   * Reports that the sender lacks the decree for `slot`. There are two cases:
-   * - The sender was asked to accept a decree for `slot + 1`, but needs the missing decree first. The sender has
-   *   written nothing in response to that request (rule A3).
-   * - The sender received the data for `slot` in a snapshot, and snapshots contain no decrees.
+   * Asks the leader for the decree of `slot`. A node needs that decree to accept `slot + 1`. Without it, the node
+   * answers the `accept` with this message and writes nothing (rule A3).
+   *
+   * A node also asks after catching up from a snapshot. Snapshots contain no decrees, but watches need the latest one.
    */
   | { readonly type: 'missing'; readonly ballot: Ballot; readonly slot: number; readonly complete: number }
   /** Rejects a request because its ballot or slot is outdated (rules A1 and B). */
@@ -117,20 +117,18 @@ export type MessageBody =
       /** For a snapshot, the row to resume after. Empty to start from the beginning. */
       readonly cursor: string
       /**
-       * Requests a snapshot of all the source's data, even from slots above its `Marks.complete`. For example, a source
-       * that has slots 1 to 5 and slot 8 must include slot 8. A new leader may need such slots to catch up (rule C).
+       * Asks for a snapshot that also covers the slots after a gap. For example, a source with slots 1 to 5 and 8 must
+       * include slot 8. A new leader sets this when it has to piece its data together from several nodes (rule C).
        */
       readonly everything: boolean
       /**
-       * Requires the source to send a full copy of the rows, even if it could answer with cached decrees. Decrees would
-       * be wasteful here: `after` is 0, so the source would start at the first slot and mostly send decrees that the
-       * requester already has.
+       * Asks for a copy of every row, e.g. because tombstones that the requester needs have been dropped. Setting
+       * `after` to 0 is not enough: the source might just replay its cached decrees from slot 1.
        */
       readonly whole: boolean
       /**
-       * If set, the requester wants to compare the source's rows with its own, rather than to catch up. The value is a
-       * slot number, and the rows must be at least as recent as that slot. The source may read them straight from disk
-       * if the data there is recent enough. The host answers comparison requests itself, so the core never sees them.
+       * Set if the requester is only checking that its rows match the source's. The rows must be at least as recent as
+       * this slot, and may come straight from disk. These requests are handled outside the consensus core.
        */
       readonly compares?: number
     }
@@ -146,11 +144,13 @@ export type MessageBody =
       readonly after: number
       /** The cursor with which to request the next chunk. Empty in the final chunk. */
       readonly cursor: string
-      /** The slot up to which the source had durably merged every decree before it read the chunk. */
+      /**
+       * The chunk reflects every decree up to this slot. The source had merged them durably before it read the chunk.
+       */
       readonly upTo: number
       /**
-       * The source's `Marks.floor`, recorded after the chunk was read. The chunk may lack tombstones from slots up to
-       * `floor`.
+       * The source may have dropped tombstones up to this slot, so the chunk may omit those deletions. The source reads
+       * this value after it reads the chunk.
        */
       readonly floor: number
       readonly chunk: Uint8Array

@@ -65,7 +65,7 @@ export class WaitingReads {
     if (saw === null) this.#lastIndependent = this.#arrived
   }
 
-  /** Called when a round starts. Remembers which reads the round will confirm. */
+  /** Called when a heartbeat round starts. The round can confirm only the reads that have already arrived. */
   roundStarted(round: number): void {
     if (this.#arrived === this.#started) return
     this.#rounds.push({ round, arrived: this.#arrived })
@@ -93,15 +93,12 @@ export class WaitingReads {
     this.#confirm(layer.readsBefore)
   }
 
-  /** Whether some read needs a new heartbeat round, and does not also have to wait for a batch to be chosen. */
+  /** Whether some read is waiting only for a new heartbeat round. */
   get hasFree(): boolean {
     return this.#lastIndependent > Math.max(this.#confirmed, this.#started)
   }
 
-  /**
-   * Whether some waiting reads need a new confirmation of this node's leadership. This is the case if they arrived
-   * after the latest heartbeat round started and after the in-flight batch was proposed.
-   */
+  /** Whether some read arrived too late to be confirmed by the heartbeat rounds or the batch already in flight. */
   needsConfirmation(flight: Layer | null): boolean {
     return this.size > 0 && this.#arrived > Math.max(this.#confirmed, this.#started, flight?.readsBefore ?? 0)
   }

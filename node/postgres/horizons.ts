@@ -41,14 +41,14 @@ export class Horizons {
   #since = 0
 
   /**
-   * A lower bound on the revisions of this store's unfinished transactions. Other applications on the database server
-   * may keep a transaction open for hours, so their transactions are ignored, even those in the same database.
+   * None of this store's unfinished transactions has a revision below the floor. Anything older that is still running
+   * belongs to another application. It may stay open for hours, so we do not wait for it.
    */
   get floor(): number {
     return this.#floor
   }
 
-  /** An upper bound on the revisions that have been visible in any snapshot so far. */
+  /** No snapshot so far has seen a revision above this one. */
   get highest(): number {
     return this.#highest
   }
@@ -59,25 +59,28 @@ export class Horizons {
   }
 
   /**
-   * The lowest revision that can be used to order changes. It is 0 unless the data was moved from another database
-   * server. Revisions are derived from the server's transaction ids, and the new server may have issued lower ids than
-   * the old one. A change made after the move can then have a lower revision than a change made before it.
+   * The earliest revision from which a client can resume following changes. Normally 0.
+   *
+   * Revisions are derived from transaction ids. If the data moves to a database server with lower ids, new changes can
+   * get lower revisions than old ones. A client that resumed from an old revision would miss them.
    */
   get since(): number {
     return this.#since
   }
 
   /**
-   * Marks all revisions up to `highest` as unusable for ordering changes (see `since`). Call this if the database
-   * server turns out to be assigning revisions below `highest`.
+   * Forces clients at any revision seen so far to reload the full state. Call this if the database server's revisions
+   * have gone backwards (see `since`).
    */
   invalidateRevisions(): void {
     this.#since = this.#highest + 1
   }
 
   /**
-   * Builds a `Horizon` from the result row of `Statements.horizon`. `floor` must date from before that statement was
-   * sent. A newer floor could mark a transaction as finished even though the statement's snapshot does not include it.
+   * Builds a `Horizon` from the result row of `Statements.horizon`.
+   *
+   * Pass the value that `this.floor` had before the statement was sent. The floor may since have moved past a
+   * transaction that was still running in the snapshot, and we would wrongly count that transaction as finished.
    */
   from(row: Row | undefined, floor: number): Horizon {
     const running = Array.isArray(row?.running) ? row.running.map(Number) : []
@@ -105,20 +108,18 @@ export class Horizons {
     this.#floor = Math.max(this.#floor, floor)
   }
 
-  /**
-   * Returns which changes a client at `revision` has seen, or null if the recorded samples do not reach back that far.
-   */
+  /** Returns which changes a client at `revision` has seen, or null if our horizons do not reach back that far. */
   knownAt(revision: number): SeenChanges | null {
     const first = revision - (revision % REVISIONS_PER_TRANSACTION)
-    // Each transaction reserves a block of revisions, but never uses the block's last revision for a write. A client at
-    // that revision must have received it from a read, and has therefore seen all earlier changes.
+    // Each transaction reserves a block of revisions, and only reads report the last revision of a block. A client that
+    // got its revision from a read has seen every change up to it.
     //
-    // Any other revision comes from a write. That write may have missed earlier transactions that were still running,
-    // so look up which transactions had finished when the write began.
+    // A write is different: transactions with lower revisions may still have been running, so it may have missed their
+    // changes. Look up which ones had finished when the write began.
     if (revision === first + REVISIONS_PER_TRANSACTION - 1) return { ended: revision, unseen: [allFrom(revision + 1)] }
     const index = this.#horizons.findLastIndex(({ unassigned }) => unassigned <= first)
-    // Go back one more sample. A transaction takes its snapshot slightly before its revisions are assigned. The sample
-    // at `index` may date from between those two steps, and so may include changes that the transaction did not see.
+    // A transaction takes its snapshot just before it gets its revisions. The horizon at `index` may therefore be newer
+    // than that snapshot, so use the previous one.
     const seen = this.#horizons[index - 1]
     if (seen === undefined) return null
     const earlier = seen.unseen.map(([from, to]): Range => [from, Math.min(to, first - 1)])
@@ -133,7 +134,7 @@ export async function sampleHorizon(connection: Connection, horizons: Horizons):
   const [row] = await connection.run(horizon)
   connection.check(row)
   const isWaiting = horizons.add(horizons.from(row, horizons.floor))
-  // A long-running transaction can be ignored if it belongs to another application. Finding that out takes an extra
-  // query, so ask only in the rare case that there is such a transaction.
+  // A long-running transaction is holding back the horizon. If it belongs to another application, we can move past it.
+  // Finding out takes an extra query, so we ask only in this rare case.
   if (isWaiting) horizons.raiseFloor(Number((await connection.run(floor))[0]?.floor))
 }

@@ -112,7 +112,10 @@ export class LocalNode {
     return this.#run?.node ?? null
   }
 
-  /** Whether the node has applied all decrees from before `timeMs` and deleted all keys that had expired by then. */
+  /**
+   * Whether the node has caught up after the clock was advanced to `timeMs`. It must have applied all earlier decrees
+   * and deleted all expired keys.
+   */
   hasSettled(timeMs: number): boolean {
     return this.#run?.hasSettled(timeMs) ?? false
   }

@@ -113,7 +113,7 @@ describe('a lock shared by several processes', () => {
 
     const tokens = [first, second, third, fourth].map(({ token }) => token)
     expect(tokens).toEqual([...new Set(tokens)].sort((a, b) => a - b))
-    // A process that was partitioned or paused reacquires the lock when its turn comes.
+    // The paused and partitioned processes have recovered, so one of them must get the lock next.
     holders.signal(fourth.holder, 'SIGKILL')
     const fifth = await holders.next(fourth.holder)
     expect([second.holder, third.holder]).toContain(fifth.holder)

@@ -6,8 +6,8 @@ import { Memory } from '../../lang/testing/memory.ts'
 import { fillToByteLimit, largestPrograms, nests } from './extremes.ts'
 
 /**
- * To derive a time limit that suits this machine, the test parses a list with this many tokens. No call may block the
- * main thread for longer than that parse takes. On the machine used for calibration, the parse took about 30 ms.
+ * Compiling a program must not block the main thread for longer than it takes to parse a list of this many tokens. The
+ * limit thus scales with the machine's speed. It was about 30 ms when the test was calibrated.
  */
 const REFERENCE_TOKENS = 1_000
 

@@ -68,7 +68,7 @@ function methodName(name: string, all: readonly ExportedProgram[]): string {
   return free
 }
 
-/** The TypeScript type of a record's undeclared fields. Such fields are allowed in results, but not in arguments. */
+/** The TypeScript type of any extra fields in a record: `never` for arguments, and `decree.Value` for results. */
 type Undeclared = 'never' | 'decree.Value'
 
 function typeOf(type: Type, undeclared: Undeclared): string {
@@ -105,8 +105,8 @@ function docComment(doc: string): string {
 }
 
 /**
- * Converts a program's text to a template literal. The text is extracted from a module, and empty lines take the place
- * of the omitted programs. To keep the output short, each long run of empty lines is emitted as a `repeat` call.
+ * Converts a program's text to a template literal. The text is padded with empty lines so that its line numbers match
+ * the module's source. We shorten long runs of them to a `repeat` call.
  */
 function templateLiteral(text: string): string {
   const escaped = text.replace(/[\\`]|\$\{/g, '\\$&').replaceAll('\r', '\\r')

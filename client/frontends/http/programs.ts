@@ -34,8 +34,8 @@ export function addProgramRoutes(app: Api, sessions: SessionPool): void {
   }
   app.post('/v1/run', { schema, config: { valueDepth: 2 } }, async (request, reply) => {
     const { program: text, parameters = {}, reads = true } = request.body
-    // Retries are recognized by `name`. Include the `reads` option in it, so that a request with a different `reads`
-    // setting is not mistaken for a retry.
+    // A request counts as a retry if it repeats the idempotency key, the parameters and this name. Changing `reads`
+    // makes it a different request, so the name must change too.
     const name = reads ? text : `without reads: ${text}`
     const answer = await runCall(sessions, request, reply, { name, text, parameters, reads, isOfClient: true })
     return reply.type('application/json').send(answerJson(reads ? answer : withoutReads(answer)))

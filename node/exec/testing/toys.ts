@@ -23,7 +23,8 @@ import type { Programs } from '../compiler.ts'
  * - `large n` returns n characters, `deep` returns nested lists, `now` returns the time, `uuid` returns an id, and
  *   `keys p` returns the keys with prefix p.
  *
- * A program that begins with `apart s;` has the shape s, and must be parsed by the parser thread.
+ * Begin a program with `apart s;` to send it to the parser thread. The result is cached under the name s, so later
+ * programs with the same s compile immediately.
  */
 export class Toys implements Programs {
   readonly stats: CacheStats = { textHits: 0, shapeHits: 0, misses: 0, shapes: 0, bytes: 0 }

@@ -19,7 +19,10 @@ import { TABLES } from '../tables.ts'
 
 export const HEAD = 'decree:head'
 export const LOG = 'decree:log'
-/** A marker key that the `REPLACE` script sets when it discards a lost or damaged store to make way for a new one. */
+/**
+ * Set when a lost or damaged store is discarded. A node that finds this key must not bootstrap a new cluster, because
+ * the other members may still hold the old one's data.
+ */
 export const REPLACED = 'decree:replaced'
 
 export function tableKey(table: string): string {
@@ -53,8 +56,8 @@ redis.call('HSET', '${HEAD}', 'owner', ARGV[1], 'replid', ARGV[3])
 return 1`
 
 /**
- * Runs when a node reconnects. If the node's token (ARGV[1]) still matches the owner, stores the current replication id
- * (ARGV[2]).
+ * Records Redis's current replication id (ARGV[2]) after a reconnect, because a restart may have changed it. Does
+ * nothing unless the node's token (ARGV[1]) still owns the store.
  */
 export const RESUME_OWNERSHIP = `
 if redis.call('HGET', '${HEAD}', 'owner') == ARGV[1] then redis.call('HSET', '${HEAD}', 'replid', ARGV[2]) end`
@@ -135,9 +138,8 @@ ${markDamagedLua('damage')}
 return damage`
 
 /**
- * Sets the `copy` field of `decree:head` on the replicas, but not in the master or its append-only file. A node that
- * later finds this field knows that a replica has been promoted. Such a replica may lack writes that the old master
- * acknowledged.
+ * A promoted replica may be missing acknowledged writes, so a node must be able to recognize one. This script sets the
+ * `copy` field of `decree:head` on the replicas only. The master and its append-only file are unchanged.
  */
 export const MARK_REPLICAS = `
 redis.set_repl(redis.REPL_REPLICA)

@@ -2,10 +2,7 @@ import { ABSENT, type Access, apply, type State } from './steps.ts'
 
 export type SearchResult =
   | { readonly type: 'linearizable' }
-  /**
-   * No valid order exists. `stuck` is the access that blocked the search at its furthest point: the access had to come
-   * next, but could not be applied.
-   */
+  /** No valid order exists. The attempt that got furthest had to apply `stuck` next, but could not. */
   | { readonly type: 'impossible'; readonly stuck: Access; readonly state: State }
   /** The search reached its step limit without a result. */
   | { readonly type: 'exhausted' }
@@ -200,9 +197,8 @@ class Linearization {
   /**
    * Marks the current search state as visited, and returns whether this is the first visit.
    *
-   * Accesses are applied roughly in invocation order, so the memoization key can be short: it lists only the unapplied
-   * accesses up to the last applied one. It also contains the number of unapplied accesses, the register's value, and
-   * which accesses with an unknown outcome have been applied.
+   * Listing every applied access would make the memoization key long. Accesses are applied roughly in invocation order,
+   * so we list the few that were skipped instead.
    */
   #isNew(): boolean {
     let name = `${this.#state}/${this.#left}/`
@@ -212,8 +208,7 @@ class Linearization {
     for (let place = this.#next[this.#knownCount] ?? 0; place !== this.#knownCount; place = this.#next[place] ?? 0) {
       waiting += 1
       name += `/${place}`
-      // Stop once `place` is past the last applied access. All later accesses are unapplied, so listing them in `name`
-      // would add no information.
+      // Nothing after this access has been applied, so the key is complete.
       if (place + 1 - waiting === happened) break
     }
     if (this.#visited.has(name)) return false

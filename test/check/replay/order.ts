@@ -28,9 +28,10 @@ export function floorsOf(operations: readonly Operation[]): readonly Floor[] {
 }
 
 /**
- * Returns an upper bound on the revision that each operation saw, in the same order as `operations`. If B began after A
- * ended, A cannot have seen a higher revision than B did. If there is no such B, the bound for A is infinite. `writers`
- * contains the operations that committed a write.
+ * Returns the highest revision that each operation can have seen, or infinity if there is no bound. If A ended before B
+ * began, A cannot have seen more than B did.
+ *
+ * `writers` are the operations that committed a write. Each of them saw the revision just below the one it reported.
  */
 export function ceilingsOf(operations: readonly Operation[], writers: ReadonlySet<Operation>): readonly number[] {
   let ceiling = Number.POSITIVE_INFINITY

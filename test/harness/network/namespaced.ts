@@ -14,8 +14,8 @@ export class NamespaceNetwork extends Network {
   readonly #rules = new Map<string, { readonly preference: number; readonly kind: string }>()
   #nextPreference = 100
   /**
-   * Maps each receiver to the senders whose paths to it are marked as slow. This network cannot throttle a single path,
-   * so it throttles all traffic to a receiver as long as that receiver's set is not empty.
+   * For each receiver, the senders whose traffic should be slow. We cannot throttle a single sender, so one entry slows
+   * all traffic to that receiver.
    */
   readonly #slowFrom = new Map<Party, Set<Party>>()
 
@@ -31,7 +31,7 @@ export class NamespaceNetwork extends Network {
   }
 
   started(): void {
-    // There is no need to record the process id, because each node's connections come from its own IP address.
+    // Nothing to do: this network recognizes a node's connections by IP address, not by process id.
   }
 
   async close(): Promise<void> {

@@ -23,7 +23,7 @@ export const added = (sinceMs: number) => ({
 /** A cluster state and the exact findings expected for it. */
 export interface Case {
   readonly servers: readonly ServerStatus[]
-  /** The status sample taken before `servers`. By default, the two samples are identical. */
+  /** The servers' statuses about a second earlier. Defaults to `servers`. */
   readonly before?: readonly ServerStatus[]
   readonly backups?: Series
   /** Fragments that the finding's text must contain. */
