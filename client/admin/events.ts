@@ -7,7 +7,9 @@ export interface ReportedEvent {
   readonly startMs: number
   /** The end time, or null if the event is ongoing. */
   readonly endMs: number | null
-  /** The nodes that observed the event. In a network partition, each side reports the other as unreachable. */
+  /**
+   * The nodes that observed the event. Nodes can disagree: in a partition, each side reports the other as unreachable.
+   */
   readonly reportedBy: readonly string[]
 }
 

@@ -57,14 +57,14 @@ export function hold(what: string, ttlMs: number, place: LockPlace): Lock {
     if (leaving !== undefined) return leaving
     clearTimeout(renewal)
     clearTimeout(expiry)
-    // The abort listeners must run before another client can acquire the lock. They do, despite the order of these two
-    // lines, because `leave` sends its request asynchronously.
+    // The application must see the abort before another client can take the lock. Calling `leave` first is safe,
+    // because it sends its request asynchronously.
     leaving = place.leave(place.leftMs)
     end.abort(reason)
     return leaving
   }
   const lose = (message: string, cause?: DecreeError): void => {
-    // A failure to leave the queue is ignored here. A later call to `release` reports it.
+    // If giving up the lock fails, a later call to `release` reports the error.
     stop(new DecreeError('timeout', `${what} ${message}`, { cause })).catch(() => undefined)
   }
   const renewLater = (): void => {

@@ -67,9 +67,8 @@ export class Deadline {
   }
 
   /**
-   * Runs `work` and waits for its result. Rejects with `timeout` if the deadline passes first, or with `cancelled` if
-   * the abort signal fires first. In both cases, the work keeps running and its result is ignored. `late` receives the
-   * `timeout` or `cancelled` error and returns the error to reject with.
+   * Runs `work` and waits for its result. Gives up with `timeout` at the deadline, or with `cancelled` if the abort
+   * signal fires. The work itself keeps running. Pass `late` to replace either error with your own.
    */
   wait<T>(work: () => T | Promise<T>, late: (error: DecreeError) => DecreeError = (error) => error): Promise<T> {
     return new Promise<T>((resolve, reject) => {

@@ -10,7 +10,7 @@ import { Watching } from './watching.ts'
 export interface WatchStart {
   /** Deliver changes after this revision. */
   readonly after: Promise<number>
-  /** Whether to deliver the first batch even if it is empty. */
+  /** Whether to deliver the first batch of changes even if nothing has changed. */
   readonly showsFirst: boolean
   /** Whether each change includes the key's previous entry. Defaults to false. */
   readonly previous?: boolean | undefined
@@ -63,8 +63,8 @@ export class Watches {
   }
 
   /**
-   * Registers `end` to be called when the connection closes, and returns a function that unregisters it. Code that
-   * bypasses `begin` and adds watches directly to `feed` must remove those watches in `end`.
+   * Calls `end` when the connection closes. Returns a function that unregisters it. This class ends only the watches
+   * that it started, so code that subscribes directly to the feed must use this hook to clean up.
    */
   onClose(end: (error: DecreeError) => void): () => void {
     this.#onClose.add(end)

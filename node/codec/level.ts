@@ -5,13 +5,14 @@ import { decodeKey, decodeString } from '../../proto/wire/wire-text.ts'
 import { contentOf, endOf } from './canonical.ts'
 import { copyOf, NO_ITEMS, NO_PAIRS } from './value-reader.ts'
 
-/** Creates the value for a nested, non-empty list or map, given its byte range in the source buffer. */
+/** Wraps the byte range of a nested, non-empty list or map, so that it can be decoded later. */
 export type Nested = (start: number, end: number) => Value
 
 /**
- * Decodes the outermost level of a list or map. The bytes must be in canonical form (see canonical.ts). This reader
- * does not validate them, so it is several times faster than `ValueReader`. Damaged bytes cause an Error or a wrong
- * value, but never an endless loop.
+ * Decodes a list or map, but leaves any lists and maps inside it encoded.
+ *
+ * The bytes must be in canonical form (see canonical.ts). This reader does not validate them, so it is several times
+ * faster than `ValueReader`. Damaged bytes cause an Error or a wrong value, but never an endless loop.
  */
 export class LevelReader {
   /** The decoded size of the outermost level, excluding nested lists and maps. See `decodedBytes`. */
@@ -51,7 +52,7 @@ export class LevelReader {
     return map
   }
 
-  /** Reads the value in the field at offset `field`. The field must not extend past offset `limit`. */
+  /** Decodes one list item or map value. Its protobuf field starts at offset `field` and must end by `limit`. */
   #value(field: number, limit: number): Value {
     const source = this.#source
     const start = contentOf(source, field)

@@ -1,8 +1,9 @@
 /**
- * The kinds of sessions:
- * - `client`: opened by a decree and used for many requests.
- * - `execute` and `lattiStore`: record the result of a single request, so that a retry gets the same response.
- * - `reads`: a placeholder that a stream uses while it has no real session. No results are recorded.
+ * A session records the results of requests, so that a retry gets the same response. There are five kinds:
+ * - `client`: opened explicitly and used for many requests.
+ * - `execute`: covers a single `Execute` call.
+ * - `lattiStore`: covers a single call to the LattiStore compatibility API.
+ * - `reads`: a placeholder for a stream that has not opened a session. It records nothing.
  * - `restore`: records the progress of restoring a backup.
  */
 export type SessionKind = 'client' | 'execute' | 'lattiStore' | 'reads' | 'restore'

@@ -7,8 +7,8 @@ import type { Decree, Marks } from './types.ts'
 export function merge(step: Step, slot: number, decree: Decree): void {
   const { state, rules, options } = step
   if (rules.isMerged(state.marks, slot)) {
-    // Watches need the decree of the latest slot, so cache that decree now. It may be missing from the cache, because
-    // this node may have received the slot's data in a snapshot.
+    // The slot's data may have come from a snapshot, which contains no decrees. Watches need the latest decree, so
+    // cache it even though there is nothing to merge.
     if (slot === state.marks.complete && options.recentSlotsMax > 0) cacheDecree(step, slot, decree)
     return
   }
@@ -20,8 +20,8 @@ export function merge(step: Step, slot: number, decree: Decree): void {
 }
 
 /**
- * Updates this node's configuration from a chosen decree. Uses the new configuration if the decree introduces one, and
- * otherwise the configuration under which the decree was chosen.
+ * Learns the cluster's configuration from a chosen decree. Each decree carries the configuration that it was chosen
+ * under, and also the next one if it makes a change.
  */
 export function learnConfigFromDecree(step: Step, { header }: Decree): void {
   const { state } = step
@@ -46,8 +46,8 @@ export function raiseFloor(step: Step): void {
 }
 
 /**
- * Persists the node's slot watermarks (see `Marks`) if they have changed. If the tombstone floor can be raised, the
- * same write raises it, which saves a busy node a separate write.
+ * Persists the record of which slots are merged, if it has changed. We also raise the tombstone floor here if we can
+ * (see `raiseFloor`), which saves a busy node a separate write.
  */
 function setMarks(step: Step, merged: Marks): void {
   const { state, rules } = step

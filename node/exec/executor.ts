@@ -164,8 +164,8 @@ export class Executor {
     }
     const budget = this.#budget
     if (budget.isSpent) {
-      // No time is left in this event loop turn, so a program is queued uncompiled. Other kinds of requests are still
-      // prepared now, because that is cheap.
+      // This turn's time budget is spent, so put off compiling the program. Other kinds of requests are cheap enough to
+      // prepare now.
       const work =
         request.kind.type === 'program'
           ? { request, respond, program: null }
@@ -209,8 +209,7 @@ export class Executor {
    * Processes queued work for as long as the time budget allows, and then renews the budget. Call this at the end of
    * each event loop turn in which requests were submitted or `wantsTurn` is true. `nowMs` is the monotonic time.
    *
-   * Returns false if the turn overran its budget (see `isTurnLong`). In that case, the executor does no work until the
-   * end of the next turn.
+   * Returns false if the turn overran its budget (see `isTurnLong`). The executor then sits out the next turn.
    */
   turn(nowMs: number): boolean {
     this.#nowMs = Math.max(this.#nowMs, nowMs)
@@ -252,8 +251,8 @@ export class Executor {
 
   /** Called when this node becomes a candidate. Requests wait until the election is decided. */
   candidate(): void {
-    // If this node is already the leader, it keeps its term and its pending requests until `deposed` is called. This
-    // holds even if `established` has not been called yet.
+    // The consensus core still calls a new leader a candidate until it is established. A leader must keep its term and
+    // its pending requests, so only a follower changes mode.
     if (this.#mode.type === 'follower') this.#mode = { type: 'candidate' }
   }
 
@@ -297,8 +296,8 @@ export class Executor {
    * Seals the batch being built. Returns null if it is empty or another batch is in flight. The host must propose the
    * batch immediately and call `proposed`. Decree timestamps never go backwards, even if the wall clock does.
    *
-   * Set `isNeeded` if consensus itself needs a decree; the batch is then returned even if it is empty. Set
-   * `isLearnedByAll` if the votes for the batch will be sent to all members, not just to the leader.
+   * Set `isNeeded` to get a batch even if it is empty, e.g. to advance a membership change. Set `isLearnedByAll` if the
+   * votes will go to all members, not just to the leader.
    */
   takeBatch(isNeeded = false, isLearnedByAll = false): Batch | null {
     const term = this.#term
@@ -312,8 +311,8 @@ export class Executor {
   }
 
   /**
-   * Called when the sealed batch has been proposed for `slot`. Requests that did not fit into the batch wait for the
-   * next call to `turn`, so that the `accept` message is sent first.
+   * Called when the sealed batch has been proposed for `slot`. Executing more requests here would delay the `accept`
+   * message, so we leave them for the next call to `turn`.
    */
   proposed(slot: number): void {
     const term = this.#term
@@ -350,8 +349,8 @@ export class Executor {
   }
 
   /**
-   * Called when another node becomes the leader, or the leader is unknown. Redirects all waiting requests. Executed
-   * requests are redirected too, unless their decree is known to be chosen.
+   * Called when another node becomes the leader, or the leader is unknown. Answers the requests whose decree is known
+   * to be chosen, and redirects the rest.
    */
   deposed(leader: Leader | null): void {
     const mode = this.#mode
@@ -369,7 +368,7 @@ export class Executor {
     this.#term?.reads.roundStarted(round)
   }
 
-  /** Called when `round` has confirmed that this node was still the leader at the start of that round. */
+  /** Called when a majority has acknowledged a heartbeat round. Releases the reads that were waiting for it. */
   confirmed(round: number): void {
     const term = this.#term
     if (term === null) return
@@ -398,8 +397,8 @@ export class Executor {
     const timeMs = this.#timeMs(term.layers.building.timeMs)
     this.#expiry.findIdle(this.#view, timeMs, this.#options)
     const isRestoring = term.restore !== null && isRestoreInProgress(term.restore)
-    // After an outage, expiry pauses so that clients can renew their keys. The pause does not apply to owner keys that
-    // are already being deleted, because those cannot be renewed.
+    // After an outage, pause expiry so that clients have time to renew their keys. But if we are partway through
+    // deleting a key and the keys that it owns, finish the job: it is too late to renew those.
     const isRenewing = this.#host.servedMs() < this.#options.renewalMs
     const dueMs = isRenewing ? (term.layers.markedOwners.size > 0 ? MARKED_MS : null) : timeMs
     term.keyExpiry.findExpired(this.#view, isRestoring ? null : dueMs)
@@ -464,16 +463,16 @@ export class Executor {
   }
 
   /**
-   * Lets the store merge pending decrees within this turn's time budget. Returns true if none remain. Merging in small
-   * steps keeps the next scan from having to merge all of them synchronously.
+   * Merges chosen decrees into the store until this turn's time budget is spent. Returns true if none remain. A scan
+   * must finish the merge before it can start, so a backlog would block the event loop.
    */
   #mergeWithinBudget(): boolean {
     return this.#view.mergePending?.(this.#budget) ?? true
   }
 
   /**
-   * Tries to execute a request. If the request cannot run yet, it has no effect, and this method returns the queue in
-   * which the caller must put it. Returns null if the request was executed or is now waiting for the parser.
+   * Tries to execute a request. If it must be retried later, returns the queue to put it in; the attempt has had no
+   * effect. Returns null if the request was executed or handed to the parser.
    */
   #execute(term: Term, work: Work): WorkQueue | null {
     try {
@@ -507,8 +506,8 @@ export class Executor {
         const waitsIn = work === null ? null : this.#execute(term, work)
         if (work !== null && waitsIn !== null) {
           const again = { ...work, bytes: waiting.bytes, parsed: null }
-          // A request that did not fit into the batch stays at the front of the queue. An interrupted request goes to
-          // the back.
+          // If the batch was full, the request keeps its place in line. Otherwise it read too much in one attempt or
+          // touched a key that is being deleted, so let other requests go first.
           if (term.full) waitsIn.putBack(again)
           else this.#requeue(again, waitsIn)
         }

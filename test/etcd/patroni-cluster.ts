@@ -149,9 +149,8 @@ export class PatroniCluster extends Processes {
   }
 
   /**
-   * Waits until the cluster has run for a full TTL with or without etcd:
-   * - If `reached` is true, waits for one TTL, and then until every running instance has contacted etcd again.
-   * - If `reached` is false, waits until every running instance's last contact with etcd is more than one TTL old.
+   * Waits for a full TTL to pass on every running instance. If `reached` is true, each must then contact etcd again.
+   * Otherwise each must have been out of contact with etcd for the whole TTL.
    */
   async waitOutTtl(reached: boolean): Promise<void> {
     const begin = Date.now() / 1_000

@@ -12,8 +12,8 @@ import { render } from './spelling.ts'
 const KINDS: readonly Kind[] = ['null', 'bool', 'int', 'float', 'string', 'bytes', 'list', 'map']
 
 /**
- * Creates a program parameter with a random value, and returns an expression that refers to the parameter. `texts`
- * lists valid inputs for the built-in function under test. If it is given, half of the string values are drawn from it.
+ * Adds a parameter with a random value to the program, and returns a reference to it. If a function expects strings in
+ * a particular format, pass valid examples in `texts`. They are used half of the time.
  */
 type Parameter = (kind: Kind, texts?: readonly string[]) => Expression
 

@@ -10,9 +10,9 @@ export interface Regression {
 }
 
 /**
- * Regression seeds. Each run must pass, and must produce its `witness` event. After a change to the nodes or the
- * simulator, a seed may stop producing that event. To find a replacement, run `npm run sim -- --seeds 300 --nodes N`,
- * which lists the seeds for each event.
+ * Seeds that guard against past bugs. Each run must pass, and must reach the situation that triggered its bug
+ * (`witness`). A code change can steer a seed away from that situation. To find a new seed, run `npm run sim -- --seeds
+ * 300 --nodes N`, which lists the seeds for each witness.
  */
 export const REGRESSIONS: readonly Regression[] = [
   {

@@ -104,8 +104,8 @@ export class World {
   }
 
   /**
-   * Samples the machines' clock skews, and updates the upper bound on decree timestamps. The bound uses the largest
-   * amount by which a majority of the clocks are ahead. For example, with skews of 0, 2 and 5 s, it uses 2 s.
+   * Reports the current clock skews to the checker of decree timestamps. A timestamp may be only as far ahead as a
+   * majority of the clocks. For example, skews of 0, 2 and 5 s allow it to be 2 s ahead.
    */
   sampleClocks(): void {
     const ahead = this.machines.map(({ clock }) => clock.recentSkewMsMax).sort((a, b) => b - a)
@@ -126,10 +126,7 @@ export class World {
     return found
   }
 
-  /**
-   * Simulates the broken connections that a process leaves when it exits. Each other machine has a 70% chance of being
-   * sent a notification.
-   */
+  /** Simulates the connections that break when a process exits. Each other machine has a 70% chance of noticing. */
   onProcessExit(machine: Machine): void {
     for (const other of this.machines) {
       if (other === machine || this.#random.chance(0.3)) continue
@@ -140,8 +137,8 @@ export class World {
   }
 
   /**
-   * Runs the check now, but rethrows any failure from a separate event. Otherwise the calling node could catch the
-   * exception and treat it as one of its own errors.
+   * Runs a check from inside a node's code. The node might catch a failure and treat it as its own error, so we rethrow
+   * the failure from a separate event.
    */
   checkSoon(check: () => void): void {
     try {

@@ -5,9 +5,8 @@ import type { ObservedResult, Workload, WorkloadCall } from './workload.ts'
 /** Calls operate on this many of the most recently created owner keys. */
 const RECENT = 3
 /**
- * The number of keys per owner. One transaction creates all of these keys, so they must fit within the simulator's
- * lowest batch size limit. There must also be enough keys that deleting them takes several decrees when `ownedMax` is
- * 1.
+ * The number of keys per owner. One transaction creates them all, so they must fit in the simulator's smallest batch.
+ * We need several, so that their deletion can be spread over several decrees (see `ExecutorOptions.ownedMax`).
  */
 const SEATS = 4
 
@@ -16,9 +15,9 @@ interface Group {
   readonly owner: string
   /** The prefix of the owned keys. */
   readonly seats: string
-  /** The sequence number of the first event which showed that the owner or one of its keys existed. */
+  /** When a call first found the owner or one of its keys. */
   seenAt: number
-  /** The sequence number of the first event which showed that the owner or one of its keys had been deleted. */
+  /** When a call first found that the owner or one of its keys had been deleted. */
   goneAt: number
 }
 
@@ -34,8 +33,8 @@ export function ownersWorkload(): Workload {
   const saw = (group: Group, exists: boolean, begunAt: number): void => {
     if (exists && begunAt > group.goneAt) throw new Error(`a part of ${group.owner} exists after another was deleted`)
     if (exists) group.seenAt = Math.min(group.seenAt, moments.now)
-    // A key can also be missing because it has not been created yet. So count it as deleted only if the group had
-    // already been seen when this call began.
+    // A missing key may just not have been created yet. It counts as deleted only if we knew that the keys existed
+    // before this call began.
     else if (begunAt > group.seenAt) group.goneAt = Math.min(group.goneAt, moments.now)
   }
 

@@ -64,7 +64,7 @@ export class ClusterPoller {
     })
   }
 
-  /** Resolves when a connection breaks, for example because a node exited. Each polling round resets this promise. */
+  /** Resolves when a connection breaks, e.g. because a node exited. Each polling round creates a new promise. */
   get broken(): Promise<void> {
     return this.#broken
   }
@@ -94,8 +94,8 @@ export class ClusterPoller {
   }
 
   /**
-   * Returns the node's status, without the peers that are known to have exited since the node last heard from them. If
-   * such a peer stayed in the list, it would appear to be running, because it was heard from recently.
+   * Just after a peer exits, other nodes still report having heard from it recently, so it appears to be running.
+   * Returns the node's status without such peers.
    */
   #withoutExitedPeers({ server, askedMs }: PolledNode): ServerStatus {
     if (!server.reached) return server

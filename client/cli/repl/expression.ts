@@ -3,9 +3,8 @@ import { shapeGrammar } from '../../../lang/parse/grammar.ts'
 import { scanProgram } from '../../../lang/parse/scan.ts'
 
 /**
- * Whether the text is a single expression, which the REPL can evaluate immediately. The expression may end with a
- * semicolon. The exception is text such as `get "a";`, because it is also a valid statement and may be the start of a
- * longer program.
+ * Whether the text is a single expression, which the REPL can evaluate immediately. A trailing semicolon is allowed.
+ * But `get "a";` does not count, because it could be the first statement of a longer program.
  */
 export function isExpression(text: string): boolean {
   try {

@@ -15,10 +15,10 @@ import { jsonResponse, KEY, object, optionalFields, responses, TIMEOUT, VALUE } 
 const READ = 'get $key; return version $key;'
 const PUT = 'put $key $value; return version $key;'
 /**
- * The compare-and-swap program. The result should include the key's current value only on a conflict.
+ * The compare-and-swap program. It should send back the current value only on a conflict.
  *
- * With `get $key`, the result would always include the value, because Decree reads a key named by a parameter even if
- * the `get` never runs. The program avoids this by copying `$key` to a local variable first.
+ * A result includes the value of every `get` on a literal or parameter, even in a branch that was not taken. That rule
+ * does not apply to variables, so we copy `$key` into one.
  */
 const CAS = `
 if version $key != $expected { key = $key; get key; abort version key; }
@@ -38,7 +38,7 @@ interface KeyRequest extends TimedRequest {
   readonly params: { readonly key: string }
 }
 
-/** Adds Ogorod's API, for applications written for Ogorod. See docs/reference/compatibility.md. */
+/** Adds routes that emulate the Ogorod key-value store. See docs/reference/compatibility.md. */
 export function addOgorodRoutes(app: Api, sessions: SessionPool): void {
   const run = (request: KeyRequest, reply: FastifyReply, text: string, parameters: HttpProgram['parameters']) => {
     const program = {
@@ -114,7 +114,7 @@ function entryJson(version: bigint | null, value: WireValue): string {
   return `{"version":${version},"value":${formatValue(value, 'compact')}}`
 }
 
-/** The version that the program returned or aborted with, or null if the key does not exist. */
+/** Extracts the key's version from a program's result. Returns null if the key does not exist. */
 function versionIn({ value: { value } }: ProgramResult): bigint | null {
   const version = isNull(value) ? null : asInt(value)
   if (version === undefined) throw unexpectedResponse('the version of a key')

@@ -23,7 +23,7 @@ export class LoneCluster {
   knowsClocks = true
   servedMs = Number.POSITIVE_INFINITY
   isStorageSlow = false
-  /** Set this to simulate a member that supports no features or has not reported its feature level yet. */
+  /** Set this to simulate a member whose software version is outdated or not yet known. */
   lagging: LaggingMember | null = null
   /** The slot of the latest batch. `inFlight` holds the batch's body until the slot is chosen. */
   slot = 0
@@ -34,8 +34,8 @@ export class LoneCluster {
   #round = 0
 
   /**
-   * `view` is the node's initial state. Each step of work takes 1 ms on the fake clock, so `turnMsMax` limits the
-   * number of steps per event loop turn. By default there is no limit.
+   * `view` is the node's initial state. The executor times its work with a fake clock that advances 1 ms per reading.
+   * Set `turnMsMax` to limit the work per event loop turn; by default there is no limit.
    */
   constructor(options: Partial<ExecutorOptions> = {}, view = new MergedView()) {
     this.view = view

@@ -150,7 +150,7 @@ export class DirectorySegmentFiles implements SegmentFiles {
     return [...this.#needed].some((segment) => isMissing(this.#path(segment)))
   }
 
-  /** Whether the file is preallocated space for future log writes. */
+  /** Whether the file only reserves disk space: it is a spare, or a segment that the log has not reached yet. */
   isReserve(name: string): boolean {
     return name.startsWith(SPARE_PREFIX) || (this.#file !== null && (numberOf(name) ?? 0) > this.#file.segment)
   }
