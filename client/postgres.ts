@@ -22,7 +22,7 @@ export interface PostgresOptions extends NoteWarningsOption {
   readonly warn?: (warning: string) => void
 }
 
-/** A placeholder, because the library requires an address. It appears only in errors. */
+/** A dummy server address, because the client requires one. It appears only in error messages. */
 const ADDRESS = 'postgres:5432'
 
 /**

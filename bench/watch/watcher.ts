@@ -18,8 +18,8 @@ export interface Counts {
 }
 
 /**
- * A watcher's copy of the keys under a prefix, built solely from the batches that it receives. The values sum to 0
- * after every complete transaction, so any other sum reveals a batch with a partial transaction.
+ * A watcher's copy of the keys under a prefix, built only from the batches that it receives. The workload transfers
+ * amounts between keys, so the values always sum to 0. Any other sum means that a batch held a partial transaction.
  */
 export class Copy {
   counts: Counts = { ordinary: 0, merged: 0, reset: 0 }
@@ -80,7 +80,7 @@ export class Watcher {
   hasBegun = false
   readonly #db: Database
   readonly #lastKey: string
-  /** Randomly decides when to close and resume the watch. Null if the watcher watches continuously. */
+  /** The source of randomness for pausing the watch. Null if this watcher never pauses. */
   readonly #pauseRandom: Random | null
   #silenceMs = 0
   #lastBatchMs = 0

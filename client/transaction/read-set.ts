@@ -13,12 +13,12 @@ interface RangeRead {
   readonly reverse: boolean
   /** The number of entries found. */
   readonly count: number
-  /** The last key, if more entries may follow it; otherwise null. */
+  /** The page's last key, or null if the page reached the end of the range. */
   readonly last: string | null
   readonly at: bigint
   /**
-   * Maps each key that was written after the page's revision (`at`) to the revision of that write. A page contains such
-   * keys only if the server read a newer state than it reported (see `State.isExact`).
+   * The server may return entries that are newer than `at`, the revision that it reports for the page (see
+   * `State.isExact`). We record their revisions here, by key, so that validation does not mistake them for conflicts.
    */
   readonly later: Readonly<Record<string, bigint>>
 }
@@ -26,11 +26,10 @@ interface RangeRead {
 type Committed = Extract<ProgramResult, { readonly $case: 'committed' }>
 
 /**
- * Builds the validation program, which aborts if any key or range that the transaction read has changed. A range is
- * unchanged if all of the following hold:
- * - It has the same number of entries.
- * - No entry was written after the read.
- * - It ends with the same key (checked only for a full page).
+ * Builds the validation program, which aborts if any key or range that the transaction read has changed.
+ *
+ * Revisions reveal inserts and updates in a range, and the entry count reveals deletes. If a scan stopped at its limit,
+ * though, the next key takes a deleted key's place. So the program also compares the last key.
  */
 const buildCheckProgram = (scan: string) => `
 for key, seen in $keys { if revision key != seen { abort key; } }
@@ -60,7 +59,7 @@ const CHECK_WITH_BOUNDS = buildCheckProgram(`
  * two reads, the server revalidates all reads before the new one is accepted.
  */
 export class ReadSet {
-  /** The key or prefix where a change was found; empty if there is none. */
+  /** The key or prefix that failed validation, or an empty string if none has. */
   changedAt = ''
   readonly #request: Request
   readonly #keys = new Map<string, bigint>()
@@ -86,8 +85,8 @@ export class ReadSet {
     const stored = await read()
     const { revision, at, isExact } = stored
     this.#keys.set(key, revision)
-    // If the key has not been written since the snapshot `state` was taken, the value just read is also valid in that
-    // snapshot. This reasoning does not apply to a missing key, which may have been deleted after the snapshot.
+    // The earlier reads saw the snapshot `state`. If this key's last write predates that snapshot, the new read is
+    // consistent with them. A missing key proves nothing, because it may have been deleted after the snapshot.
     const isOlder = (state: State) =>
       (state === before || (state.isExact && at > state.at)) && revision > 0n && revision <= state.at
     return (await this.#accept({ at, isExact }, isOlder)) ? stored : null
@@ -114,9 +113,9 @@ export class ReadSet {
   }
 
   /**
-   * Returns whether the newest read is consistent with the earlier reads. If the client cannot tell locally, it asks
-   * the server. `seen` is the store state that the new read came from. `isValidIn` returns true if that read is known
-   * to have the same result in the given state.
+   * Returns whether a new read, made in the snapshot `seen`, is consistent with the earlier reads. If they used a
+   * different snapshot, we normally have to ask the server. `isValidIn` can save that round trip: it returns true if
+   * the new read would have had the same result in their snapshot.
    */
   #accept(seen: State, isValidIn: (state: State) => boolean): Promise<boolean> {
     this.#added += 1

@@ -91,9 +91,8 @@ export class Watching implements Subscriber {
 
   readonly #deliver: Delivery = (nowMs) => {
     this.#isDeliveryDue = false
-    // If several watches share the subscription, the application processes each batch once per watch. To reduce that
-    // work, merge the queued batches when this watch falls behind. An unshared watch receives the batches exactly as
-    // the server sent them.
+    // When many watches share a subscription, the application has to process every batch many times. So let a shared
+    // watch catch up by merging its queued batches. An unshared watch gets the batches as the server sent them.
     const batch = this.backlog.take(nowMs, this.isShared)
     if (batch === undefined) return 0
     this.#deliveredRevision = batch.revision

@@ -78,9 +78,8 @@ function extract(entry: CheckedProgram, source: ModuleSource): ExportedProgram {
 const HEADER: TokenRange = [0, 2]
 
 /**
- * Returns the range of a declaration's tokens to copy when one program is extracted from a module. `isEntry` is true
- * for the program being extracted. That program must be the only export, so the ranges of the other programs omit the
- * `export` keyword.
+ * Returns the tokens to copy from a declaration when extracting a program from its module. Only the extracted program
+ * (`isEntry`) may be exported, so its helpers lose their `export` keyword.
  */
 function rangeOf({ at, end, isExported }: Declaration, isEntry: boolean): TokenRange {
   return [isExported && !isEntry ? at + 1 : at, end]

@@ -7,7 +7,7 @@ import { LIMITS } from '../shared/limits.ts'
 import { reasonOf } from '../shared/reason.ts'
 import { protocolViolation, readProgram, timeoutMs } from './requests.ts'
 
-/** A request's header fields. They let the server respond without decoding the request body. */
+/** A request's header. It is enough to reject the request, e.g. under overload, without decoding the body. */
 export interface RequestHead {
   readonly number: number
   readonly timeoutMs: number
@@ -43,8 +43,7 @@ export class FrameReader {
   #next = 0
 
   /**
-   * If the frame has no session, its requests use `lane` as their session name. `caller` identifies the sender of the
-   * requests.
+   * The leader queues requests by session, so a frame without a session uses `lane` as a stand-in name.
    *
    * Throws an Error if the frame is malformed or has more than `clientFrameRequestsMax` requests. The requests
    * themselves are validated later, when they are decoded.
@@ -116,8 +115,8 @@ export class FrameReader {
     const session = this.#session
     const kind = this.#kind(head)
     if (kind.type !== 'open') {
-      // An `outcome` request always needs a session. Program requests cannot be checked yet: a program needs a session
-      // only if it writes, and that is unknown until it is compiled.
+      // Looking up an earlier request's outcome requires a session. So does a program that writes, but we cannot check
+      // that until the program is compiled.
       if (session === 0 && kind.type === 'outcome') {
         throw protocolViolation(`Request ${head.number} has no session; open one first.`)
       }
@@ -163,7 +162,7 @@ export function readerOf(message: Buffer): WireReader {
   return new WireReader(new Uint8Array(message.buffer, message.byteOffset, message.byteLength))
 }
 
-/** Reads a message that has a single numeric field, and returns the field's value. `read` decodes that value. */
+/** Returns the only field of a message, using `read` to decode it. A missing field counts as 0. */
 function readSoleField(reader: WireReader, end: number, fieldTag: number, read: () => number): number {
   let number = 0
   reader.message(end, (tag) => {

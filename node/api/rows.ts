@@ -12,9 +12,10 @@ import { futureRevision, type History, type Page } from '../history/index.ts'
 import { writeEntry } from '../store/index.ts'
 
 /**
- * Answers a range query from this node's local data. To avoid a stale result, the node first calls `confirm`, which
- * runs an empty program on the leader. The leader responds with a revision that includes every completed transaction.
- * The node waits until it has applied that revision, and then reads the range.
+ * Answers a range query from this node's local data.
+ *
+ * This node may be behind, so it first asks the leader for the current revision. `confirm` does that by running an
+ * empty program there. The node reads the range once it has caught up to that revision.
  */
 export function serveRows(
   history: History,
@@ -35,8 +36,8 @@ export function serveRows(
   }
   const finish = (result: Page | Failure): void => {
     if ('code' in result) return respond(result)
-    // Check the access token again. While the read was waiting, the token may have lost its rights. The result could
-    // then include later writes that the caller must not see.
+    // The token may have been revoked while we waited for the result. Check it again, or the caller could see data that
+    // was written after the revocation.
     ifAllowed((guard) => {
       const { revision } = history.window
       const response = { type: 'committed', revision, reads: new Map(), value: null, complete: true } as const
@@ -45,9 +46,8 @@ export function serveRows(
   }
   const read = (revisionMin: number): void =>
     ifAllowed(() => history.read({ query, revisionMin, deadlineMs, respond: finish }))
-  // Skip the leader's confirmation if this node has already applied the requested revision, because the data at that
-  // revision never changes. If access tokens are in use, confirm anyway, because only the leader knows whether a token
-  // has just been revoked.
+  // The data at a past revision never changes, so we can serve it without asking the leader. With access tokens we must
+  // still ask, because only the leader knows whether a token has just been revoked.
   const isMerged = query.revision > 0 && query.revision <= history.window.revision
   if (query.local || (isMerged && holderNow() === UNRESTRICTED_HOLDER)) return read(0)
   confirm((response, encoded) => {
@@ -59,7 +59,7 @@ export function serveRows(
 
 function validateQuery({ ranges }: RowsQuery, guard: Guard | undefined): Failure | null {
   for (const { prefix, from, to } of ranges) {
-    // Allow one extra byte, because a bound may be a key followed by U+0000.
+    // Allow one extra byte, because a client appends U+0000 to a key to mean "just after this key".
     if ([prefix, from, to].some((key) => Buffer.byteLength(key) > limits.keyBytesMax + 1)) {
       return failed('limit_exceeded', `the prefix and the bounds of a range can have up to ${limits.keyBytesMax} bytes`)
     }

@@ -73,8 +73,8 @@ describe('leader placement', () => {
   })
 
   it('does not move the leader for a small gain', () => {
-    // Moving the leader to the `far` region would barely help the callers there, because that leader would need 169 ms
-    // to hear from a majority.
+    // Callers in `far` need 169 ms to reach the leader. A leader in `far` would need just as long to reach a majority,
+    // so moving it gains little.
     expect(decide(WEST, { far: 40 })).toBeNull()
     expect(decide(WEST, { west: 20, middle: 22 })).toBeNull()
     expect(decide(WEST, { west: 40 })).toBeNull()

@@ -19,15 +19,15 @@ export interface Merged {
 export type Verdict = 'difference' | 'pending' | 'unclear'
 
 /**
- * Classifies a row that differs between two nodes. Tombstones count as missing rows, because nodes drop them at
- * different times. There are three cases, shown here for nodes A and B:
+ * Decides whether a mismatch is real, or whether one node is merely behind. Suppose that node A's copy of the row was
+ * written in slot 5:
  *
- * - Both copies were written in slot 5. Only one decree is chosen per slot, so the copies must be equal once both nodes
- *   have merged all slots up to 5. This holds even for session rows, which depend on earlier decrees.
- * - A's copy was written in slot 5, and B's in slot 8. If A has merged slot 8, its copy is wrong, because merging
- *   always keeps the newer row.
- * - A's copy was written in slot 5. B has merged that slot, but has no copy. This is inconclusive, because B may have
- *   merged a later delete and dropped the tombstone.
+ * - B's copy is also from slot 5. The mismatch is real once both nodes have merged all slots up to 5. (The earlier
+ *   slots matter because a session row is built from several decrees.)
+ * - B's copy is from slot 8. The mismatch is real if A has merged slot 8, because merging keeps the newer row.
+ * - B has merged slot 5 but has no copy. We cannot decide yet, because B may also have merged a later delete.
+ *
+ * A tombstone counts as a missing row, because nodes drop tombstones at different times.
  */
 export function classifyMismatch({ own, deleted, other }: Slots, merged: Merged): Verdict {
   if (own === null) return 'unclear'
@@ -49,14 +49,14 @@ export function classifyMismatch({ own, deleted, other }: Slots, merged: Merged)
 export type RecheckVerdict = 'difference' | 'restorable' | 'damaged' | 'pending'
 
 /**
- * Rechecks a row whose first verdict was `unclear`. At the time of the first check, no slot above `bound` had been
- * chosen or merged. There are two cases:
+ * Rechecks a row whose first verdict was `unclear`. No slot above `bound` had been chosen or merged at the time of the
+ * first check.
  *
- * - Only one node has the row. The other node may have deleted it, but only in a slot up to `bound`. If the first node
- *   has now merged all those slots and its row is unchanged, there was no such delete, so the mismatch is an error.
- * - This node's row is unreadable. The peer's copy may replace it if that copy's slot is at most `bound`, and both
- *   nodes have merged all slots up to `bound`. The replacement cannot undo a newer write, because a newer write would
- *   have made the row readable again.
+ * Suppose that node A has the row and node B does not. B may have merged a delete before A did, so we wait for A to
+ * merge all slots up to `bound`. If A's row is still unchanged, there was no delete and the mismatch is real.
+ *
+ * If our own row is unreadable, we wait for both nodes to reach `bound`. We can then take the peer's copy, unless it is
+ * newer than `bound`. This cannot undo a later write, because that write would have replaced the unreadable row.
  */
 export function recheckMismatch(before: Slots, now: Slots, merged: Merged, bound: number): RecheckVerdict {
   if (before.own !== now.own) return 'pending'

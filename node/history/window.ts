@@ -5,7 +5,7 @@ import type { MergeObserver, Patch, PatchEntry } from '../store/index.ts'
 
 /** How much history a node keeps. The oldest changes are dropped when either bound is exceeded. */
 export interface HistoryBounds {
-  /** The maximum age of a change, in ticks. Default: five minutes. */
+  /** The maximum age of a change, in ticks. Default: 30,000 (five minutes). */
   readonly ticksMax: number
   /** The limit on the estimated memory of all changes, including their old and new values. Default: 64 MiB. */
   readonly bytesMax: number
@@ -26,8 +26,8 @@ export interface Change {
 const CHANGE_BYTES = 256
 
 /**
- * The maximum number of changes that may wait to be added to the window. Beyond this limit, the window discards its
- * history. The limit exists because adding the changes blocks the event loop, for about 30 ms at this size.
+ * Changes queue up while the store is merging, and are then added to the window in one go. Adding this many blocks the
+ * event loop for about 30 ms. If more pile up, the window discards its history instead.
  */
 const WAITING_CHANGES_MAX = 100_000
 
@@ -43,15 +43,14 @@ interface Decree {
 const DROPPED: Decree = { revision: 0, tick: 0, bytes: 0, changes: [] }
 
 /**
- * Keeps the changes of recent transactions in memory. Together with the stored rows, these changes are enough to
- * reconstruct the state at any revision from `start` to `revision`.
+ * Keeps the changes of recent transactions in memory. Together with the stored rows, they can reconstruct the state at
+ * any revision from `start` to `revision`.
  *
- * The window must see every decree. Installing a snapshot skips decrees, so the window is then closed: it discards its
- * history and records nothing until `open` is called.
+ * The history must be in slot order, but the store merges decrees lazily and in any order. So the window buffers the
+ * patches and the rows that they overwrite. When the store has caught up, the window replays the patches in order.
  *
- * The store merges decrees lazily and in any order. The window therefore first collects the patches and the old rows
- * that they replace. Once the store has merged everything, the window replays the patches on the old rows in slot
- * order.
+ * The history must also have no gaps. Installing a snapshot skips decrees, so it closes the window. A closed window is
+ * empty, and records nothing until `open` is called.
  */
 export class HistoryWindow implements MergeObserver {
   readonly #bounds: HistoryBounds
@@ -178,8 +177,8 @@ export class HistoryWindow implements MergeObserver {
     })
     this.revision = Math.max(this.revision, revision)
     if (!isWhole) {
-      // This decree cannot be broken down into individual transactions, so start a new history after it. This happens
-      // during a restore, or if the leader keeps no history.
+      // We cannot reconstruct the states between this decree's transactions, so restart the history after it. This
+      // happens during a restore, or if the leader kept only the last write to each key.
       this.#dropAll()
       this.start = this.revision
     } else if (changes.length > 0) {

@@ -6,7 +6,7 @@ import type { LoadStatus, NodeStatus } from '../api/index.ts'
 export interface ReadableNode {
   status(wantsHash: boolean): Promise<NodeStatus>
   load?(): LoadStatus
-  /** The number of slots by which the node's on-disk state lags behind the latest known chosen slot. */
+  /** How many slots the on-disk state is behind the latest slot known to be chosen. */
   readonly lagSlots: number
   /** The addresses of the nodes that must respond before this node can form or join a cluster. */
   readonly awaited?: readonly string[]

@@ -36,20 +36,20 @@ export function storeIdOf(column: unknown): string {
 export const REVISIONS_PER_TRANSACTION = 1_024
 
 /**
- * On CockroachDB and YugabyteDB, a transaction starts at this offset within its reserved block of revisions.
+ * On CockroachDB and YugabyteDB, a transaction skips this many revisions at the start of its block.
  *
- * The offset prevents duplicate session ids, which are derived from revisions. Older Decree releases number
- * transactions differently, so an old server and a new server can reserve the same block. Their session ids still
- * differ, because the old server derives ids only from revisions below this offset.
+ * Older Decree releases allocate blocks differently, so an old and a new server may get the same block. Session ids are
+ * derived from revisions, so the two could then issue the same id. Old servers take their ids only from the part that
+ * we skip.
  */
 const DISTRIBUTED_REVISION_OFFSET = 520
 
 /**
  * An upper bound on how many transactions can begin while another one is running.
  *
- * The `continueAbove` statement must ensure that all future revisions exceed a given value. However, a read takes its
- * revision from the oldest running transaction, and that revision can lag behind the transaction counter. To
- * compensate, the statement advances the counter by an extra `CONCURRENT_MAX` transactions.
+ * After a restore, all new revisions must exceed the restored ones. But a read takes its revision from the oldest
+ * running transaction, which may be far behind the newest. So the `continueAbove` statement skips this many extra
+ * transaction numbers.
  */
 const CONCURRENT_MAX = 1_000_000
 
@@ -71,9 +71,8 @@ const SCHEMA_LOCK_KEY = 0x6465_6372_6565
 const HASH_SPLITTING_SETTING = 'yb_use_hash_splitting_by_default'
 
 /**
- * Returns the maximum number of requests per transaction. Each request may use one revision, but only half of the
- * transaction's revisions go to requests. The other half is reserved for expiry: whenever a database read finds expired
- * keys, deleting them takes one revision.
+ * Returns the maximum number of requests per transaction. Each request may use a revision, and so does each cleanup of
+ * expired keys. We leave half of the transaction's revisions for those cleanups.
  */
 export function batchMaxOf(engine: Engine): number {
   return (
@@ -87,17 +86,15 @@ export type Statements = ReturnType<typeof statementsFor>
 /**
  * Builds the SQL statements for an engine and schema.
  *
- * Each transaction has a number, from which its revisions are derived:
- * - On PostgreSQL, the number is the transaction id plus `meta.base`. Transactions can commit out of order, so readers
- *   must ask the database which transactions are still running.
- * - The other engines cannot answer that question, so transactions are numbered in commit order. `meta.base` holds the
- *   latest number, and each writer increments it.
+ * Each transaction gets a number, which selects its block of revisions. `revisions` is the block size. All processes
+ * that share a store must agree on it, and only tests change it from `REVISIONS_PER_TRANSACTION`.
  *
- * An SQL sequence would not guarantee commit order. A write could commit after a read and still get a lower revision,
- * so `transact` would miss the conflict. We update the `revisions` sequence only because older releases rely on it.
+ * On PostgreSQL, the number is the transaction id plus `meta.base`. Transactions can commit out of order, so readers
+ * must ask the database which ones are still running.
  *
- * The parameter `revisions` is the number of revisions reserved per transaction. It equals `REVISIONS_PER_TRANSACTION`
- * except in tests. All processes that share a store must use the same value.
+ * The other engines cannot list running transactions, so the numbers must follow commit order. Each writer therefore
+ * increments `meta.base`. An SQL sequence would not do: a write could commit after a read yet get a lower revision, and
+ * `transact` would miss the conflict. We maintain a sequence only because older releases rely on it.
  */
 export function statementsFor(engine: Engine, schema: string, revisions: number) {
   const name = (table: string): string => `${quoteIdentifier(schema)}.${table}`
@@ -106,11 +103,10 @@ export function statementsFor(engine: Engine, schema: string, revisions: number)
   const isYugabyte = engine === 'yugabyte'
   const sequence = name('revisions')
   const onlyPostgres = <T>(statement: T): T | null => (isPostgres ? statement : null)
-  // Each transaction reserves a block of revisions, and its first write gets this offset within the block. Offset 0 is
-  // reserved for transactions that write nothing.
+  // The offset of a transaction's first write within its block of revisions. Read-only transactions use offset 0.
   const first = Math.min(revisions - 1, isPostgres ? 1 : DISTRIBUTED_REVISION_OFFSET)
   const ms = `${millisecondsOf('clock_timestamp()')} AS ms`
-  // Unlike `clock_timestamp()`, this is constant during a statement, so it can bound an index scan.
+  // `statement_timestamp()` is constant during a statement, so it can bound an index scan. `clock_timestamp()` cannot.
   const now = millisecondsOf('statement_timestamp()')
   const isOldTombstone = `expires <= ${now} AND value IS NULL`
   const reading = `current_setting('default_transaction_read_only') = 'on' AS reading`
@@ -120,8 +116,8 @@ export function statementsFor(engine: Engine, schema: string, revisions: number)
   return {
     create: [
       ...(isPostgres ? ['BEGIN', `SELECT pg_advisory_xact_lock(${SCHEMA_LOCK_KEY})`] : []),
-      // Make YugabyteDB order the new tables by key rather than by hash. Use a conditional `set_config`, because SET
-      // would fail on versions that lack the setting.
+      // Make YugabyteDB order the new tables by key rather than by hash. Some versions do not have this setting, so a
+      // plain SET could fail.
       ...(isYugabyte
         ? [
             `SELECT set_config('${HASH_SPLITTING_SETTING}', 'off', false) WHERE current_setting('${HASH_SPLITTING_SETTING}', true) IS NOT NULL`,
@@ -157,12 +153,11 @@ export function statementsFor(engine: Engine, schema: string, revisions: number)
       ? `SELECT 1 FROM pg_indexes WHERE schemaname = ${literal(schema)} AND tablename = 'entries' AND indexdef LIKE '%(key HASH)%'`
       : null,
     /**
-     * Checks whether the revision counter is too low, as can happen after the data is copied from another database
-     * server. The counter must exceed `$1`, every stored revision, and every client session id (these ids are derived
-     * from revisions). Returns the shortfall as `missing`, measured in transactions.
+     * On PostgreSQL, revisions are derived from transaction ids, so they can go backwards when the data is copied to
+     * another server. The other engines keep their counter in a table, which is copied too.
      *
-     * Only PostgreSQL needs this statement. The other engines keep the counter in a table, so it is copied along with
-     * the data.
+     * Returns `missing`, the amount to add to `meta.base`. New revisions will then exceed `$1`, every stored revision,
+     * and every client session id (session ids are derived from revisions).
      */
     behind: onlyPostgres(
       prepared(`SELECT greatest(
@@ -178,7 +173,10 @@ export function statementsFor(engine: Engine, schema: string, revisions: number)
      * during a restore.
      */
     restoring: prepared(`UPDATE ${meta} SET restoring = $1::text`),
-    /** Advances the revision counter past `$1`, and forces watches at earlier revisions to reload all entries. */
+    /**
+     * Advances the revision counter past `$1` for a restore. Watches would miss the restored entries, whose revisions
+     * are old, so this also forces them to reload.
+     */
     continueAbove: prepared(
       isPostgres
         ? `WITH told AS (UPDATE ${name('collected')} SET revision = greatest(revision, $1::int8))
@@ -190,7 +188,7 @@ export function statementsFor(engine: Engine, schema: string, revisions: number)
             SELECT setval(${literal(sequence)}, base + ${CONCURRENT_MAX}) FROM raised, ${sequence}
             WHERE last_value < div($1::int8, ${revisions})::int8`,
     ),
-    /** Returns the sessions that record restore progress, with the same columns as the `sessions` statement. */
+    /** A restore records its progress in a special session. Returns all such sessions. */
     restores: `SELECT id, record FROM ${sessions} WHERE id >= 'b'::bytea AND id < 'c'::bytea`,
     /** Begins the transaction for a backup, which may sit idle while it waits for the client. */
     beginBackup: [
@@ -223,19 +221,17 @@ export function statementsFor(engine: Engine, schema: string, revisions: number)
       ...(isPostgres ? ['SET jit = off'] : []),
     ],
     /**
-     * Begins a serializable transaction. On a single PostgreSQL primary, the transaction is also strictly serializable:
-     * it respects real-time order.
+     * Begins a serializable transaction. On a single PostgreSQL primary, it is also strictly serializable, i.e. it
+     * respects real-time order.
      *
-     * This follows from PostgreSQL's serializability proof, which rules out cycles in the dependency graph. An edge
-     * from transaction A to transaction B means either "B sees A" or "A does not see B". Real-time order adds an edge
-     * whenever A finishes before B begins. But B's snapshot then includes A, so this is a "B sees A" edge, which the
-     * proof already covers.
+     * Suppose that A finishes before B begins. B's snapshot then includes A. PostgreSQL's serializability proof still
+     * holds if we treat that as a dependency of B on A, so there is a serial order in which A comes first.
      */
     begin: 'BEGIN ISOLATION LEVEL SERIALIZABLE',
     beginReading: BEGIN_READ_ONLY,
     /**
-     * Takes an exclusive lock, so that transactions which run this statement execute one at a time. It must be the
-     * transaction's first statement.
+     * Takes an exclusive lock, so that the transactions that use it run one at a time. Run this first, before a query
+     * fixes the transaction's snapshot.
      */
     takeTurn: onlyPostgres(`LOCK TABLE ${name('turn')} IN EXCLUSIVE MODE`),
     /**
@@ -255,8 +251,8 @@ export function statementsFor(engine: Engine, schema: string, revisions: number)
             RETURNING ${ms}, store, restoring, base * ${revisions} + ${first} AS revision`,
     ),
     /**
-     * The read-only variant of `head`. Every transaction whose revisions are below the returned `revision` has
-     * finished, and its committed writes are visible to this transaction.
+     * The read-only variant of `head`. All writes below the returned `revision` are settled: they are either visible to
+     * this transaction or rolled back.
      */
     readingHead: prepared(
       isPostgres
@@ -289,7 +285,7 @@ export function statementsFor(engine: Engine, schema: string, revisions: number)
               AND key >= $5::bytea AND key < $6::bytea ORDER BY revision, key LIMIT $7::int8) AS changed
           ORDER BY revision, key LIMIT $7::int8`),
     ),
-    /** Returns up to `$3` keys whose revisions are in the ranges given by `$1` and `$2`, as in `changes`. */
+    /** Returns up to `$3` keys that were last written in any of the revision ranges `$1[i]` to `$2[i]`. */
     names: onlyPostgres(
       prepared(`SELECT key FROM unnest($1::int8[], $2::int8[]) AS unseen (first, last), LATERAL (
             SELECT key FROM ${entries} WHERE revision BETWEEN first AND last ORDER BY revision LIMIT $3::int8) AS changed
@@ -302,8 +298,8 @@ export function statementsFor(engine: Engine, schema: string, revisions: number)
      * - `unassigned`: the lowest revision that a future transaction can get.
      * - `running`: the first revision of each running transaction.
      *
-     * `unassigned` depends on the next unused transaction id, which a snapshot does not contain. The query obtains that
-     * id through PostgreSQL's `age` function. This works only if the calling transaction has no id of its own.
+     * The caller must not have a transaction id. Only then does `age(x)` return the distance from `x` to the next
+     * unused id. We need that id for `unassigned`, and a snapshot does not contain it.
      */
     horizon: onlyPostgres(
       prepared(`SELECT store, ${reading}, (base + pg_snapshot_xmin(pg_current_snapshot())::text::int8) * ${revisions} AS revision,
@@ -313,12 +309,11 @@ export function statementsFor(engine: Engine, schema: string, revisions: number)
           FROM ${meta}, pg_snapshot_xmax(pg_current_snapshot()) AS next_id WHERE id = 1`),
     ),
     /**
-     * Returns `floor`, a lower bound on the revisions of this store's unfinished transactions. Transactions of other
-     * applications are ignored.
+     * Returns `floor`, a lower bound on the revisions of this store's unfinished transactions.
      *
-     * This store's transactions are recognized by their lock on `meta`. They take the lock before they get a
-     * transaction id, and hold the lock until they finish. A transaction with no locks at all is also assumed to belong
-     * to this store, because it may have finished and released its locks since the query's snapshot was taken.
+     * Other applications may share the server, and their transactions should not hold the bound back. We recognize ours
+     * by their lock on `meta`, which they take before they get a transaction id. If a transaction finishes during this
+     * query, its locks are gone and we cannot identify it. To be safe, we count it as ours.
      */
     floor: onlyPostgres(
       prepared(`WITH held AS MATERIALIZED (SELECT * FROM pg_locks WHERE granted), foreigners AS (

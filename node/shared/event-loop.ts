@@ -25,12 +25,12 @@ export function after(ms: number, { later }: EventLoop = EVENT_LOOP): Promise<vo
   })
 }
 
-/** After reading a chunk of a snapshot or backup, a node pauses for this many times as long as the read took. */
+/** The pause after reading a snapshot or backup chunk, as a multiple of the read time. */
 const CHUNK_PAUSE_FACTOR = 5
 /** Maximum pause between chunk reads. With a longer pause, the requester would give up and switch to another node. */
 const CHUNK_PAUSE_MS_MAX = 250
 
-/** How long a node pauses after reading a chunk of its data, to limit the impact on clients. Times are in ms. */
+/** Returns how long to pause after a chunk read that took `tookMs`. The pause leaves time to serve clients. */
 export function restMs(tookMs: number): number {
   return Math.min(CHUNK_PAUSE_MS_MAX, CHUNK_PAUSE_FACTOR * tookMs)
 }

@@ -8,9 +8,9 @@ import { TABLES, type Table } from './tables.ts'
 import { type QueuedWrite, type WriteLimits, writeQueue } from './write-queue.ts'
 
 /**
- * Limits that keep each backend write small, because many databases restrict the size of an atomic write. A write
- * contains new log records, deletions of old log records, and at most one slice of a checkpoint (see
- * `RecorderOptions.sliceRows`). The total stays within the maximum documented on `OpenBackend.write`.
+ * Many databases limit the size of an atomic write, so we cap the log records that one write adds and deletes. The same
+ * write may also carry checkpoint rows, up to `RecorderOptions.sliceRows`. The total stays within the maximum
+ * documented on `OpenBackend.write`.
  */
 const LIMITS: WriteLimits = {
   waitingBytesMax: Number.POSITIVE_INFINITY,

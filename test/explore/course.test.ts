@@ -11,7 +11,7 @@ import { messageText } from './texts.ts'
 const BOUNDS = { ...DEFAULT_BOUNDS, collects: 1, ring: 0 }
 
 /**
- * Runs a scripted sequence of steps on three cores, with the same checks as the explorer. This covers sequences that
+ * Runs three consensus cores through a scripted scenario, with the explorer's safety checks. Use it for scenarios that
  * are too long for the explorer to find.
  */
 class Scenario {
@@ -72,8 +72,8 @@ it('a deleted key stays deleted on a node that wins an election and fetches rows
   course.do('C', { type: 'stand' })
   course.persist('C')
   course.settle('C>B prepare')
-  // Slot 2 is chosen, and A drops the tombstone for key 1. C must therefore fetch a snapshot of A's whole store. It
-  // receives the first of two chunks, which does not contain key 1.
+  // Slot 2 is chosen, and A drops the tombstone for key 1. Now only a full snapshot from A can show C that the key is
+  // gone. C receives the first of the snapshot's two chunks.
   course.settle('B>A voted 1A slot 2')
   course.do('A', { type: 'tick' })
   course.persist('A')

@@ -1,15 +1,12 @@
-/**
- * How long one member's clock reading can affect the other members. They use a reading for 5 s, and the extra second
- * allows for network delay.
- */
+/** Members remember the time that a peer has reported for 5 s. The extra second allows for network delay. */
 const READING_LIFETIME_MS = 6_000
 
 /** The skew of a machine's wall clock. */
 export class MachineClock {
   readonly #nowMs: () => number
   /**
-   * Called just before the skew changes. A node may already have taken a timestamp with the old skew, so the simulator
-   * must allow for that skew when it checks decree timestamps.
+   * Called just before the skew changes, so that the simulator can record the old skew. A decree may already carry a
+   * timestamp from the old clock, and the checker must allow for it.
    */
   readonly #beforeChange: () => void
   #aheadMs = 0

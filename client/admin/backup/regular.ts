@@ -15,7 +15,7 @@ const RETRY_DELAY_MS = 60_000
 interface ScheduleOptions extends Pick<SaveOptions, 'guard'> {
   /** The time between two backups, in ms. */
   readonly everyMs: number
-  /** The number of recent backups to keep. `outdatedBackups` decides which older backups are kept as well. */
+  /** The number of recent backups to keep, in addition to the daily and weekly ones (see `outdatedBackups`). */
   readonly keep: number
 }
 

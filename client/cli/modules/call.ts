@@ -95,8 +95,8 @@ export async function callProgram(
     if (text === undefined) throw error
     return callProgram(session, name, new Map(args).set(parameter, { value: text }), options).catch(
       (second: unknown) => {
-        // The retry sent the argument as a string. If the server rejects that type as well, report the first error,
-        // because it describes the value that the user typed.
+        // If the parameter does not accept a string either, report the first error. That one describes the value as the
+        // user typed it.
         throw mistypedParameter(second) === parameter ? error : second
       },
     )

@@ -88,10 +88,10 @@ export class SegmentLogPlace implements LogPlace {
   }
 
   /**
-   * Creates an empty log for existing tables. `position` is the log position that the tables have recorded.
+   * Creates an empty log for existing tables, starting at the `position` that they have recorded.
    *
-   * The new segment is created before the old ones are removed. Otherwise, a crash could leave no segments at all. If
-   * the tables were missing too, the next startup would mistake the damaged store for a new one.
+   * If the tables are ever lost, only the segments show that the store is damaged rather than new. A crash must
+   * therefore never leave us without a segment, so we create the new one before removing the old ones.
    */
   beginAt(storeId: Uint8Array, position: LogPosition, done: (log: WriteAheadLog) => void): void {
     const { segment } = position
@@ -285,14 +285,14 @@ function openLog(means: LogContext, position: LogPosition, bytes: number, last: 
       position = { segment, offset: offset + encoded.length, sequence: frame.sequence }
       done()
     }
-    // Use a blocking write if callbacks are waiting for the log to become idle. With background writes, new records
-    // could keep arriving, and the log might never become idle.
+    // New records can arrive during a background write, so a busy log might never become idle. If anyone is waiting for
+    // it to become idle, use a blocking write.
     files.write(segment, offset, encoded, written, quiet.length > 0)
   }
 
   /**
-   * Switches to the next segment, or starts creating it if it does not exist yet. An empty frame is written at the end
-   * of the current segment. That frame tells recovery to expect another segment, so a missing file is detected.
+   * Switches to the next segment, or starts creating it if it does not exist yet. We end the current segment with an
+   * empty frame that means "continued in the next segment", so that recovery can detect a missing file.
    */
   const switchSegment = (): void => {
     if (last === position.segment) return createNextSegment()
