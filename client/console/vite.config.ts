@@ -17,7 +17,7 @@ export default defineConfig({
   plugins: [languageForBrowsers()],
   worker: { format: 'es', plugins: () => [languageForBrowsers()] },
   oxc: { jsx: { runtime: 'automatic', importSource: 'preact' } },
-  // Lightning CSS rewrites `light-dark()` colours, which neither the canvas API nor older browsers understand.
+  // The canvas API and older browsers do not understand `light-dark()` colours, so let Lightning CSS rewrite them.
   css: { transformer: 'lightningcss' },
   build: {
     target: 'es2022',

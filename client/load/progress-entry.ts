@@ -8,12 +8,12 @@ import { type Puts, type Range, RETURN_EXPIRED } from './part.ts'
 const OPEN = 'if !exists $at { put $at []; } return get $at;'
 
 /**
- * Builds the program that writes one batch of a bulk load. The progress key, `$at`, lists the index ranges of the input
- * that are done, and the program adds the batch's range. All entries before index `$below` are done, so the program
- * merges their ranges into one to keep the list short.
+ * Builds the program that writes one batch of a bulk load. The key `$at` lists the ranges of the input that have been
+ * loaded, e.g. `[[0, 500], [700, 800]]`, and the program adds this batch's range. To keep the list short, it collapses
+ * everything before index `$below` into one range.
  *
- * If the batch overlaps a listed range, the program aborts and returns the list. This can happen when a load is
- * resumed: a delayed transaction from the interrupted load may execute after the new load has read the progress key.
+ * After a load is resumed, a delayed batch from the interrupted run may still commit. To avoid writing those entries
+ * twice, the program aborts if its batch overlaps a listed range, and returns the list.
  */
 const write = ({ text, usesTtl }: Puts) => `
 done = get $at;
@@ -42,10 +42,11 @@ export async function openProgress(request: Request, key: string) {
       return stored
     },
     /**
-     * Writes a batch and updates the progress entry in the same transaction. If part or all of the batch was already
-     * stored, this method writes nothing, refreshes `stored` and returns null.
+     * Writes a batch and records the progress in one transaction. The caller must be finished with all input before
+     * index `below`.
      *
-     * `below` is an index into the input. The caller guarantees that every earlier entry has been stored or rejected.
+     * If any of the batch is already stored, writes nothing and returns null. The `stored` property then shows which
+     * ranges to skip.
      */
     async write([from, to]: Range, puts: Puts, below: number): Promise<ProgramResult | null> {
       const numbers = { from: encodeValue(from, 'from'), to: encodeValue(to, 'to'), below: encodeValue(below, 'below') }

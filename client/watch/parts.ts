@@ -47,13 +47,13 @@ export class BatchAssembler {
     }
     if (more) return undefined
     const all = [...this.#changes.values()]
-    // If the batch combines several transactions, drop `previous`. It could be an intermediate value that the reader
-    // never received.
+    // If a key went from 1 to 2 to 3 in a combined batch, the reader never sees the 2. So do not report previous values
+    // for such a batch.
     const latest = this.#merged || this.#reset ? all.map(withoutPrevious) : all
     const whole = {
       revision,
-      // A reset batch lists only existing keys, so drop any key that was deleted while the server was reading the
-      // entries.
+      // A reset batch is a full listing of the existing keys. Drop any key that was deleted while the server was
+      // producing the listing.
       changes: this.#reset ? latest.filter(({ value }) => value !== undefined) : latest,
       merged: this.#merged,
       reset: this.#reset,

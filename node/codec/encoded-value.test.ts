@@ -31,7 +31,7 @@ const damagedBytes = fc
 
 const hex = (bytes: Uint8Array): string => Buffer.from(bytes).toString('hex')
 
-/** Decodes and re-encodes the bytes to get their canonical form. Returns null if they are invalid. */
+/** Returns the canonical encoding of `bytes` in hex, or null if decoding fails. */
 function reencode(
   bytes: Uint8Array,
   read = (reader: WireReader) => new ValueReader(reader).value(bytes.length),

@@ -15,11 +15,11 @@ export type ChunkRequestNotice = Extract<Notice, { type: 'serve' }>
 /** What an engine needs from its environment. */
 export interface EngineHost {
   /**
-   * Persists the writes atomically. Calls take effect in order, and the writes are readable as soon as this call
-   * returns. `durable` is always called asynchronously. If the disk fails, the host stops the node.
+   * Persists the writes atomically and in call order, then calls `durable` asynchronously. Reads see the writes as soon
+   * as this method returns. If the disk fails, the host stops the node.
    */
   write(writes: readonly (Write | IdentityWrite)[], durable: () => void): void
-  /** Whether this process is certain that it still has exclusive access to its storage. See `OpenStorage.isHeld`. */
+  /** Returns false if another process may have taken over this node's storage. See `OpenStorage.isHeld`. */
   holdsStorage(): boolean
   /** Whether storage is so slow that reads should not wait for pending writes. See `OpenStorage.isSlow`. */
   isStorageSlow(): boolean
@@ -33,9 +33,8 @@ export interface EngineHost {
    */
   serve(request: ChunkRequestNotice, isUrgent: boolean, done: (piece: ChunkRead) => void): void
   /**
-   * Reads a chunk of an on-disk snapshot (see `Store.snapshot`) and passes it to `done` asynchronously. The chunk's
-   * `upTo` field is the slot up to which the snapshot is complete. If a row is unreadable, the host calls
-   * `Comparison.onDamagedChunk` instead of `done`.
+   * Reads a chunk of the on-disk data, so that members can compare their copies. Calls `done` asynchronously with the
+   * chunk, which reflects all slots through `upTo`. If a row is unreadable, calls `Comparison.onDamagedChunk` instead.
    */
   storedChunk(
     request: { readonly cursor: string; readonly slotMin: number },
@@ -51,9 +50,10 @@ export interface EngineHost {
   /** Calls `run` after approximately `ms` milliseconds. */
   later(ms: number, run: () => void): void
   /**
-   * Tells the host to deliver any ticks that it skipped while the node was idle, and to deliver the next tick on time.
-   * Engine methods such as `submit` call `wake` first, but `Engine.receive` does not. Only hosts that defer ticks need
-   * to implement `wake` (see `Engine.restTicks`).
+   * A host may skip ticks while the node is idle (see `Engine.restTicks`). When work arrives, the engine calls `wake`,
+   * and the host must deliver the missed ticks and resume ticking.
+   *
+   * Peer messages are the exception: the host must catch up by itself before it calls `Engine.receive`.
    */
   wake?(): void
   /** Monotonic time in ms. Request deadlines use this clock. */
@@ -65,8 +65,8 @@ export interface EngineHost {
   /** Returns a new UUID, which must be globally unique. */
   uuid(): string
   /**
-   * Parses a large program shape (its text without literal values) without blocking the event loop. Calls `done`
-   * asynchronously with the result, or with null if the parser died. The engine submits one job at a time.
+   * Parses a large program without blocking the event loop. Calls `done` asynchronously with the result, or with null
+   * if the parser died. The engine submits one job at a time.
    */
   parse(job: ParseJob, done: (outcome: ParseOutcome | null) => void): void
   /** Called when the node learns of a cluster, and whenever the member addresses change. */
@@ -82,12 +82,9 @@ export interface EngineOptions {
   /** This node's id. It must be durable before the engine is created. */
   readonly id: NodeId
   readonly address: string
-  /**
-   * The hash of the local admin secret, a credential stored in the node's data directory. Undefined if the node has no
-   * such secret.
-   */
+  /** The hash of the admin secret in this node's data directory, if there is one. */
   readonly localAdmin?: string | undefined
-  /** Whether a node without data joins an existing cluster. Default false. */
+  /** Whether this node asks to join an existing cluster when it starts without data. Default false. */
   readonly joins?: boolean | undefined
   /**
    * Whether this node may form a new cluster. Default true. Pass false if the node has lost its data, because a new,

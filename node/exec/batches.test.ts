@@ -154,5 +154,5 @@ test('the largest patch that the language allows fits into a batch', () => {
   expect(limits.patchBytesMax).toBeLessThan(DEFAULT_EXECUTOR_OPTIONS.batchBytesMax - RECORDED_RESULT_BYTES_MAX)
 })
 
-/** The maximum size of a recorded result, plus room for the session record that contains it. */
+/** The most space that a program's result can take in a batch, including the session record that stores it. */
 const RECORDED_RESULT_BYTES_MAX = DEFAULT_EXECUTOR_OPTIONS.resultBytesMax + 2_048

@@ -5,8 +5,8 @@ import type { ExecutorOptions } from './options.ts'
 import { isRestoreInProgress, type Restore } from './restore-record.ts'
 
 /**
- * The minimum and maximum number of sessions that one `findIdle` call normally examines. Examining 500 sessions takes
- * about 0.3 ms. A call examines additional sessions if new ones have been opened.
+ * Bounds on how many sessions one `findIdle` call examines, not counting the extra ones described below. Examining 500
+ * sessions takes about 0.3 ms.
  */
 const EXAMINED_MIN = 10
 const EXAMINED_MAX = 500
@@ -16,10 +16,7 @@ const EXAMINED_MAX = 500
  * limit.
  */
 const EXAMINED_PER_OPENED = 2
-/**
- * To keep up with newly opened sessions, a `findIdle` call examines up to this many extra sessions, which takes about 3
- * ms. If more are due, later calls examine the rest.
- */
+/** The limit on extra sessions per `findIdle` call: about 3 ms of work. Any excess carries over to later calls. */
 const EXAMINED_FOR_OPENED_MAX = 5_000
 /** A full scan of the sessions is spread over this many `findIdle` calls, or more if there are very many sessions. */
 const CALLS_PER_SCAN = 500
@@ -37,12 +34,12 @@ export class SessionExpiry {
   #last = ''
   #callsToWait = 0
   #idleIds: string[] = []
-  /** The number of extra sessions to examine, to keep up with newly opened sessions. */
+  /** The backlog of extra sessions to examine (see `EXAMINED_PER_OPENED`). */
   #extraToExamine = 0
 
   /**
-   * Whether the leader should propose a decree to drop idle sessions, even if there are no requests. Each `findIdle`
-   * call triggers at most one such decree.
+   * Whether the leader should propose a decree just to drop idle sessions. Only `findIdle` sets this flag, which limits
+   * the rate of such decrees.
    */
   isDue = false
 
@@ -73,15 +70,15 @@ export class SessionExpiry {
   }
 
   /**
-   * Removes some idle sessions as part of the batch being built. Skips sessions that have become active again in a
-   * pending batch. Also skips the session that tracks an unfinished restore.
+   * Drops some idle sessions in the batch being built. A session is kept if an uncommitted batch uses it, or if it
+   * belongs to an unfinished restore.
    */
   drop(layers: Layers, options: ExecutorOptions, restore: Restore | null): void {
     this.isDue = false
     const { building, view } = layers
     this.#extraToExamine += EXAMINED_PER_OPENED * building.opened
-    // Each transaction opens at most one session. Allow at least two removals per transaction, so that idle sessions
-    // cannot accumulate.
+    // We must be able to drop sessions faster than clients open them. A transaction opens at most one, so allow at
+    // least two drops per transaction.
     let left = Math.max(options.dropsMax, 2 * building.count)
     for (let id = this.#idleIds.at(-1); id !== undefined && left > 0; id = this.#idleIds.at(-1)) {
       if (building.bytes + sessionBytes(id) > options.batchBytesMax) return

@@ -4,8 +4,8 @@ import { hostOf, portOf } from '../../proto/transport/address.ts'
 import { describeListenError } from '../../proto/util/listen-error.ts'
 
 /**
- * Maximum number of connections to the metrics server. The limit is low, because these connections use file descriptors
- * that are reserved for the node's own needs.
+ * Maximum number of connections to the metrics server. Keep it low: they use the file descriptors that the node
+ * reserves for its files and peer connections.
  */
 const CONNECTIONS_MAX = 8
 

@@ -56,7 +56,9 @@ export class HttpThread {
   readonly #options: ServingOptions
   readonly #log: Pick<ServerLog, 'info' | 'warn' | 'error'>
   readonly #frontend: Frontend
-  /** Serves the thread's calls to the node. Calls are rejected until this is set. */
+  /**
+   * Handles a call from the frontend thread. The default rejects every call, and is replaced once the node is ready.
+   */
   serve: (call: ThreadCall) => void = (call) => new ServedThreadCall(call).refuse(NODE_STARTING)
   #worker: Worker | null = null
   #restarting: NodeJS.Timeout | undefined
@@ -143,8 +145,8 @@ export class HttpThread {
 export type Frontends = ReturnType<typeof startFrontends>
 
 /**
- * Starts the HTTP and etcd frontends, if enabled, in parallel with the node. `clients` is the total connection limit,
- * part of which is reserved for the frontends. `failed` is called if a frontend cannot start.
+ * Starts the enabled frontends (HTTP and etcd) without waiting for the node. Each may use up to a quarter of `clients`,
+ * the node's connection limit. Calls `failed` if a frontend cannot start.
  */
 export function startFrontends(
   settings: Settings,

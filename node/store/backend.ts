@@ -19,8 +19,8 @@ export interface Backend {
 /** A backend that has been opened for exclusive use by one node. */
 export interface OpenBackend {
   /**
-   * The stored data: either the latest pair for each key, in any order, or all pairs in write order. The node iterates
-   * over the pairs once, before its first write.
+   * The stored data, which the node reads once, before its first write. Keys may come in any order. If a key occurs
+   * more than once, its last pair wins, so a backend can simply replay all its writes in order.
    */
   readonly pairs: Iterable<Pair> | AsyncIterable<Pair>
   /**

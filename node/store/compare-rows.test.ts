@@ -34,7 +34,7 @@ describeStores('comparing rows with another node', (subject) => {
   ]
   const fill = async (parts: readonly PatchParts[]) => {
     await subject.store.write([...parts.map((each, index) => merge(index + 1, each)), marks(parts.length)])
-    // Force a checkpoint with `measure(true)`, because the comparison reads the rows from the tables.
+    // The comparison reads checkpointed rows, so force a checkpoint with `measure(true)`.
     await subject.store.measure(true)
   }
 

@@ -80,8 +80,8 @@ it('a node that reads a damaged entry exits, and refuses to restart with the sam
       const [address = ''] = cluster.addresses
       const data = cluster.dataDirectory(address)
       await db.put('a', 'A')
-      // Force entry `a` into the data file. Writing `b` makes the node apply the write of `a`. `statusOf` then forces a
-      // checkpoint by requesting the state hash.
+      // We need `a` in the data file. The node applies writes lazily, so push it along with a second write. Then force
+      // a checkpoint: `statusOf` does that by asking for the state hash.
       await db.put('b', 'B')
       await statusOf(address)
       await cluster.kill(address)

@@ -2,12 +2,15 @@ import { ACCESS_KEY, type Token, Tokens } from '../../node/access/index.ts'
 import type { Patch } from '../../node/store/index.ts'
 import { Failure } from './failure.ts'
 
-/** The prefix of the keys that tenants write. Each value is the hash of the access token used for the write. */
+/**
+ * The key prefix for the access control workload. Each write stores the hash of its access token as the value, so that
+ * the checker knows who made it.
+ */
 export const TENANT_PREFIX = 'tenant/'
 
 /**
- * Checks access control in the chosen decrees. Every write must be permitted by a token that was valid when the write
- * executed. A decree must not record a session for a caller that lacks write access.
+ * Checks access control in the chosen decrees. Each write needs a token that permitted it at the time. A read-only
+ * token must not cause any write, not even to a session record.
  */
 export class AccessTruth {
   #tokens: readonly Token[] = []

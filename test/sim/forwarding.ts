@@ -21,9 +21,9 @@ export function isForwardable(
 }
 
 /**
- * Forwards a request to the node at `leader`, as a server started with `--forward` does. The client normally receives
- * the leader's response. If the forwarding node learns the outcome first, it responds without waiting for the leader.
- * Messages may be lost, so there may be no response at all.
+ * Forwards a request to the node at `leader`, as a server started with `--forward` does. The chosen decree contains the
+ * result too, so the node answers from the decree or the leader's response, whichever arrives first. If messages are
+ * lost, it may never answer.
  *
  * `act` runs a function in the forwarding node's process, unless that process has died.
  */

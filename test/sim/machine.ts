@@ -42,10 +42,7 @@ export interface MachineOptions {
   readonly watches: Partial<WatchOptions>
   readonly retention: Partial<RetentionOptions>
   readonly history: HistoryBounds
-  /**
-   * The probability that a process keeps a revision history. A fractional value produces a mixed cluster, as in a
-   * rolling upgrade.
-   */
+  /** The probability that a process keeps a revision history. In a rolling upgrade, some nodes do and others do not. */
   readonly historyShare: number
   readonly store: RecorderOptions & SegmentLogOptions
   /** The encoded size of a snapshot chunk. */
@@ -105,7 +102,10 @@ export class Machine {
   readonly #unsynced = new Set<readonly Writes[]>()
   #isStopping = false
   #identity: string | null = null
-  /** Incremented whenever a server process starts or exits. Actions scheduled for an earlier process are dropped. */
+  /**
+   * Identifies the current process, so that callbacks for an earlier one can be dropped. Incremented on every start and
+   * exit.
+   */
   #generation = 0
   #isRunning = false
   /** The callbacks to run when the paused process resumes. Null if the process is not paused. */
@@ -115,7 +115,7 @@ export class Machine {
   #losesPower = false
   /** When the node last finished a full data comparison with its peers. Measured on the node's own clock. */
   #comparedMs = 0
-  /** The previous server process, which keeps running after a disk takeover. Null if there is no such process. */
+  /** The old process that `takeOver` left running, or null if there is none. */
   #shadow: Shadow | null = null
   /** Number of unanswered requests. */
   #waiting = 0
@@ -201,8 +201,8 @@ export class Machine {
     // data in the operating system's cache.
     if (!this.#isRunning && kind === 'kill') return
     if (!this.disk.isDeleted) return this.#crash(kind)
-    // The files have been deleted, so a crash would lose this node's data. Crash only if a majority of the members
-    // would still have intact disks.
+    // With the files deleted, a crash amounts to wiping the disk. Allow it only if a majority of the members would
+    // still have their data.
     if (this.#world.mayLoseDisk(this)) this.wipe()
   }
 
@@ -259,7 +259,8 @@ export class Machine {
   }
 
   /**
-   * Starts a second process that takes over the disk. The old process keeps running, and stays connected to `peers`.
+   * Simulates two processes running as the same node. A new process takes over the disk, while the old one keeps
+   * running and stays connected to `peers`.
    */
   takeOver(peers: readonly Machine[]): void {
     if (this.#engine === null || this.#shadow !== null || this.#pausedActions !== null || this.disk.isDeleted) return
@@ -316,8 +317,8 @@ export class Machine {
   }
 
   /**
-   * Called when a store whose files were deleted (see `deleteFiles`) has saved its data to new files. `writes` lists
-   * the pending writes that became durable as a result.
+   * Called when the store has recovered from `deleteFiles` by saving its data to new files. The new files include
+   * `writes`, so those are now durable.
    */
   #onFilesRewritten(writes: readonly Writes[]): void {
     const { truth, witness } = this.#world
@@ -416,9 +417,8 @@ export class Machine {
   }
 
   /**
-   * Opens a stream with a single watch. Returns null if the server is not listening. Otherwise, returns a function that
-   * closes the stream from the client's side. If a write to `call` completes after the server process has exited, the
-   * completion is ignored.
+   * Opens a stream with a single watch, which sends its responses to `call`. Returns a function that closes the stream,
+   * or null if the server is not listening.
    */
   watch(prefix: string, after: number | null, call: WatchCall, detail: WatchDetail): (() => void) | null {
     if (!this.#isRunning || this.#engine === null) return null
@@ -583,9 +583,8 @@ export class Machine {
   }
 
   /**
-   * Terminates the process after a storage error. Two errors are expected, and any other error is a bug:
-   * - A `WriteError` caused by an injected disk failure.
-   * - A `RewrittenError`. The store has recovered from `deleteFiles` by creating new files, and must now be reopened.
+   * Terminates the process after a storage error. We expect a `WriteError` when we inject a disk failure. We expect a
+   * `RewrittenError` when the store has recreated its deleted files and needs a restart. Anything else is a bug.
    */
   #diskFailed(error: unknown): void {
     const isSaved = error instanceof RewrittenError
@@ -723,8 +722,8 @@ export class Machine {
   }
 
   /**
-   * Returns the value of `--node-ips`. A new or joining node is given the addresses of the current members, because the
-   * initial members may all have been replaced.
+   * Returns the value of `--node-ips`. The initial members may all have been replaced by now, so a new or joining node
+   * gets the addresses of the current ones.
    */
   #addresses(isNew: boolean): readonly string[] {
     const { addresses, truth } = this.#world
@@ -736,8 +735,8 @@ export class Machine {
     const { body } = message
     if (body.type === 'heartbeat' && this.#heartbeats.has(message)) this.#world.witness.saw('heartbeat repeated')
     if (body.type === 'heartbeat') this.#heartbeats.add(message)
-    // Count a heartbeat as cluster uptime, even if the leader exits right after sending it. This matches the view of
-    // the followers, which take the heartbeat as evidence that the cluster is available.
+    // Followers take a heartbeat as proof that the cluster is up, even if the leader dies right after sending it. The
+    // simulator's own record of uptime must agree with them.
     if (body.type === 'heartbeat' && body.chosen > 0) {
       this.#world.truth.decrees.uptime.recordLeader(this.#world.schedule.now)
     }
@@ -765,10 +764,7 @@ export class Machine {
     if (life === this.#generation) this.#act(run)
   }
 
-  /**
-   * Runs a function if the process numbered `life` is still running. Unlike `#ifAlive`, this includes an old process
-   * that has lost its disk in a takeover.
-   */
+  /** Like `#ifAlive`, but also accepts the old process that `takeOver` left running. */
   #ifRunning(life: number, run: () => void): void {
     if (life === this.#shadow?.life) run()
     else this.#ifAlive(life, run)
@@ -804,10 +800,7 @@ interface Writes {
   readonly view: ReadView
 }
 
-/**
- * An open store whose files have been deleted tries to save its data to new files. If saving fails, the store tries
- * again after this many ms.
- */
+/** How long a store waits before it retries a failed attempt to recreate its deleted files. */
 const SAVE_RETRY_MS = 200
 
 /**

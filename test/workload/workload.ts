@@ -29,8 +29,8 @@ export interface WorkloadCall {
    */
   readonly ops: readonly MicroOperation[] | null
   /**
-   * Returns the call's completed operations, in which each read includes the value that was observed. Throws an Error
-   * if a correct database could not have returned `seen`.
+   * Returns `ops` with the results of the reads filled in from `seen`. Throws an Error if a correct database could not
+   * have returned `seen`.
    */
   done(seen: ObservedResult): readonly MicroOperation[] | null
 }
@@ -47,8 +47,8 @@ export interface Workload {
   /** Reads of all keys, to be made after fault injection has ended. */
   readonly final: readonly WorkloadCall[]
   /**
-   * Runs workload-specific checks on the results of the final reads, and throws an Error if they fail. `count` returns
-   * how many calls of a program were acknowledged, and how many have an unknown outcome.
+   * Throws an Error if the final reads violate the workload's invariants. `count` returns how many calls of a program
+   * were acknowledged, and how many have an unknown outcome.
    */
   verify?(final: readonly ObservedResult[], count: (program: string) => Count): void
 }

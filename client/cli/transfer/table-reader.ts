@@ -29,7 +29,7 @@ export async function* readTable(
     let [start, first] = [0, line]
     for (let end = row.indexOf(LINE_FEED); end >= 0; end = row.indexOf(LINE_FEED, end + 1)) {
       line += 1
-      // `row` includes any blank lines that precede it. Skip them to find the line on which the row really starts.
+      // `row` may begin with blank lines. Skip them, so that we report the line on which its cells start.
       if (end < row.length - 1 && isBlank(row, start, end)) {
         start = end + 1
         first = line
@@ -56,8 +56,8 @@ export async function* readTable(
       }
       at += rows.at(-1)?.end ?? 0
       if (fault === 'open' && !isLast && text.length - at < OPEN_BYTES_MAX) return { all, bytes: at }
-      // If a row is malformed, reject only its first line. A stray quote can make the valid lines that follow look like
-      // part of the same row.
+      // A stray quote can make one row swallow the valid lines after it. So reject only the first line of a malformed
+      // row, and resume parsing at the next line.
       const end = fault === undefined ? text.length : endOfLine(text, at)
       const place = take(text.subarray(at, end))
       at = end

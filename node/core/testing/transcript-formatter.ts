@@ -5,7 +5,7 @@ import { decodeChunk, text } from './disk.ts'
 
 /**
  * Formats a core's output for scenario transcripts, one line per item. Any change in behaviour must show up in the
- * transcript, so a field is omitted only if it has its default value, such as 0 for `floor`.
+ * transcript, so every field is printed unless it has its default value.
  */
 export class TranscriptFormatter {
   readonly #config: string

@@ -9,12 +9,12 @@ export interface ReplayResult {
 }
 
 /**
- * Replays a scenario. Lines that begin with `> ` are commands, the indented lines below them are their output, and all
- * other lines are prose. Returns the text with the output regenerated; commands and prose stay unchanged.
+ * Replays a scenario and returns its text with the output regenerated. Lines that begin with `> ` are commands, and the
+ * indented lines below them are their output. All other lines are prose.
  *
  * If the text is not a valid scenario, throws an Error that includes the file name and line number.
  *
- * @param rules the protocol's safety rules; only tests that expect a different transcript override the default
+ * @param rules the protocol's safety rules. A test can break one on purpose, to check that a transcript changes.
  */
 export function replayScenario(text: string, file: string, rules = RULES): ReplayResult {
   const commands = new Commands(rules)

@@ -1,6 +1,9 @@
 import { EMPTY_BUFFER } from './frames.ts'
 
-/** A byte queue that is filled in chunks and consumed from the front. Consumed bytes are never overwritten. */
+/**
+ * A byte queue that is filled in chunks and consumed from the front. It never overwrites consumed bytes, so a reader
+ * can keep a view of them.
+ */
 export class Unread {
   /** The unread bytes lie between `start` and `end`. */
   bytes = EMPTY_BUFFER

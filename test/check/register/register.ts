@@ -10,8 +10,10 @@ export const STEPS_MAX = 300_000
 
 /**
  * Checks that each register is linearizable: some order of its operations must explain all reads and agree with real
- * time. Every key that is not in `lists` is treated as a register. An operation with several steps on a register
- * performs them atomically. A register is reported as undecided if the search takes more than `stepsMax` steps.
+ * time. Each operation is atomic, even if it accesses the register several times.
+ *
+ * Every key outside `lists` is a register. The search gives up on a register after `stepsMax` steps, and reports it as
+ * undecided.
  */
 export function judgeRegisters(
   operations: readonly Operation[],
