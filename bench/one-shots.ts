@@ -22,16 +22,13 @@ import type { Stage } from './stage.ts'
 /** Number of keys. Each is overwritten repeatedly. */
 const KEYS = 10_000
 const VALUE = 'v'.repeat(1_000)
-/**
- * The timeout for the request records to expire. They should all be gone ten minutes after the benchmark's last
- * request.
- */
+/** How long to wait for the records of one-shot requests to expire. This is twice their ten-minute lifetime. */
 const EXPIRY_WAIT_MS_MAX = 20 * 60_000
 const REPORTS = 10
 const WARM_UP_WRITES = 200_000
 /**
- * The number of records that may remain after the one-shot request records have expired. Two session records are
- * expected, because each of the two warm-ups opens a session and the cluster keeps a session's record for an hour.
+ * The number of records that may remain at the end. Each of the two warm-ups opens a session, and the cluster keeps
+ * those sessions for an hour.
  */
 const SESSION_RECORDS = 2
 /**

@@ -24,8 +24,8 @@ const CHECK = 'if revision $key != $revision { abort null; } '
 const COMMIT = `${CHECK}put $key $value;`
 const COMMITS_KEEPING_EXPIRY = expiryPreservingPuts('$key', '$value').map((put) => CHECK + put)
 /**
- * Used instead of `CHECK` when a batch deletes the key and then recreates it. The explicit `delete` is needed because
- * it also removes the key's owned keys, which a plain `put` would leave in place.
+ * Replaces `CHECK` when a batch deletes the key and then recreates it. Deleting a key also deletes the keys that it
+ * owns, so we cannot just `put` the final value.
  */
 const CHECK_AND_DELETE = `${CHECK}delete $key; `
 
@@ -59,8 +59,8 @@ interface ComputedValue {
 interface BatchResult {
   readonly made: readonly ComputedValue[]
   /**
-   * The pending result of a slow callback that ended the batch early. The callback's input was the key's value after
-   * the changes in `made`. If the callback fails, its `change` call is rejected and this promise resolves to null.
+   * Set if the batch ended at a slow callback, which is still working on the batch's final value. Resolves with the
+   * callback's result, or with null if it fails and its call is rejected.
    */
   readonly late?: Promise<ComputedValue | null>
   /** The calls whose callbacks have not been invoked yet. */
@@ -84,8 +84,8 @@ export class Changes {
     const known = this.#queues.get(key)
     if (known !== undefined) return known.add(next, options)
     const queue = new ChangeQueue(this.#ask, encodeValue(key, '$key'), () => {
-      // Remove the map entry only if it still refers to this queue. A slow callback can reactivate a queue that was
-      // already removed, and by then the key may have a newer queue.
+      // A slow callback can add work to this queue after it was removed, so we may get here twice. Take care not to
+      // remove a newer queue for the same key.
       if (this.#queues.get(key) === queue) this.#queues.delete(key)
     })
     this.#queues.set(key, queue)
@@ -158,8 +158,8 @@ class ChangeQueue {
   }
 
   /**
-   * Dequeues the next batch: the first waiting call, plus every call with a similar deadline and the same abort signal.
-   * The batch's requests use the first call's deadline and signal.
+   * Dequeues the next batch. The whole batch runs under the first call's deadline and abort signal, so another call can
+   * join only if it has the same signal and nearly the same deadline.
    */
   #takeBatch(): readonly PendingChange[] {
     const [first] = this.#waiting.keys()
@@ -207,12 +207,11 @@ class ChangeQueue {
     } catch (thrown) {
       const error = DecreeError.from(thrown)
       const others = made.slice(0, -1)
-      // Deleting and recreating a key in one transaction exceeds a limit if the key owns many other keys. In that case,
-      // requeue the last call so that it runs in a separate transaction.
+      // A key that owns many other keys cannot be deleted and recreated in one transaction. Only our batching combined
+      // those steps, so retry the last call separately instead of failing it.
       if (error.code === 'limit_exceeded' && recreates(made, state.revision)) this.#enqueue(last.call)
       else last.call.reject(error)
-      // The program contained only the last call's value. If the server rejected the program itself, that value is to
-      // blame, so retry the batch without the last call.
+      // We sent only the last call's value, so the other calls are not to blame for a rejected program. Retry them.
       if (isProgramError(error.code) && error.outcome === 'none') return this.#write(others, state)
       for (const { call } of others) call.reject(copyError(error))
       return null
@@ -226,8 +225,8 @@ class ChangeQueue {
     const given = { key: this.#key, revision: encodeValue(seen, 'revision'), value }
     const write = (text: string) => request(programOf(text, given))
     if (ttl === null) return write(`${start}put $key $value;`)
-    // An undefined `ttl` means that the key keeps its current expiry. `CHECK_AND_DELETE` is not needed in that case,
-    // because `ttl` is never undefined if the batch deletes and recreates the key.
+    // Keep the key's current expiry. A batch that deletes the key never gets here, because a delete resets `ttl`. So
+    // the plain `CHECK` is enough.
     if (ttl === undefined) return writePreservingExpiry(COMMITS_KEEPING_EXPIRY, COMMIT, write)
     return requireTtlSupport(
       request(programOf(`${start}put $key $value ttl $ttl;`, { ...given, ttl: encodeValue(ttl, 'ttl') })),
@@ -271,11 +270,11 @@ class ChangeQueue {
 /**
  * Runs the callbacks in order, passing each one the previous callback's result.
  *
- * The batch ends early in two cases:
- * - A callback is slow. It may be waiting for another change to the same key, so waiting for it could deadlock. A
- *   callback's time limit doubles each time its call hits a write conflict.
- * - A callback returns a large value, which the server may reject. Ending the batch here ensures that a rejection fails
- *   only the call that produced the value.
+ * A callback may itself be waiting for another change to the same key. To avoid a deadlock, we wait only briefly, and
+ * then end the batch without it. We double the wait each time that call hits a write conflict.
+ *
+ * A large value also ends the batch. The server may reject the value, and that must fail only the call that produced
+ * it.
  */
 async function applyInOrder(calls: readonly PendingChange[], value: WireValue): Promise<BatchResult> {
   const made: ComputedValue[] = []

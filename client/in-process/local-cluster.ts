@@ -309,8 +309,8 @@ export function startSingleNode(
 }
 
 /**
- * Throws unless a majority of `nodes` is available. This check cannot be left to the leader, which takes a moment to
- * detect that a node is down.
+ * Throws unless a majority of `nodes` is available. We cannot rely on the leader to check, because it may not have
+ * noticed yet that a node is down.
  */
 function checkMajority(nodes: readonly ClusterNode[], problem: string): void {
   const down = nodes.filter((node) => !node.isRunning || node.isIsolated)

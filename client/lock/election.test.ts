@@ -50,7 +50,8 @@ test('an election has one leader at a time, and observers see each change', asyn
   expect(await withClockRunning(db.get('leader/e'))).toEqual({ value: { at: 'a' }, token: Number(first.token) })
   await withClockRunning(first.release())
   const second = await withClockRunning(waiting)
-  // Delete the leader's queue entry. The leader then stops renewing the value that it published, so the value expires.
+  // Depose the leader by deleting its place in the queue of candidates. It stops renewing `leader/e`, so that key
+  // expires.
   await withClockRunning(db.delete(second.place))
   await until(() => late.seen.length === 4)
   expect(second.signal.aborted).toBe(true)

@@ -40,9 +40,8 @@ export function createCallMonitor(
     const now = performance.now()
     for (const stream of routes.all) stream.checkActivity(now)
     let waiting: SessionCall | undefined
-    // Check again in `silenceMs` at the latest. That is soon enough for calls that start in the meantime, because a
-    // server has at least that long to respond. Checking more often would be wasteful: in a mostly idle process, a
-    // check costs as much as a call.
+    // In a mostly idle process, a check costs as much as a call, so check as rarely as possible. We can sleep for up to
+    // `silenceMs`, because a new call must wait that long before its server counts as silent.
     let nextMs = now + LIMITS.silenceMs
     for (const call of calls) {
       if (now >= call.deadlineMs) {
@@ -74,8 +73,8 @@ export function createCallMonitor(
   }
 
   /**
-   * If the call's server is unresponsive, also sends the call to another server. Only the longest-waiting call is
-   * resent, because one probe is enough to find a working server for all calls.
+   * If the call's server is unresponsive, sends a copy of the call to another server. We do this only for the most
+   * urgent call, since one is enough to find a working server.
    */
   const probe = (call: SessionCall, now: number): void => {
     const silent = isSilent(call, now)
@@ -94,8 +93,8 @@ export function createCallMonitor(
     begin(deadlineMs: number): void {
       if (isClosed || (timer !== undefined && deadlineMs >= dueMs)) return
       const now = performance.now()
-      // If the monitor was idle, refresh each stream's count of received bytes. Otherwise the first check would mistake
-      // old data for new activity.
+      // Data may have arrived while the monitor was idle. Account for it now, or the first check would take it as a
+      // fresh sign of life.
       if (timer === undefined) for (const stream of routes.all) stream.checkActivity(now)
       scheduleCheck(Math.min(now + LIMITS.silenceMs, deadlineMs), now)
     },
@@ -137,8 +136,8 @@ export function isSilent(call: SessionCall, now: number): boolean {
 }
 
 /**
- * Returns the extra time that a server may stay silent if the request is large. While receiving such a request, even a
- * healthy server is mostly silent, because it sends only two progress reports a second.
+ * Returns the extra silence to tolerate during a large request. While the upload lasts, we hear from even a healthy
+ * server only twice a second.
  */
 function uploadGraceMs({ bytes }: SessionCall): number {
   return bytes < LIMITS.largeBytes ? 0 : LIMITS.takingInMs

@@ -7,7 +7,7 @@ test('a wait after the deadline times out immediately, without the negative dela
   const setTimer = vi.spyOn(globalThis, 'setTimeout')
   const deadline = new Deadline({ timeoutMs: -5 })
   const waiting = deadline.wait(() => new Promise(() => undefined))
-  // Read the delays immediately, because other code in this process also sets timers.
+  // Collect the delays before the `await`, or the spy could also pick up unrelated timers.
   const delays = setTimer.mock.calls.map(([, ms]) => ms)
   await expect(waiting).rejects.toMatchObject({ code: 'timeout' })
   expect(delays).toEqual([0])

@@ -31,8 +31,8 @@ export function dialGrpc(credentials: ChannelCredentials): Dial {
 }
 
 /**
- * Starts a streaming gRPC call that carries encoded messages. Outgoing messages share one buffer, so the implementation
- * must copy any message that it keeps after `write` returns.
+ * Starts a streaming gRPC call that carries encoded messages. The buffer passed to `write` is shared with other
+ * messages, so the implementation must copy any bytes that it needs after `write` returns.
  */
 export type BeginCall = (method: 'session' | 'watch', events: Required<CallEvents>) => Line<Uint8Array>
 
@@ -47,8 +47,8 @@ const SESSION: Method<ClientFrame, ServerFrame> = { name: 'session', sent: Clien
 const WATCH: Method<WatchRequest, WatchResponse> = { name: 'watch', sent: WatchRequest, received: WatchResponse }
 
 /**
- * Creates a channel to the server at `address`. `begin` starts the channel's gRPC calls. `credentials` are used for the
- * separate connections that measure and report latency.
+ * Creates a channel to the server at `address`. The channel starts its gRPC calls through `begin`. It needs
+ * `credentials` only for the latency reporter, which opens its own connections.
  */
 export function channelOf(address: string, credentials: ChannelCredentials, begin: BeginCall): Channel {
   const nearness = new LatencyReporter(address, credentials)
@@ -114,9 +114,11 @@ export function greetingOf(headers: Metadata): Greeting {
 }
 
 /**
- * Converts a stream's final status to an `Ending`. `cause` is undefined if the server closed the stream because it is
- * shutting down. `isTaken` is true if the server had accepted the stream. `wasSent` is true if any data may have
- * reached the server.
+ * Works out from a stream's final status which error to report, and whether the server is worth trying again.
+ *
+ * @param cause the status, or undefined if the server closed the stream to shut down
+ * @param isTaken whether the server had accepted the stream
+ * @param wasSent whether any data may have reached the server
  */
 export function statusToEnding(address: string, cause: Status | undefined, isTaken = true, wasSent = true): Ending {
   if (cause?.httpStatus !== undefined) return httpStatusToEnding(address, cause, wasSent)

@@ -303,8 +303,8 @@ describe('iterating', () => {
 })
 
 /**
- * Creates watches on `k` with the ids 1 to `count`. They all share server-side watch 1, so the server sends each batch
- * only once. On return, every watch has consumed the batch for revision 6.
+ * Creates `count` watches on `k` that share one server-side watch, whose id is 1. On return, they have all read up to
+ * revision 6.
  */
 async function createSharedWatches(count: number) {
   const nodes = await nodesAt('a:1')
@@ -418,7 +418,7 @@ describe('a slow reader', () => {
     await settle()
     expect(nodes.call.ended).toEqual(['k'])
     expect((await iterator.next()).value.revision).toBe(6n)
-    // The next batch is allowed to exceed the buffer limit, because a reader is waiting for it.
+    // The 4 MiB limit does not apply to a batch that a reader is already waiting for.
     const next = iterator.next()
     await settle()
     expect(nodes.call.begun.at(-1)).toBe('k>6')
@@ -473,9 +473,8 @@ describe('watches of the same prefix', () => {
         expect(formatBatch(await take(n))).toBe(`${last} k=${last} merged`)
         if (n === 0) write()
       }
-      // In round 2, all ten readers have the same backlog, so the client should merge it only once. That merge accounts
-      // for `2 * watchBatchesMax` calls to `add`, one per batch. The new batches from `write()` account for another
-      // `2 * watchBatchesMax`.
+      // In round 2, all ten readers have the same backlog, so the client should merge it once, not ten times. The spy
+      // therefore sees `2 * watchBatchesMax` batches from that merge, plus the same number of newly written ones.
       if (round === 2) expect(added).toHaveBeenCalledTimes(4 * LIMITS.watchBatchesMax)
       added.mockRestore()
     }

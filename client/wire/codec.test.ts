@@ -14,7 +14,10 @@ import { countedBytes } from './size.ts'
 
 type Kind = ValueTree['kind']
 
-/** A reference implementation of the encoder, built on the generated codec. `before` is the value being replaced. */
+/**
+ * A reference encoder, built on the generated codec. A whole number is encoded as a float if the value that it replaces
+ * (`before`) was a float.
+ */
 function kindFor(value: Input, before?: Kind): Kind {
   if (value === null) return { $case: 'null', value: true }
   if (typeof value === 'boolean') return { $case: 'bool', value }

@@ -8,8 +8,8 @@ import { Tokens } from '../parse/tokens.ts'
 import { TreeBuilder } from '../parse/tree-builder.ts'
 
 /**
- * Parses the source directly with grammar.ohm, without first normalizing its literals and whitespace. Tests compare the
- * result with that of `parseShape`. Throws a SourceTextError if the text cannot be tokenized.
+ * A reference parser for testing `parseShape`. It runs grammar.ohm on the source exactly as written. Throws a
+ * SourceTextError if the text cannot be tokenized.
  */
 export function parseDirectly(text: string): ParseOutcome {
   const tokens = new Tokens()

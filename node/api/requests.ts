@@ -33,9 +33,8 @@ export class BadRequest extends Error {
 }
 
 /**
- * Decodes the `decree.v1.Program` between the reader's position and `end`. The program's source is not validated, but
- * parameters that exceed the language's limits are rejected before they are decoded. Throws a BadRequest if the message
- * is malformed or exceeds a limit.
+ * Decodes the `decree.v1.Program` between the reader's position and `end`, without validating its source text. Throws a
+ * BadRequest if the message is malformed or exceeds a limit. Oversized parameters are rejected before they are decoded.
  */
 export function readProgram(reader: WireReader, end: number): Request['kind'] {
   try {
@@ -130,8 +129,8 @@ function readParameter(reader: WireReader, end: number, values: ValueReader, par
 }
 
 /**
- * Decodes a string field that was skipped earlier. `at` is the position that `skipMessage` returned. A field can occur
- * several times in a message, and skipping lets the caller decode only the last occurrence.
+ * Decodes the string field at offset `at`, without moving the reader. A field can occur many times in a message, but
+ * only the last occurrence counts. So callers skip each one with `skipMessage`, and come back for the last.
  */
 export function stringAt(reader: WireReader, at: number): string {
   const after = reader.pos
@@ -141,7 +140,7 @@ export function stringAt(reader: WireReader, at: number): string {
   return text
 }
 
-/** Converts a BeyondLimit to a BadRequest, with the same message that the language uses for that limit. */
+/** The error for a parameter that exceeds a limit. It is worded like the language's own error for that limit. */
 function limitViolation({ limit, asked }: BeyondLimit, name: string): BadRequest {
   const parameter = `the parameter $${shortened(name)}`
   const subjects = {

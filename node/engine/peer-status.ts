@@ -7,7 +7,7 @@ import type { ClusterTime } from './cluster-time.ts'
 import type { Comparison } from './comparison.ts'
 import type { Watching } from './watching.ts'
 
-/** The components that provide this node's status or use the status reports from its peers. */
+/** The components that exchange information with peers through ping responses. */
 interface Sources {
   readonly access: AccessControl
   readonly capacity: Capacity
@@ -16,10 +16,7 @@ interface Sources {
   readonly watching: Watching
 }
 
-/**
- * A node tells its peers how long the cluster has been available without an outage. Longer times are capped at this
- * value.
- */
+/** The cap on the cluster uptime (time since the last outage) that a node reports to its peers. */
 const REPORTED_UPTIME_MS_MAX = 3_600_000
 /** How long after startup this node waits for a member's first ping response before it considers the member offline. */
 const PING_TIMEOUT_MS = 2_000
@@ -44,8 +41,8 @@ export class PeerStatusExchange {
   }
 
   /**
-   * Returns the status that this node adds to its ping responses. Pass null for `state` if the node has no consensus
-   * state, or if the state may be stale.
+   * Returns the status that this node adds to its ping responses. Pass null if the node has no consensus state yet, or
+   * if another process may have taken over its storage.
    */
   localStatus(state: Core['state'] | null): PeerReport {
     const { capacity, time, watching } = this.#sources
@@ -73,11 +70,11 @@ export class PeerStatusExchange {
   }
 
   /**
-   * Returns a member whose feature level is below `level` or is not known yet, or null if all members support `level`.
-   * The check is needed because a member stops when it encounters an unsupported feature.
+   * Returns a member that is not known to support feature level `level`, or null if there is none. Check this before
+   * using a feature, because a member shuts down when it sees one that it does not support.
    *
-   * One offline member must not block a feature indefinitely. If a member's level is still unknown `PING_TIMEOUT_MS`
-   * after this node started, the result has `isAway` set, and clients may use the feature anyway.
+   * An offline member cannot report its level, but must not block a feature forever. So we stop waiting for it
+   * `PING_TIMEOUT_MS` after startup, and mark it `isAway`. The caller decides whether to go ahead without it.
    */
   findMemberBelow(level: number, config: Config, nowMs: number): LaggingMember | null {
     const members = membersAndLearner(config)

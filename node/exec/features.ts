@@ -15,7 +15,7 @@ interface Feature {
   readonly level: number
   /** The feature's name in error messages, in the plural. */
   readonly name: string
-  /** Whether the cluster has already used the feature, which implies that all members supported it at the time. */
+  /** Whether the cluster already uses the feature. If so, there is no need to check the members again. */
   isUsed(view: ReadView): boolean
 }
 
@@ -26,7 +26,7 @@ export const FEATURES = {
   tokens: { level: 1, name: 'access tokens', isUsed: (view) => view.isSecured },
   /** Older versions would lose an entry's owner. */
   owners: { level: 2, name: 'keys that own others', isUsed: (view) => view.isTracked },
-  /** Older versions cannot run stored programs, and would drop the `call` grants from access tokens. */
+  /** Older versions cannot run stored programs, and would drop a token's permission to call them. */
   modules: { level: 4, name: 'stored programs', isUsed: (view) => view.hasModules },
 } satisfies Record<string, Feature>
 
@@ -63,23 +63,22 @@ export function checkEntryFeatures(
 }
 
 /**
- * Whether entries may record their creation revision. Without this feature, an entry loses its creation revision the
- * first time the entry is overwritten.
+ * Whether entries may record the revision at which their key was created. Otherwise, that revision is known only until
+ * the key is first overwritten.
  *
- * Clients do not opt in to the feature, so the cluster enables it only when every member is known to support it.
- * Offline members count too, because they might come back running an older version.
+ * This feature turns itself on, without any client asking for it. So we wait until every member is known to support it,
+ * even an offline one, which might come back running an older version.
  */
 export function mayTrackCreation(view: ReadView, memberBelow: MemberBelow): boolean {
   return view.isTracked || memberBelow(FEATURES.owners.level) === null
 }
 
 /**
- * Whether deferred deletes are allowed. In a deferred delete, a program deletes an owner key, and later transactions
- * delete the owned keys.
+ * Whether a program may delete a key and leave the keys that it owns for later transactions to delete.
  *
- * Every member, even an offline one, must be known to support deferred deletes. The storage format stays the same, so a
- * node running an older version could still read the data and become the leader. That leader would make the partly
- * deleted owner visible again.
+ * An older version does not understand such a half-finished delete, and as leader it would bring the key back. Nothing
+ * locks that version out, because the storage format is unchanged. So every member must be known to support the
+ * feature, even an offline one.
  */
 export function mayDeferDeletes(memberBelow: MemberBelow): boolean {
   return memberBelow(DEFERRED_DELETES_LEVEL) === null

@@ -4,7 +4,8 @@ import type { PeerMessage } from '../peer/index.ts'
 import type { Measurements } from './exporter.ts'
 
 /**
- * If a ping appears to take longer than this, it was sent before this process started, so the measurement is discarded.
+ * After a restart, we may get the response to a ping that the previous process sent. Its timestamp is from a different
+ * clock, so we discard round trips that are implausibly long.
  */
 const ROUND_TRIP_MS_MAX = 60_000
 
@@ -54,7 +55,7 @@ export class Observer {
     const { phase, leader = null } = core?.state ?? {}
     if (phase?.type !== 'leading') {
       this.#proposed = null
-      // If this node was asked to take over but a different node became the leader, forget the handoff request.
+      // A different node became the leader, so our next election win must not count as a handoff.
       if (leader !== null && leader !== this.#predecessor) this.#predecessor = null
       return
     }

@@ -29,8 +29,8 @@ function kindOf(message: PeerMessage): Kind {
 }
 
 /**
- * The traffic class of each message type. Liveness traffic is never queued behind decrees. It includes heartbeats and
- * election messages, except for promises, which can contain a decree.
+ * The traffic class of each message type. Heartbeats and election messages are `liveness` traffic, so they never queue
+ * behind decrees. Promises are the exception, because they can contain a decree.
  */
 const TRAFFIC: Readonly<Record<Kind, Traffic>> = {
   ping: 'liveness',
@@ -66,8 +66,8 @@ export function trafficOf(message: PeerMessage): Traffic {
  */
 export function encodeFrame(message: PeerMessage, hello?: PeerHello): Uint8Array {
   const messages = [encodePeerMessage(message)]
-  // Most frames are slices of a shared buffer. A frame with a hello gets a separate buffer, because such a frame may be
-  // passed to an application's custom network, which is free to modify or transfer the buffer.
+  // An application's custom network may modify or transfer a frame's buffer, so its frames cannot use the shared one.
+  // We recognize those frames by their hello.
   const encode = hello === undefined ? encodeToSharedBuffer : encodedBy
   const frame = encode((writer) => PeerFrame.encode({ hello, messages }, writer))
   if (frame.length > LIMITS.peerMessageBytesMax) {

@@ -16,9 +16,8 @@ const COUNT_TIMEOUT_MS = 600_000
 const PLACEHOLDER_SLOT = 1
 
 /**
- * Yields the backup as encoded `BackupPiece`s: first the store's state, then all entries. The backup contains exactly
- * the transactions that committed before the backup began. Those transactions cannot have seen any later ones, so the
- * backup is consistent.
+ * Yields a backup as encoded `BackupPiece`s: first the store's metadata, then all entries. The backup holds exactly the
+ * transactions that committed before it began. None of them can depend on a later one, so it is consistent.
  */
 export async function* readBackup(connector: Connector): AsyncGenerator<Uint8Array> {
   const connection = await connector.connect(false)

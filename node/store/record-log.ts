@@ -52,8 +52,8 @@ export function recordLog(
     begin: (_, done) => {
       unread = []
       writer.drop(next)
-      // Do not wait for the old records to be deleted. The store's first commit comes next and makes the deletion
-      // durable.
+      // There is no need to wait for the deletion. A new store immediately commits its initial state, and that write
+      // makes the deletion durable.
       setImmediate(() => done(openLog(writer, next - 1, 0)))
     },
   }

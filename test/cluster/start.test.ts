@@ -12,7 +12,7 @@ import { waitFor } from '../support/wait.ts'
 
 const START = fileURLToPath(new URL('../../dist/client/start.js', import.meta.url))
 
-/** The example programs from LattiStore's documentation, with their result lines. */
+/** Example programs and their results, from the documentation of LattiStore, the store that introduced LPaxos. */
 const TRANSCRIPT: readonly (readonly [program: string, result: string])[] = [
   ['put "a" "AAA";\nput "b" "BBB";', '{}'],
   ['a = get "a";\nb = get "b";\nput "c" a + b;', '{"a": "AAA", "b": "BBB"}'],

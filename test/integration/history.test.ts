@@ -18,8 +18,8 @@ import { type HttpNode, startHttpNode } from '../support/http-node.ts'
 const codeOf = async (call: Promise<unknown>) => (await failure(call)).code
 
 /**
- * Returns the changes in the first non-empty batch. A watch starts with an empty batch if the node has not yet applied
- * the latest writes to its stored state.
+ * Returns the changes in the first non-empty batch. A watch may start with an empty batch, because the node applies
+ * writes to its store lazily.
  */
 async function firstChanges(watch: AsyncIterable<WatchBatch>) {
   for await (const { changes } of watch) if (changes.length > 0) return changes
@@ -70,7 +70,7 @@ it('access tokens restrict historical reads, counts and previous values', async 
   await admin.put('shop/a', 2)
 
   expect([await db.get('shop/a', { at }), await db.count('shop/', { at })]).toEqual([1, 1])
-  // The counts exclude internal records such as access tokens, even when an administrator asks.
+  // Access tokens are stored as internal records. Not even an administrator's count includes them.
   expect([await admin.count(''), await admin.count('', { at })]).toEqual([3, 3])
   expect(await db.count('shop/', { after: 'a' })).toBe(1)
   expect((await db.scan('shop/', { at, reverse: true, after: 'shop/a' }).next()).done).toBe(true)
@@ -96,7 +96,8 @@ it('access tokens restrict historical reads, counts and previous values', async 
   expect((await get('/v1/count?prefix=shop/', token)).json()).toEqual({ count: 1 })
   expect((await get('/v1/count?prefix=shop/')).statusCode).toBe(401)
 
-  // The library does not expose owners, so inspect the node's response directly.
+  // `shop/a` is owned by `secret`, which this token may not read. The public API does not expose owners, so check the
+  // node's raw response.
   const session = await connectSession({ servers, token })
   onTestFinished(() => session.close())
   expect((await readPageAt(session, 'shop/', { at })).entries).toMatchObject([{ owner: HIDDEN_OWNER }])

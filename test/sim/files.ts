@@ -4,9 +4,9 @@ import type { Random } from '../support/random.ts'
 export type DiskFailure = 'fsync' | 'full'
 
 /**
- * - `kill`: the process dies, but the operating system keeps running. The next process reads everything that was
- *   written, synced or not.
- * - `power`: any subset of the unsynced data may survive.
+ * How a machine crashes:
+ * - `kill`: only the process dies. All written data survives, synced or not.
+ * - `power`: the machine loses power. Any part of the unsynced data may be lost.
  */
 export type CrashKind = 'kill' | 'power'
 
@@ -22,8 +22,8 @@ export interface DiskUser {
   /** Called when bytes are written to the log. Returns a callback, which the disk calls once the write is durable. */
   wrote(bytes: Uint8Array): () => void
   /**
-   * When a process notices that its data files were deleted, it saves its data in a checkpoint. This method is called
-   * when that checkpoint starts. The returned function is called once the checkpoint has been written to new files.
+   * Called when the process starts to recreate its deleted data files. Returns a callback, which the disk calls once
+   * the new files have been written.
    */
   saving(): () => void
 }
@@ -41,8 +41,8 @@ interface Write {
   readonly bytes: Uint8Array
   readonly landed: () => void
   /**
-   * Whether the next sync will flush this write. A failed sync clears the flag, because the operating system marks the
-   * data as clean even though it may not be on the disk.
+   * Whether the next sync will flush this write. After a failed sync, the operating system does not try the write
+   * again, even if it never reached the disk.
    */
   isDirty: boolean
 }
@@ -168,10 +168,7 @@ export class SimFiles {
     this.#notifyDurable(writes)
   }
 
-  /**
-   * Calls the `landed` callback of each write that is now durable. A write also counts as durable if a later write
-   * stored the same bytes in the same place.
-   */
+  /** Reports each write whose bytes are now on the disk, even if it was a later write that put them there. */
   #notifyDurable(writes: readonly Write[]): void {
     for (const { segment, offset, bytes, landed } of writes) {
       const there = this.#files.get(segment)?.subarray(offset, offset + bytes.length)

@@ -10,10 +10,7 @@ export class CallSequencer {
     this.#workload = workload
   }
 
-  /**
-   * Creates a call. When the call completes, `check` receives the result and the sequence number at which the call
-   * started.
-   */
+  /** Creates a call. On completion, `check` receives the result and the value that `now` had when the call started. */
   call(
     program: string,
     parameters: Readonly<Record<string, ParameterValue>>,

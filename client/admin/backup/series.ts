@@ -70,13 +70,11 @@ export function removePartial(directory: string): void {
 }
 
 /**
- * Returns the timestamps of the backups to delete. `all` must be sorted newest first. The following backups are kept:
- * - the most recent ones, up to a count of `keep`
- * - the daily and weekly backups that `RETENTION_TIERS` retains
- * - any that are dated in the future
+ * Returns the timestamps of the backups to delete. `all` must be sorted newest first. We keep the latest `keep`
+ * backups, the daily and weekly ones (see `RETENTION_TIERS`), and any that are dated in the future.
  *
- * A single fast clock must not make all backups look old. Ages are therefore computed from this machine's time
- * (`nowMs`) or the cluster's time (`clusterMs`), whichever is earlier.
+ * A clock that jumps ahead would make every backup look old. So we compute ages from this machine's time (`nowMs`) or
+ * the cluster's time (`clusterMs`), whichever is earlier.
  */
 export function outdatedBackups(
   all: readonly number[],
@@ -85,8 +83,8 @@ export function outdatedBackups(
   clusterMs = nowMs,
 ): readonly number[] {
   const times = all.filter((ms) => !isInFuture(ms, nowMs))
-  // Always keep the backup that was just taken, which may not sort as the newest if the clock was set back slightly.
-  // Its timestamp is `nowMs` truncated to whole seconds, as in the file name.
+  // If the clock was set back, the backup that we just took may not look like the newest. Keep it explicitly. Its
+  // timestamp is `nowMs`, truncated to seconds as in the file name.
   const kept = new Set([...times.slice(0, keep), Math.floor(nowMs / 1_000) * 1_000])
   for (const { periodMs, offsetMs, keptMs } of RETENTION_TIERS) {
     const periods = new Set<number>()

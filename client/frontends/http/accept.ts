@@ -2,9 +2,8 @@ const RAW_TYPE = /^\s*(?:text\/plain|application\/octet-stream)\s*(?:;|$)/i
 const WEIGHT = /;\s*q=([\d.]+)/i
 
 /**
- * Whether the preferred media type in an `Accept` header is plain text or bytes. The type with the highest `q` value
- * wins, and ties go to the first type listed. `q=0` excludes a type. Browsers prefer HTML, so they receive the default
- * format, JSON.
+ * Whether an `Accept` header's first choice is plain text or bytes. The highest nonzero `q` value wins, and ties go to
+ * the first type listed. A browser's first choice is HTML, so this returns false and the browser gets JSON.
  */
 export function prefersRaw(accept: string): boolean {
   let [preferred, highest] = ['', 0]

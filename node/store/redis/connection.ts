@@ -46,7 +46,7 @@ export function toStoreError(place: string, thrown: unknown): unknown {
 export interface Connection {
   /** The Redis instance's name in messages. */
   readonly place: string
-  /** A random token that identifies the node. Redis also stores it to record which node owns the data. */
+  /** A random token that identifies the node. The node stores it in Redis to claim ownership of the data. */
   readonly token: string
   /** True until either side is known to have closed the connection. */
   readonly isOpen: boolean
@@ -117,7 +117,7 @@ export async function connect(url: string, token: string, password = process.env
     const message = describeError(thrown)
     if (!(thrown instanceof ErrorReply)) throw new Unavailable(`no connection (${message})`, true)
     if (TRANSIENT_ERRORS.test(message)) throw new Unavailable(message, true)
-    // This server has no password, so REDISCLI_AUTH must be meant for a different Redis instance.
+    // REDISCLI_AUTH may have been set for some other Redis server. If this one needs no password, retry without it.
     if (password && /without any password configured/.test(message)) return connect(url, token, '')
     throw new StoreError('unusable', `${place} refuses the connection: ${message}.`, thrown)
   }
