@@ -77,9 +77,11 @@ export function encodeValue(value: unknown, path: string): WireValue {
 }
 
 /**
- * Encodes `value` as the replacement for the stored value `before`, preserving float types. The store distinguishes 4.0
- * from 4, but JavaScript does not. A number is therefore encoded as a float if `before` has a float at the same
- * position, including inside lists and maps. A bigint is always an int. Throws the same errors as `encodeValue`.
+ * Like `encodeValue`, but for a value that replaces the stored value `before`.
+ *
+ * JavaScript does not distinguish 4.0 from 4, so reading a float and writing it back could turn it into an int. To
+ * prevent that, a number is encoded as a float wherever the old value had one, even inside lists and maps. A bigint is
+ * always an int.
  */
 export function encodeInPlaceOf(before: WireValue | undefined, value: unknown, path: string): WireValue {
   return writeValue((writer) => new Encoder(writer, path).value(value, 0, before && findFloats(before)))
@@ -260,11 +262,11 @@ function abbreviatePath(path: string): string {
 const PATH_SHOWN_MAX = 60
 
 /**
- * Checks at compile time that values of type `T` can be stored. The result is `T` with every unsupported part, such as
- * a function, replaced by `never`. Object properties may be undefined, because encoding omits such properties.
+ * Checks at compile time that values of type `T` can be stored. Each unsupported part of `T`, such as a function,
+ * becomes `never`. Object properties may be undefined, because encoding omits them.
  *
- * `Input` alone would not be enough. An `interface` can be extended elsewhere, so TypeScript does not treat interface
- * types as assignable to `Input`.
+ * Functions take this type because a plain `Input` parameter would reject objects typed with an `interface`. An
+ * interface can be extended elsewhere, so TypeScript cannot be sure that all its properties fit.
  */
 export type Storable<T> = T extends Input
   ? T

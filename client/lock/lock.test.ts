@@ -41,7 +41,7 @@ async function places(): Promise<readonly string[]> {
   return (value as [string, string][]).map(([key]) => key)
 }
 
-/** Joins the queue and never renews, like a process that crashes. */
+/** Joins the lock's queue but never renews its place, as if the process had crashed. */
 async function enqueueAndCrash(ms = ttlMs): Promise<string> {
   const { value } = await withClockRunning(db.run(LOCK, { name, owner: 'dead', ms }))
   return (value as { place: string }).place
@@ -258,7 +258,7 @@ describe("a lock's signal", () => {
     const gate = new Gate(db)
     const held = await withClockRunning(lock(gate, name, { ttlMs }))
     await until(() => gate.texts.length === 2)
-    // Cut the connection within 1 ms of the renewal, so that the lock has almost its full TTL left.
+    // The renewal was sent at most 1 ms ago, so the lock has almost its full TTL left. Block further renewals.
     gate.isCut = true
     const { signal } = held
     let reason: unknown

@@ -61,15 +61,15 @@ export class SessionCall implements CallStart {
    */
   number = 0
   /**
-   * The session in which the request is sent. The call must stay in this session if a server may already have executed
-   * the request.
+   * The session in which the request is sent. Servers detect duplicates only within a session, so this must not change
+   * once the request may have been executed.
    */
   session: number | undefined
   /** Whether the request was sent without a session. Older servers reject such requests. */
   isBare = false
   /**
-   * The number of transmissions that may have been executed. Each transmission counts until the client learns that it
-   * was rejected. If the count is 0, the call has had no effect.
+   * The number of attempts that were sent and are not known to have been rejected. If it is 0, the call has had no
+   * effect.
    */
   uncertain = 0
   /**
@@ -114,8 +114,8 @@ export class SessionCall implements CallStart {
   }
 
   /**
-   * Records that one transmission of the request was definitely not executed. Once that is true of every transmission,
-   * the call may move to another session.
+   * Records that one attempt was definitely not executed. If the same is true of all other attempts, the call can
+   * switch sessions without the risk of running twice.
    */
   forgetCopy(): void {
     this.uncertain = Math.max(0, this.uncertain - 1)
@@ -134,8 +134,8 @@ export class SessionCall implements CallStart {
 }
 
 /**
- * Returns the outcome to report if the call fails now. The outcome is normally `none`. It is `unknown` if the call is
- * an outcome query, or if the call is a write that may have been executed.
+ * Returns what we can promise the application if the call fails now: `none` if it had no effect, otherwise `unknown`. A
+ * failed query about an earlier request's outcome always returns `unknown`.
  */
 export function outcomeOf(call: SessionCall): Outcome {
   if (call.kind.$case === 'outcome') return 'unknown'
@@ -215,11 +215,11 @@ export function convertFailure(
   code: ErrorCode,
   { message, position, unknown, notes, readable, subject = legacySubject(code, message) }: Failed,
 ): { readonly error: DecreeError; readonly isRecord: boolean } {
-  // A run-time error in the program proves that the call had no effect, because the cluster records that error as the
-  // final result. Any other error only means that this attempt failed. Another attempt may have succeeded.
+  // An error usually means only that this attempt failed, and another attempt may have committed. Run-time errors in
+  // the program are the exception: the cluster records them as the final result for all attempts.
   //
-  // Even a compile error proves nothing. During a rolling upgrade, an upgraded leader may execute a program that uses
-  // new syntax. The retry may then reach a leader that still runs the old version and cannot parse the program.
+  // Compile errors are not final. During a rolling upgrade, one leader may commit a program that uses new syntax. The
+  // retry may then reach a leader on the old version, which cannot parse it.
   const isRecord =
     !unknown &&
     (call.kind.$case === 'outcome'

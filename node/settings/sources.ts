@@ -53,8 +53,9 @@ export function collectSettings(
   // A server that keeps its data in PostgreSQL has no peers, so supply defaults for `my-ip` and `node-ips`.
   const store = own.map(({ texts }) => texts('store')?.[0]).find((text) => text !== undefined)
   if (store !== undefined && isPostgresUrl(store)) own = [...own, gatewayDefaults(own)]
-  // Ignore DKV's environment variables if the cluster is configured through Decree's own settings. The node may be
-  // running alongside DKV, and must not take over DKV's ports and data path.
+  // Decree can replace DKV, another key-value store, so it understands DKV's environment variables. Ignore them if
+  // Decree has its own cluster settings. A real DKV may be running here too, and we must not take its ports and data
+  // path.
   const isClusterConfigured = REQUIRED_SETTINGS.every((name) => own.some(({ texts }) => texts(name) !== undefined))
   const dkv = isClusterConfigured ? null : readDkvVariables(environment)
   const sources = dkv === null ? own : [...own, { ...dkv.source, rank: 1 }]

@@ -21,9 +21,8 @@ export interface ChunkRead {
 }
 
 /**
- * Maximum number of rows examined for one chunk. Once the limit is reached, the chunk is sent even if it contains no
- * rows. Without this limit, a requester that needs only a few rows would get no response until the whole store had been
- * scanned.
+ * The maximum number of rows scanned for one chunk. If few rows have changed, filling a chunk could take a scan of the
+ * whole store. Rather than keep the peer waiting that long, we send a partial or empty chunk.
  */
 export const CHUNK_ROWS_SEEN_MAX = 20_000
 

@@ -7,24 +7,22 @@ interface Sample {
 }
 
 /**
- * Tracks the revision up to which tombstones may have been dropped. The store drops tombstones up to a slot (the
- * floor), but watchers specify revisions, so this class converts the floor to a revision. The conversion may
- * overestimate the revision, but never underestimates it.
+ * Tracks the revision up to which tombstones may have been dropped.
+ *
+ * The store drops tombstones by slot, but watchers ask for changes by revision, so we must convert between the two. The
+ * conversion errs on the high side. If it were too low, a watcher could miss a deletion.
  */
 export class CollectedRevision {
   /**
-   * A lookup table that converts a slot to the last revision assigned up to that slot. To save memory, the table holds
-   * only a sample of the merged slots. The samples are in ascending order and at least `#distance` slots apart.
+   * The revision that each slot ended with, in slot order. To save memory, we record at most one in every `#distance`
+   * slots.
    */
   #samples: Sample[] = []
   #distance = 1
   #latest: number
   #revision: number
 
-  /**
-   * Starts by assuming that deletions at or before `revision` may have lost their tombstones. `latest` is the highest
-   * revision assigned by any merged decree.
-   */
+  /** Tombstones up to `revision` may already be gone. `latest` is the highest revision that the store has applied. */
   constructor(revision: number, latest: number) {
     this.#revision = revision
     this.#latest = latest
@@ -38,8 +36,8 @@ export class CollectedRevision {
   /** Records that the decree of `slot` was merged. */
   merged(slot: number, revision: number): void {
     this.#latest = Math.max(this.#latest, revision)
-    // Skip a slot that arrives out of order or is too close to the previous sample. A lookup of a skipped slot uses a
-    // later slot's revision instead. That is safe, because overestimates are allowed.
+    // It is safe to skip a slot that is out of order or too close to the previous sample. `raise` then uses a later
+    // slot's revision, so at worst we treat some tombstones as dropped too early.
     if (slot < (this.#samples.at(-1)?.slot ?? 0) + this.#distance) return
     this.#samples.push({ slot, revision })
     if (this.#samples.length <= SAMPLES_MAX) return

@@ -211,8 +211,8 @@ describe('a full disk', () => {
         expect(failed).toBeGreaterThan(10)
 
         const store = await openLmdbStore(directory)
-        // The rejected write may have survived, because it could have reached the log before a concurrent checkpoint
-        // failed.
+        // A write can reach the log and still be rejected, if a checkpoint fails at the same time. So the failed write
+        // may have survived.
         expect([failed - 1, failed]).toContain(store.view.revision)
         await store.close()
       } finally {

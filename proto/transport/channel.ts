@@ -68,7 +68,10 @@ class NodeCredentials extends ChannelCredentials {
     return this.usesTls
   }
 
-  /** Compares by identity, because gRPC would share connections between channels whose credentials are equal. */
+  /**
+   * gRPC shares connections between channels that have equal credentials. Compare by identity, so that each instance
+   * gets its own connections.
+   */
   override _equals(other: ChannelCredentials): boolean {
     return other === this
   }
@@ -117,7 +120,7 @@ class NodeCredentials extends ChannelCredentials {
   }
 }
 
-/** Starts TLS on a new connection. Rejects if the peer is not `host`. */
+/** Starts TLS on a new connection. Rejects if the peer's certificate is not valid for `host`. */
 function startTls(socket: Socket, host: string, secureContext: SecureContext): Promise<Socket> {
   return new Promise((resolve, reject) => {
     // Send the host name for SNI. Omit it if the host is an IP address, which SNI does not allow.

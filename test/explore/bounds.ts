@@ -5,8 +5,8 @@ export interface Bounds {
   /**
    * How many of the three nodes may become candidates. For example, 2 allows only A and B.
    *
-   * There is no need to set this higher than `ballots`. Two ballots involve at most two candidates, and any pair of
-   * nodes behaves like A and B, because only the order of their ids matters.
+   * A value above `ballots` adds no coverage. Two ballots involve at most two candidates, and a contest between B and C
+   * is just a contest between A and B under other names.
    */
   readonly proposers: number
   /** The highest slot for which a leader may propose a decree. */
@@ -14,7 +14,8 @@ export interface Bounds {
   /** The maximum number of crashes, across all nodes. Each crash is followed by a restart. */
   readonly crashes: number
   /**
-   * The maximum number of reads. Each read is confirmed by a heartbeat round, which also announces the chosen slots.
+   * The maximum number of reads. A read triggers a round of heartbeats, so it also lets followers learn which slots are
+   * chosen.
    */
   readonly reads: number
   /** The maximum number of catch-up requests that lagging followers may send to their leader, in total. */
@@ -24,10 +25,7 @@ export interface Bounds {
    * contain no deletions.
    */
   readonly collects: number
-  /**
-   * The maximum number of requests that a newly elected leader may send to fetch missing data. The count is reset when
-   * the node crashes.
-   */
+  /** How many times a newly elected leader may ask its peers for missing data. A restarted node counts from 0 again. */
   readonly questions: number
   /**
    * How many recently chosen decrees a node keeps in order to send them to lagging peers. If this is less than `slots`,
@@ -49,9 +47,11 @@ export interface Bounds {
 }
 
 /**
- * Whether heartbeat responses must report how far each follower has caught up. The leader needs to know this during a
- * membership change. In a search of one or two slots, the reports are redundant, because the followers' votes give the
- * leader the same information.
+ * Whether the search must model the progress that followers report in their heartbeat responses.
+ *
+ * During a membership change, the leader must know how far each follower has caught up. With only two slots, votes are
+ * enough: a vote for slot 2 proves that the follower has applied slot 1. But a follower that votes for slot 3 may still
+ * be missing slot 1.
  */
 export function needsFollowerProgress({ change, slots }: Bounds): boolean {
   return change !== '' && slots > 2

@@ -30,8 +30,8 @@ export interface NodeState {
   /** For each message, how the node reacts to it; see `Nodes.reactionTo`. */
   readonly heeds: (Reaction | undefined)[]
   /**
-   * Caches the results of `Nodes.withAhead`. Each is a copy of this state with a different set of allowed actions, such
-   * as a copy in which no more elections may start.
+   * A node's state includes the kinds of action that the search bounds still allow. So when the last permitted election
+   * starts, for example, every node moves to a variant of its state. This map caches those variants.
    */
   readonly withAhead: Map<string, NodeState>
   /** The state's hash under each permutation of the node names, computed on demand. */
@@ -58,8 +58,8 @@ export interface Transition {
   /** Whether the node's state is unchanged. */
   readonly isPure: boolean
   /**
-   * Some events only queue messages, which the node sends once a disk write completes. For such an event, this holds
-   * the ids of those messages. For any other event, it is null.
+   * A node may hold messages back until a disk write completes. If the event's only state change was to queue such
+   * messages, these are their ids. Otherwise null.
    */
   readonly gain: readonly number[] | null
 }
@@ -75,7 +75,7 @@ export class Nodes {
   readonly #all: NodeState[] = []
   readonly #byText = new Map<string, NodeState>()
   transitions = 0
-  /** Called whenever a newly reached node state (`twin`) is treated as equal to a known `state`. */
+  /** Called when the search reaches a node state, `twin`, and treats it as a duplicate of the known `state`. */
   onFold: ((state: NodeState, twin: NodeModel) => void) | null = null
 
   constructor(bounds: Bounds, rules: Rules, letters: MessageTable) {
@@ -119,8 +119,8 @@ export class Nodes {
       local,
       text,
       canPropose: local.core.canPropose && phase.type === 'leading' && phase.chosen < this.#bounds.slots,
-      // Any member can start an election, including a leader, which steps down to do so. The exception is the leader of
-      // a single-node cluster, because it never steps down.
+      // Even a leader can start an election, by stepping down first. Only the leader of a single-node cluster never
+      // steps down.
       canStand: isMemberOf(state.config, state.id) && (phase.type !== 'leading' || majority(phase.ruling) > 1),
       isLeading: phase.type === 'leading',
       isLeader: local.core.role === 'leader',
@@ -141,9 +141,8 @@ export class Nodes {
   }
 
   /**
-   * Returns a copy of `state` in which the node is replaced by `twin`. The explorer treats the two nodes as equivalent,
-   * and `audit.ts` uses the copy to verify that they really behave the same. The copy has empty caches and is not
-   * interned.
+   * Builds a separate `NodeState` for `twin`, which the explorer considers a duplicate of `state`. This lets `audit.ts`
+   * check that the two really behave the same. The result has its own transition caches and is not interned.
    */
   withTwin(state: NodeState, twin: NodeModel): NodeState {
     return { ...state, local: twin, byLetter: [], byKey: new Map(), heeds: [], withAhead: new Map() }
@@ -172,9 +171,8 @@ export class Nodes {
     if (known !== undefined) return known
     const message = this.#letters.at(letter)
     const transition = this.#run(state, { type: 'deliver', message })
-    // A leader uses heartbeat responses to confirm reads and to advance membership changes. If no reads or membership
-    // changes remain, a response merely keeps the leader from stepping down. The search can then ignore the response
-    // without losing coverage.
+    // Ignore a heartbeat response if no read or membership change can depend on it. Its only effect would be to keep
+    // the leader from stepping down, and the explorer controls that directly.
     const isIrrelevant =
       !needsFollowerProgress(this.#bounds) &&
       message.body.type === 'heartbeatAck' &&
@@ -198,9 +196,9 @@ export class Nodes {
     const what = happening()
     const transition = this.#run(state, what)
     const { core, firstNonce } = transition.next.local
-    // `bounds.questions` limits how many requests a new leader may send to fetch missing data, including requests for
-    // snapshot chunks. Ignore a tick that would exceed this limit. A tick that sends no request is always allowed, so
-    // that the leader can proceed once it has all the data.
+    // On each tick, a new leader may send another request for missing decrees or snapshot chunks. To keep the search
+    // finite, ignore a tick whose request would exceed the limit. Other ticks must still run, so that the leader can
+    // proceed once it has the data.
     const asks = core.state.nonce > state.local.core.state.nonce
     const isTooMuch = what.type === 'tick' && asks && core.state.nonce - firstNonce > this.#bounds.questions
     const allowed = isTooMuch && transition.violation === null ? asNoOp(state, transition) : transition

@@ -80,10 +80,10 @@ const parseCurrent = parserFor(grammar)
 const currentTrees = new Map<string, Tree | null>()
 
 /**
- * Asserts that the current grammar and the release's grammar produce the same tree for `text`. Skips the check and
- * returns false in two cases:
- * - The release cannot parse the text.
- * - The release parses `expires` as a function call. Such programs never ran, because no function has that name.
+ * Asserts that the current grammar parses `text` to the same tree as the release did. Returns false instead if the
+ * release could not parse it.
+ *
+ * `expires(x)` is exempt too. It used to parse as a call to an unknown function, so no working program contained it.
  */
 function keepsItsTree({ read }: Release, text: string): boolean {
   const tree = read(text)

@@ -6,8 +6,8 @@ import type { KeyChange } from '../../proto/gen/decree/v1/store.ts'
 import { Failure } from './failure.ts'
 
 /**
- * A set of changes that watchers must receive atomically. A step is normally one transaction. If a decree cannot be
- * split into its transactions, the entire decree is one step.
+ * A set of changes that watchers must receive atomically, normally one transaction. Some decrees keep only the last
+ * write to each key, so their transactions cannot be separated. Such a decree is a single step.
  */
 interface Step {
   readonly revision: number
@@ -36,7 +36,8 @@ export class WatchTruth {
     }
     const opened = new Set(Array.from(sessions.keys(), (name) => name.replace(/\..*/, '')))
     for (let own = before + 1; own <= revision; own += 1) {
-      // Every revision must belong either to a write or to the opening of a session.
+      // Check that no transaction is missing from the decree. A revision without writes is fine if it was used to open
+      // a session.
       if (revisions.has(own) || opened.has(`s${own}`)) continue
       throw new Failure('watches', `a decree is marked as whole, but lacks revision ${own}`)
     }
@@ -56,8 +57,8 @@ export class WatchTruth {
   }
 
   /**
-   * Counts the steps whose revision is at most `revision`. If a step combines several transactions, `revision` must
-   * cover either all of them or none of them.
+   * Counts the steps up to and including `revision`. The revision must not fall in the middle of a step that spans
+   * several transactions.
    */
   countUpTo(revision: number): number {
     let [low, high] = [0, this.#steps.length]

@@ -46,7 +46,7 @@ interface Node {
   reads: { answered: number; saw: number; round: number }[]
 }
 
-/** Counts events that must occur for a walk to be meaningful. */
+/** Counts the interesting events in a walk. If an event never occurs, the walk has not tested that case. */
 export interface Witnesses {
   chosen: number
   leaders: number
@@ -115,8 +115,8 @@ export class Walk {
     /** Probability that a decree deletes a key. */
     deletes: number
     /**
-     * The probability that a heartbeat's `collectable` field is altered to let the receiver drop all tombstones. This
-     * fault tests that the protocol is safe for any value of the field.
+     * The probability that a heartbeat is altered to say that all tombstones may be dropped. The protocol must be safe
+     * no matter how early a node drops them.
      */
     eager: number
     /** The probability that a membership change is requested. */
@@ -124,8 +124,8 @@ export class Walk {
   }
   #network: Message[] = []
   /**
-   * Past messages, both delivered and lost, kept for replay. Snapshot chunks are rare, so they have a separate list to
-   * ensure that they are replayed too.
+   * Past messages, both delivered and lost, kept for replay. Snapshot chunks have their own list, because they are rare
+   * and would otherwise hardly ever be picked.
    */
   readonly #past: Message[] = []
   readonly #pastChunks: Message[] = []
@@ -261,7 +261,7 @@ export class Walk {
     if (node.core?.canPropose && (node.core.wantsDecree || this.#random.chance(0.7))) this.#propose(node)
     else if (node.core?.role === 'leader') {
       const { phase } = node.core.state
-      // If a slot is in flight, the read waits until that slot is chosen, and therefore sees its writes too.
+      // A read also sees the leader's pending proposal, if any. Its response waits until that proposal is chosen.
       const saw = phase.type === 'leading' ? (phase.inFlight?.slot ?? phase.chosen) : 0
       node.reads.push({ answered: this.#answered, saw, round: 0 })
       this.#step(node, { type: 'confirm' })
@@ -466,8 +466,8 @@ export class Walk {
   }
 
   /**
-   * Cancels any pending membership change, as an operator would. The leader does not complete a change that could leave
-   * the cluster without a working majority, so such a change would otherwise stay pending forever.
+   * Cancels any pending membership change, as an operator would. A change can be stuck forever, because the leader
+   * refuses to complete it if that could cost the cluster its majority.
    */
   #cancelChange(): void {
     for (const node of this.#nodes) {
@@ -477,10 +477,7 @@ export class Walk {
     }
   }
 
-  /**
-   * Whether the cluster has recovered. The remaining nodes must match the member list, every node must have caught up,
-   * and no membership change may be in progress.
-   */
+  /** Whether all membership changes have finished, and every surviving node is a member and has caught up. */
   #hasRecovered(): boolean {
     const { config, highest, isSettled } = this.#invariants
     return (

@@ -44,11 +44,10 @@ class WatchStream {
   }
 
   /**
-   * Handles the requests in order, and resolves when the client disconnects.
+   * Handles the requests in order until the client disconnects.
    *
-   * Also resolves, closing the stream, once the client has sent its last request and all its watches have been
-   * cancelled. Patroni needs this: it ignores watch cancellations, and would keep using a stale cache for as long as
-   * the stream stayed open.
+   * We also close the stream once the client has finished sending and all its watches are cancelled. Patroni, an etcd
+   * client, does not notice when we cancel its watch. It would keep using a stale cache until the stream closed.
    */
   async serve(requests: AsyncIterable<WatchRequest>): Promise<void> {
     const { signal } = this.#call
@@ -89,8 +88,8 @@ class WatchStream {
    */
   async #create(request: WatchCreateRequest): Promise<void> {
     const { signal, token } = this.#call
-    // Get the cluster's current revision, because this node may lag behind the leader and a watch must start after
-    // everything that its client may have seen.
+    // This node may lag behind the leader, so ask the cluster for the current revision. Otherwise the watch could
+    // report changes that the client has already seen.
     const now = await this.#watches.currentRevision(signal)
     const problem = this.#problemOf(request)
     if (problem !== null) return this.#outbox.add(rejection(now, problem))
@@ -115,9 +114,8 @@ class WatchStream {
   }
 
   /**
-   * Responds to a progress request with the node's current revision. One response covers all watches on the stream, so
-   * they must all be at that revision. If a watch lags behind or starts at a future revision, the response is
-   * postponed.
+   * Responds to a progress request. The response claims that every watch on the stream is at the node's current
+   * revision, so we wait until that is true. A watch may still be catching up, or may start at a future revision.
    */
   #reportProgress(): void {
     if (this.#call.signal.aborted) return

@@ -4,7 +4,7 @@ import { isModuleKey } from '../../../proto/wire/entries-format.ts'
 import { ACCESS_KEY } from '../../access/index.ts'
 import { decodePatch, type Entry, type ReadView, type RecordCounts, type Session } from '../../store/index.ts'
 
-/** An in-memory substitute for the merged state of a store. Slots are merged in order. */
+/** An in-memory fake of a store's readable state, built by applying decrees in slot order. */
 export class MergedView implements ReadView {
   readonly entries = new Map<string, Entry>()
   readonly sessions = new Map<string, Session>()

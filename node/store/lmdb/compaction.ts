@@ -24,26 +24,22 @@ export const DATA_FILE = 'data.mdb'
 export const COPY_DIRECTORY = 'compacted.tmp'
 
 const MIB = 1024 ** 2
-/**
- * Compaction must reclaim at least this much space to be worthwhile. A smaller saving would be undone by the next few
- * commits.
- */
+/** Do not compact to save less than this, because the file would grow back within a few commits. */
 const REUSABLE_BYTES_MIN = 4 * MIB
 /**
- * A file counts as small if it holds at most this much data. Compacting a small file takes a fraction of a second, so
- * we can afford it on every startup.
+ * A file with up to this much data is compacted more eagerly. It takes only a fraction of a second, which we can afford
+ * on every startup.
  */
 const SMALL_FILE_BYTES_MAX = 128 * MIB
 /**
- * Compaction is skipped unless the copy leaves at least this much disk space free. With less, the node would start to
- * reject writes that need more space.
+ * The disk space that must remain free after the file is copied. Below this, the node starts rejecting writes that add
+ * data.
  */
 const FREE_BYTES_MIN = 256 * MIB
 
 /**
- * Whether to compact the data file at startup. lmdb reuses free pages but never returns them to the file system, so
- * compaction copies the file without them. A file with over 128 MiB in use is compacted only if more than half of it is
- * free.
+ * Whether to compact the data file at startup. lmdb reuses free pages but never returns them to the file system. The
+ * only way to shrink the file is to copy it without those pages.
  */
 export function isCompactionDue({ used, reusable }: TableBytes, freeBytes: number): boolean {
   if (reusable < REUSABLE_BYTES_MIN || freeBytes < used + FREE_BYTES_MIN) return false

@@ -38,7 +38,7 @@ function inspect(file: string, look: (descriptor: number) => string | null): str
   }
 }
 
-/** A script that reads every table in a data file. Its `getStats` call also makes lmdb read the free-page list. */
+/** A script that reads everything in a data file: every table and, through `getStats`, lmdb's list of free pages. */
 const READ_ALL = `
 const { open } = await import(process.argv[2])
 const binary = { encoding: 'binary', keyEncoding: 'binary' }

@@ -41,7 +41,7 @@ export interface Stride {
   readonly step: number
 }
 
-/** Picks a caller's next operation. If the operation writes, `number` identifies the new value. */
+/** Picks a caller's next operation. Any value to be written is generated from `number`. */
 export function chooseOperation(
   workload: Workload | CounterWorkload,
   keys: Keys,
