@@ -42,9 +42,9 @@ export function compileChain({ first, terms }: Sum | Product, compile: Compile):
 }
 
 /**
- * Checks whether `+` concatenated null with a string or with bytes. In a module, that is an error. In a plain program,
- * the result is tracked instead: using it as a key causes a warning, and using it as a `delete scan` prefix causes an
- * error.
+ * Catches mistakes such as `"user/" + id` where `id` is null. In a module, concatenating null with a string or bytes is
+ * an error. A plain program may do it, but we remember the result. Using it as a key then causes a warning, and using
+ * it as a `delete scan` prefix causes an error.
  */
 export function checkNullConcatenation(left: Value, right: Value, sum: Value, frame: Frame, at: number): void {
   if (typeof sum !== 'string' && !(sum instanceof Uint8Array)) return
@@ -57,8 +57,8 @@ export function checkNullConcatenation(left: Value, right: Value, sum: Value, fr
 }
 
 /**
- * The read operators that return something other than a key's value. Adding a string to their result, as in `exists
- * "user/" + id`, usually means that the parentheses around the key are missing.
+ * The operators whose result is unlikely to be concatenated with a string on purpose. For example, the author of
+ * `exists "user/" + id` almost certainly meant `exists ("user/" + id)`.
  */
 const READS: ReadonlySet<Expression['type']> = new Set(['exists', 'version', 'revision', 'expires', 'scan'])
 
@@ -130,8 +130,8 @@ export function choose(
 }
 
 /**
- * Compiles a comparison. Set `comparesInput` if an operand may come from a parameter. The comparison then emits a
- * warning when it treats null as equal to the empty string.
+ * Compiles a comparison. Set `comparesInput` if an operand may come from a parameter. `==` and `!=` then warn if one
+ * side is null and the other is "", because a plain program treats those as equal.
  */
 export function compare(
   { operator, at }: Comparison,

@@ -30,8 +30,9 @@ export type Event =
    */
   | { readonly type: 'handoff'; readonly to?: NodeId }
   /**
-   * Starts or cancels a membership change, or updates a member's address. The next decree will introduce `config`. The
-   * event is ignored unless this node is the leader and `config` has the next version number; see `membership.ts`.
+   * Asks the leader to propose `config` in its next decree. This starts or cancels a membership change, or updates a
+   * member's address. Ignored unless this node is the leader and `config` has the next version number; see
+   * `membership.ts`.
    */
   | { readonly type: 'reconfigure'; readonly config: Config }
 
@@ -39,27 +40,29 @@ export type Event =
 export type Write =
   | { readonly type: 'promised'; readonly ballot: Ballot }
   /**
-   * Replaces the accepted decree. The previous decree is discarded, unless a `merge` write in this batch or an earlier
-   * one has applied it. The node also adopts the new decree's configuration, unless its own configuration is newer.
+   * Records the decree that this node has accepted. A node keeps only one accepted decree, so the previous one is lost
+   * unless a `merge` write in this or an earlier batch applies it.
+   *
+   * The node also adopts the decree's configuration, unless its own is newer.
    */
   | ({ readonly type: 'accepted' } & Accepted)
   /**
-   * Applies the decree that was chosen for `slot`. The store adds it to the recent decrees and merges its patch into
-   * the entries. For each key, the entry with the highest slot wins. If the decree changes the configuration, the node
-   * adopts the new configuration.
+   * Applies the decree chosen for `slot`, including any configuration change, and adds it to the recent decrees.
+   * Decrees can be applied out of order, so for each key the write from the highest slot wins.
    *
-   * While the node is receiving a snapshot, an old decree could resurrect a deleted key. Suppose that slot 5 wrote a
-   * key, slot 8 deleted it, and the snapshot of slot 10 no longer has the tombstone. Applying slot 5 would bring the
-   * key back. So if the snapshot already covers the decree (`slot <= SyncMark.upTo`), the store skips any puts in the
-   * key range received so far.
+   * A late decree could resurrect a deleted key while the node is receiving a snapshot. Suppose that slot 5 wrote a key
+   * and slot 8 deleted it. A snapshot at slot 10 may have no trace of the key, so applying slot 5 would bring it back.
+   * A decree that the snapshot covers (`slot <= SyncMark.upTo`) therefore puts only keys that the snapshot transfer has
+   * not reached yet.
    */
   | { readonly type: 'merge'; readonly slot: number; readonly decree: Decree }
-  /** Updates the marks, which record the merged slots. Tombstones from slots up to `floor` may now be dropped. */
+  /** Records which slots this node has applied. Tombstones from slots up to `floor` may now be dropped. */
   | ({ readonly type: 'marks' } & Marks)
   /**
-   * Applies a snapshot chunk: merges the rows that were written after slot `after`, and records the sync's progress. If
-   * the snapshot is a full copy rather than an incremental one, `whole` gives the chunk's row range. The store first
-   * deletes any local rows in that range that are missing from the chunk.
+   * Applies a snapshot chunk and records the transfer's progress. The chunk holds rows written after slot `after`.
+   *
+   * For a full snapshot, `whole` is the range that the chunk covers. The store first deletes the local rows in that
+   * range that the sender no longer has; see `WholeRange`.
    */
   | {
       readonly type: 'chunk'
@@ -69,20 +72,20 @@ export type Write =
       readonly whole: WholeRange | null
     }
   /**
-   * Allows the store to discard the chosen decrees up to slot `through`. The decree in the currently accepted slot must
-   * be kept.
+   * Allows the store to discard the chosen decrees up to slot `through`. One slot is exempt: the one for which this
+   * node last accepted a decree.
    */
   | { readonly type: 'forget'; readonly through: number }
   /** Records that this node permanently belongs to the cluster. `config` is the latest configuration it knows. */
   | { readonly type: 'formed'; readonly config: Config }
 
 /**
- * The range of rows covered by one chunk of a full snapshot. The range starts after the cursor `behind` and ends at the
- * cursor `through`. If `through` is empty, the range extends to the last row.
+ * The rows that one chunk of a full snapshot covers, from `behind` (exclusive) to `through` (inclusive). Both are
+ * cursors, and an empty `through` means the end of the store.
  *
- * The receiver uses the range to detect deletions. A local row in the range has been deleted if it was written at or
- * before slot `upTo` but is missing from the chunk. The receiver writes a tombstone for such a row, because a store
- * must have a tombstone for every deletion after slot `Marks.floor`.
+ * The sender may have dropped its tombstones, so the receiver must infer deletions. Suppose that it has a row in this
+ * range from slot `upTo` or earlier. If the chunk omits that row, the row was deleted. The receiver then writes its own
+ * tombstone, because a store must have one for every deletion after slot `Marks.floor`.
  */
 export interface WholeRange {
   readonly behind: string
@@ -109,10 +112,11 @@ export type Notice =
   /** This node has changed its role, or its view of who the leader is. */
   | { readonly type: 'role'; readonly role: Role; readonly leader: NodeId | null }
   /**
-   * This node has won the election for `ballot`. If `reproposed` is not null, it is a decree from an earlier ballot,
-   * and the node must propose it again. The node has already merged all other chosen decrees. Programs may now run
-   * against the store with `reproposed` applied on top, but **no response may be sent** before the `established`
-   * notice.
+   * This node has won the election for `ballot` and has caught up. An earlier leader may have left one decree
+   * unfinished. If so, that decree is `reproposed`, and the node must get it chosen in this ballot.
+   *
+   * Programs may now run against the store with `reproposed` applied on top, but **no response may be sent** before the
+   * `established` notice.
    */
   | { readonly type: 'leading'; readonly ballot: Ballot; readonly slot: number; readonly reproposed: Decree | null }
   /**
@@ -141,9 +145,11 @@ export type Notice =
   /** This node is no longer the leader. Its outstanding proposals may still be chosen later. */
   | { readonly type: 'deposed'; readonly leader: NodeId | null }
   /**
-   * A peer has requested a snapshot chunk. The host must read the chunk from the store and reply with a `syncChunk`
-   * message. The reply carries this notice's fields and `Marks.floor`, the slot up to which tombstones may have been
-   * dropped. The host must look up the floor after reading the chunk, because the floor can rise in the meantime.
+   * A peer has requested a snapshot chunk. The host must read the chunk and reply with a `syncChunk` message that
+   * echoes these fields.
+   *
+   * The reply also says up to which slot tombstones may be gone (`Marks.floor`). Look that up after reading the chunk,
+   * because more tombstones can be dropped during the read.
    */
   | {
       readonly type: 'serve'

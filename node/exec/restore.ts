@@ -37,13 +37,13 @@ const RECORD_BYTES = 256
 /** A safe upper bound on the number of revisions that a cluster can assign per millisecond. */
 const REVISIONS_PER_MS = 1_000
 /**
- * The longest time that the source cluster is assumed to have kept running after a backup: one year. The cap is needed
- * because the backup's timestamp may be wrong. For example, a backup taken before the first decree has the timestamp 0.
+ * Caps a backup's age at one year when we estimate how far its source cluster has advanced since. The backup's
+ * timestamp may be far off, e.g. it is 0 if the cluster had no decrees yet.
  */
 const BACKUP_AGE_MS_MAX = 366 * 86_400_000
 /**
- * The highest revision that a backup may have. Revisions also serve as session numbers, so they must stay below
- * `FIRST_UNRECORDED`, where the session numbers reserved for read-only tokens start.
+ * The highest revision that a backup may have. A session normally takes a revision as its number, but numbers from
+ * `FIRST_UNRECORDED` upwards are reserved for read-only tokens. Revisions must never grow into that range.
  */
 const REVISION_MAX = FIRST_UNRECORDED / 2
 /** Retry delay for a chunk that does not fit into the batch. */
@@ -75,9 +75,8 @@ export function restoreChunk(term: Term, chunk: RestoreChunk, respond: Respond, 
     if (current.restored !== from) return answer(progressResponse(current.restored, layers.revision))
   } else {
     const isDone = latest?.backup === backup && !latest.undoing
-    // If this backup is already restored and the chunk's entries are unchanged, report success. The client may be
-    // retrying the last chunk after a lost response. An operator can also rerun the whole restore to verify that all
-    // entries are still present.
+    // A chunk may arrive again after the restore has finished. The client may have lost our last response, or an
+    // operator may be rerunning the restore to verify it. Report success if the chunk's entries are still intact.
     if (isDone && isAlreadyRestored(patch, layers))
       return answer(progressResponse(from + patch.entries.size, layers.revision))
     if (hasEntries(layers, '')) return answer(isDone ? ALREADY_RESTORED : HAS_ENTRIES)
@@ -115,8 +114,8 @@ export function restoreChunk(term: Term, chunk: RestoreChunk, respond: Respond, 
     const kept = created === undefined || !isTracked ? entry : { ...entry, created }
     layers.put(key === ACCESS_KEY ? RESTORED_ACCESS_KEY : key, kept)
   }
-  // Restored entries keep their original revisions, which match no transaction in this cluster. Clear `isWhole` so that
-  // watchers and the history do not try to split the batch into transactions by revision.
+  // Watches and the history normally split a batch into transactions by revision. That would not work here, because
+  // restored entries keep their revisions from the source cluster. Mark the batch as indivisible.
   building.isWhole = false
   const restored = from + patch.entries.size
   if (isLast) activateRestoredTokens(term)
@@ -125,8 +124,8 @@ export function restoreChunk(term: Term, chunk: RestoreChunk, respond: Respond, 
 }
 
 /**
- * Deletes some of the entries written by an unfinished restore. Responds like `restoreChunk`. Once no entries are left,
- * programs can run again.
+ * Deletes the next group of entries written by an unfinished restore, and responds with the number that remain. Once
+ * none remain, programs can run again.
  */
 export function undoRestore(term: Term, respond: Respond, { batchBytesMax }: Limits): void {
   const { layers, restore: latest } = term
@@ -145,7 +144,8 @@ export function undoRestore(term: Term, respond: Respond, { batchBytesMax }: Lim
   if (building.bytes + bytes > batchBytesMax) return answer(BATCH_FULL)
   building.revision += 1
   building.bytes += bytes
-  // Clearing `isWhole` keeps the partially restored states out of the revision history.
+  // Historical reads must not see a partly restored store. Clearing this flag makes the history start over after this
+  // batch.
   building.isWhole = false
   if (layers.get(RESTORED_ACCESS_KEY)?.value) keys.push(RESTORED_ACCESS_KEY)
   for (const key of keys) layers.put(key, { revision: building.revision, version: 0, value: null })
@@ -155,8 +155,8 @@ export function undoRestore(term: Term, respond: Respond, { batchBytesMax }: Lim
 }
 
 /**
- * Yields the keys to delete when undoing a restore, starting with the module keys. A single `undoRestore` call can
- * delete all the module keys, so no module is ever left partly deleted.
+ * Yields the keys to delete when undoing a restore. A module spans several keys and must not be left partly deleted. So
+ * modules come first, where they all fit into the first `undoRestore` call.
  */
 function* restoredKeys(layers: Layers): Iterable<string> {
   for (const [key] of layers.scan(SUMMARY_PREFIX, '')) yield* keysOfModule(key.slice(SUMMARY_PREFIX.length))
@@ -217,9 +217,9 @@ function isAlreadyRestored({ entries }: Patch, layers: Layers): boolean {
 }
 
 /**
- * Returns an upper bound on the revisions that the backup's source cluster could have assigned by now. The restored
- * cluster must continue above this bound. Otherwise clients that switch over from the source cluster could mistake new
- * states for old ones.
+ * Returns the highest revision that the backup's source cluster could have reached by now. That cluster may have kept
+ * running after the backup. The restored cluster must start above this revision, or clients that switch over could see
+ * revisions go backwards.
  */
 function sourceRevisionMax({ revision, timeMs }: Patch, nowMs: number): number {
   return revision + Math.min(BACKUP_AGE_MS_MAX, Math.max(0, nowMs - timeMs)) * REVISIONS_PER_MS

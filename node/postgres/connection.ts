@@ -13,8 +13,8 @@ export interface ServerState {
    */
   isLost: boolean
   /**
-   * True once `Connector.raise` has ensured that the server's revision counter is above every revision reported to
-   * clients so far.
+   * After a move to another server, the revision counter may be behind revisions that clients have already seen. True
+   * once `Connector.raise` has advanced the counter past them.
    */
   isRaised: boolean
 }
@@ -79,8 +79,8 @@ export function wrapClient(
       const state = sqlStateOf(error)
       if (state === null || failureKindOf(error) === 'lost') lose()
       if (state === null) throw new ConnectionLost(describeDatabaseError(error), { cause: error })
-      // Always throw the error that aborted the transaction. The pipelined statements that follow it fail too, and the
-      // caller may see their failures first.
+      // When a statement fails, those pipelined behind it fail too, with an unhelpful "transaction is aborted". The
+      // caller may see any of these failures first, so throw the original error for all of them.
       if (state !== IN_FAILED_TRANSACTION) failure = error
       throw failure ?? error
     }
@@ -103,11 +103,8 @@ export function wrapClient(
       return !server.isLost && performance.now() - lastResponseMs < SILENT_MS_MAX
     },
     /**
-     * Checks that the store has not been replaced or moved. The argument is a row of a query result. Throws in two
-     * cases:
-     *
-     * - The `store` column is not the expected store id. The tables now belong to another store.
-     * - The `reading` column shows that the server has become read-only. The data may have moved to another server.
+     * Checks that a result row came from the right database. Throws if its `store` column holds another store's id.
+     * Also throws if the server has become read-only (`reading`), because the data may have moved elsewhere.
      */
     check: ({ store, reading }: Row = {}): void => {
       if (reading === true && acceptsWrites) {

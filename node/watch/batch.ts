@@ -33,8 +33,8 @@ export class EncodedBatches {
   /** The encoded batches, each prefixed with its length. */
   readonly #encoded: Uint8Array
   /**
-   * The latest result of `encodeFor`. Every client numbers its watches in the same way, so the next client often needs
-   * the same ids and can reuse this encoding.
+   * Caches the latest result of `encodeFor`. All clients assign watch ids in the same sequence, so different clients
+   * often need exactly the same bytes.
    */
   #latest: { readonly ids: string; readonly encoded: Uint8Array } | null = null
 
@@ -85,7 +85,7 @@ export class EncodedBatches {
           .raw(batch)
       }
     })
-    // With only one batch, encoding the response again costs just one copy, so it is not worth caching.
+    // A single batch is cheap to encode again, so it is not worth caching.
     if (this.count > 1) this.#latest = { ids: key, encoded }
     return encoded
   }

@@ -19,10 +19,10 @@ export interface World {
   readonly spent: Spent
   /**
    * For each node, the ids of all messages ever sent to it, in ascending order. A message may be delivered at any time,
-   * and any number of times (including zero). This models a network that reorders, duplicates and loses messages.
+   * repeatedly, or never. This models a network that reorders, duplicates and loses messages.
    *
-   * Some messages only make the receiver respond, either at once or after a disk write. The explorer delivers those
-   * messages immediately. This shortcut hides no behaviour, because the network can still delay or lose the response.
+   * As a shortcut, a message is delivered immediately if its only effect is to send or queue a response. No behaviour
+   * is lost, because the network can still delay or drop that response.
    */
   readonly inboxes: readonly Inbox[]
 }
@@ -35,7 +35,10 @@ interface Inbox {
 
 const EMPTY: Inbox = { letters: [], hash: { high: 0, low: 0 } }
 
-/** A message that was delivered and answered implicitly during a transition, rather than by a separate action. */
+/**
+ * A delivery that the explorer made without recording an action, because the message only triggers a response. See
+ * `World.inboxes`.
+ */
 export interface ImplicitDelivery {
   readonly node: number
   readonly letter: number
@@ -179,8 +182,8 @@ export class Worlds {
     let best: Hash | null = null
     for (const renaming of this.#symmetry.renamings(spent)) {
       const { high: historyHigh, low: historyLow } = history.hashes[renaming] as Hash
-      // Leave `stood`, the set of former candidates, out of the hash, because the ballots already contain that
-      // information. `stood` exists only so that `Symmetry` can tell which nodes are interchangeable.
+      // Do not hash the set of former candidates. Each ballot names its candidate, so the set adds no information. We
+      // track it only so that `Symmetry` can find interchangeable nodes.
       const rest = pack({ ...spent, stood: 0 })
       let high = (historyHigh + mix(rest)) | 0
       let low = (historyLow + mix(~rest)) | 0

@@ -73,8 +73,8 @@ test('reads and watches follow a database that moves to another server', async (
       if (seen.has('new')) return
     }
   })()
-  // Move the watch to a higher revision than any stored entry has. Revisions derive from transaction ids, so it is
-  // enough to run many empty transactions on the old server.
+  // Set up the hard case: the watch has reached a revision far above any in the copied entries. Revisions derive from
+  // transaction ids, so empty transactions advance them without changing the data.
   const { revision } = await db.put('old', true)
   await waitFor('the watch', () => seen.has('old'))
   server.query('DO $$ BEGIN FOR n IN 1..2000 LOOP PERFORM pg_current_xact_id(); COMMIT; END LOOP; END $$')

@@ -36,7 +36,10 @@ interface ModuleCall {
   readonly id: string
   readonly request: Request
   readonly isReadOnly: boolean
-  /** The module version and tokens that the operator knew to be in effect when this call started. */
+  /**
+   * The module version and tokens as of the last change that was acknowledged before this call began. The call must not
+   * see anything older.
+   */
   readonly confirmed: Rules
 }
 
@@ -58,8 +61,8 @@ export class ModuleCallers {
   #confirmed: Rules
 
   /**
-   * `mayRepeat` allows calls to be resent. Pass false if clock skew could make recorded results expire early, because a
-   * resent call would then run twice.
+   * `mayRepeat` allows calls to be resent. Pass false if clock skew could make the cluster forget a call's result too
+   * early, because the resent call would then run twice.
    */
   constructor(world: World, random: Random, mayRepeat: boolean) {
     this.#world = world
@@ -136,7 +139,9 @@ export class ModuleCallers {
     world.network.send('c service', machine.name, deliver, this.#mayResend)
   }
 
-  /** Checks a response. `hadWritten` is true if the call's write was already chosen when this attempt was sent. */
+  /**
+   * Checks a response. `hadWritten` is true if the call had already committed its write before this attempt was sent.
+   */
   #check(call: ModuleCall, hadWritten: boolean, response: Response): void {
     if (response.type === 'committed') {
       const ran = String(response.value)
@@ -152,8 +157,8 @@ export class ModuleCallers {
     if (!this.#truth.since(call.confirmed).some((rules) => mayFail(call, code, rules))) {
       fail(call, `failed without a reason: ${code}: ${message}`)
     }
-    // Compare the response with the recorded result. Skip `not_allowed`, because the cluster records no result if the
-    // token has no grants.
+    // The response must match the result that the cluster saved for retries. There may be no such result after
+    // `not_allowed`: nothing is saved for a token that may not call any program.
     if (code !== 'not_allowed') this.#checkRecord(call, response)
     if (message.includes('logged')) this.#world.witness.saw('failure of a stored program redacted')
   }
@@ -189,8 +194,8 @@ function moduleOf(version: string, canWrite: boolean, nesting = 0): StoredModule
 if fails { return int("${SECRET}"); }
 ${canWrite ? `put ("${CALL_PREFIX}" + id) "${version} " + who;` : ''}
 return ${'('.repeat(nesting)}"${version}"${')'.repeat(nesting)}; }`
-  // Use the short version name in place of the source code, so that the module fits in the smallest batch. This works
-  // because nodes only hash the source.
+  // Some simulations use tiny batches, and the module must fit into one. Nodes only hash `source` and never compile it,
+  // so save space by putting the version name there.
   const programs = [{ name: 'run', canWrite, text }]
   return { name: 'app', hash: '', deployedMs: 0, programs, source: version, description: version }
 }

@@ -9,8 +9,8 @@ import {
 import type { Programs } from '../../node/exec/index.ts'
 import { parseNamedCall } from '../../node/exec/named-call.ts'
 
-// Compilation is deterministic, so compiled programs are shared across all machines and runs. Each node has only a
-// simulated program cache, which is empty whenever the node starts.
+// To save time, all simulated nodes and runs share their compiled programs. This is safe because compilation is
+// deterministic. Each node still simulates its own cache misses, starting from an empty cache.
 
 /** The result of preparing each program text with a cold cache: a compiled program, or a job for the parser thread. */
 const PREPARED = new Map<string, Program | ParseJob>()

@@ -39,8 +39,8 @@ export async function compareAndSwap(call: EtcdCall, request: TxnRequest): Promi
   if (answer === undefined) return undefined
   if (answer.$case === 'aborted') throw leaseNotFound()
   const { revision, value, complete } = answer.value
-  // After a retry, the cluster may no longer have the program's return value. `value` is then null, which would be
-  // mistaken for success, so fail instead.
+  // The cluster does not save large return values for retries, so a retry may get null instead. Fail in that case,
+  // because null would look like a successful swap.
   if (!complete) throw resultLost()
   const header = innerHeader(revision)
   const succeeded = isNull(value)

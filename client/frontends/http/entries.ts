@@ -35,7 +35,7 @@ import {
 
 const READ = 'get $key; return [version $key, revision $key];'
 
-/** The write programs, keyed by the stable name that is used to recognize retries (see `HttpProgram.name`). */
+/** The write programs, by name. Do not change the names: retries are recognized by them (see `HttpProgram.name`). */
 const WRITES = {
   put: buildWritePrograms('put $key $value;'),
   /** Kept separate from `put`, so that plain writes still work on servers without `ttl` support. */
@@ -88,11 +88,9 @@ function runWrite(
 ): Promise<ProgramResult> {
   const { headers } = request
   const { checked, plain } = WRITES[name]
-  // Use the faster `plain` program only if the request has neither a precondition nor an idempotency key.
-  //
-  // A request with an idempotency key may be retried through a node that runs another Decree version. The cluster
-  // recognizes the retry only if both attempts have the same parameters. All versions therefore send the `checked`
-  // program's parameters for such a request, with null for any missing precondition.
+  // A request with an idempotency key must use `checked`, even if it has no precondition. It may be retried through a
+  // node on another Decree version, and the cluster recognizes a retry only if the parameters match. So all versions
+  // send the same parameters, with null for a missing precondition.
   const isPlain = (headers['if-match'] ?? headers['if-none-match'] ?? headers['idempotency-key']) === undefined
   const program = isPlain
     ? { name, text: plain, parameters }
@@ -127,10 +125,10 @@ export async function readEntry(
     throw new HttpError('not_found', 404, `There is no key ${quoted}.`)
   }
   const isRaw = request.query.raw !== undefined
-  // With `?raw`, a browser may cache the value, but must revalidate it each time.
+  // A browser may cache a `?raw` response, but must revalidate it each time.
   //
-  // Without `?raw`, disable caching, because the format depends on `Accept` while all formats share one ETag. Despite
-  // `Vary`, a browser that had cached JSON and then asked for text would get a 304 and reuse the JSON.
+  // Other responses must not be cached, because their JSON and text forms share one ETag. A browser could cache the
+  // JSON, ask for text, get a 304 and reuse the JSON. `Vary` does not prevent this.
   reply.header('etag', etagOf(revision)).header('cache-control', isRaw ? 'no-cache' : 'no-store')
   // Append to `Vary` instead of replacing it, because the CORS plugin may already have added `Origin`.
   if (!isRaw) reply.header('vary', [reply.getHeader('vary') ?? [], 'accept'].flat().join(', '))
@@ -138,8 +136,7 @@ export async function readEntry(
   if (match !== undefined && !isCurrent(match, revision)) throw preconditionFailed(Number(revision), 'it was not sent')
   if (isCurrent(none, revision)) {
     reply.code(304)
-    // A 304 response has no body, so a GET request is finished here. A HEAD request goes on to build the body, because
-    // Fastify computes the `Content-Length` of a HEAD response from it.
+    // A 304 response has no body. For HEAD, build the body anyway, because Fastify derives `Content-Length` from it.
     if (reply.request.method !== 'HEAD') return reply.send()
   }
   if (isRaw || prefersRaw(accept)) return sendRaw(reply, value)
