@@ -96,7 +96,7 @@ function describeCatchUp(newcomer: ServerStatus | undefined, leader: StatusRespo
     return `unreachable: ${newcomer?.why ?? 'a different node responds at this address'}`
   const { complete, held } = newcomer.status
   const entries = leader.held?.entries ?? 0
-  // The node reports slot 0 until it has received the whole snapshot.
+  // A new node stays at slot 0 until it has received the whole snapshot. Until then, measure its progress in entries.
   if (complete > 0 || entries === 0) return `${Math.max(0, leader.complete - complete)} slots behind`
   const share = Math.min(99, Math.floor((100 * (held?.entries ?? 0)) / entries))
   return `${share} % of ${entries.toLocaleString('en-US')} entries received`

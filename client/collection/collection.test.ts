@@ -95,7 +95,7 @@ describe('a collection', () => {
     expect(await failure(old.get('dan'))).toMatchObject(expected)
     expect(await failure(old.change('dan', () => ann))).toMatchObject(expected)
     expect(await failure(old.scan().next())).toMatchObject(expected)
-    // Read until the watch fails. The first batch may be empty, because it can predate the invalid entry.
+    // The watch may deliver an empty batch before it reaches the invalid entry, so keep reading until it fails.
     const watch = async () => {
       for await (const { changes } of old.watch({ after: 0 })) expect(changes).toEqual([])
     }
@@ -126,7 +126,8 @@ describe('a collection', () => {
     expect(await failure(numbers.put('a', 5))).toMatchObject({
       message: 'the value for "number/a" does not match the schema: n: odd',
     })
-    // Mimic ArkType: accessing `encode` throws if there are no codecs, and returns a schema otherwise.
+    // In the ArkType library, `encode` is a getter rather than a method. It returns another schema, or throws if there
+    // are no codecs. Mimic both cases.
     const withoutCodecs = Object.defineProperty({ ...even }, 'encode', {
       get: () => {
         throw new Error('no codecs')

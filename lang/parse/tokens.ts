@@ -5,7 +5,7 @@ export function tokensOf(shape: string): readonly string[] {
   return shape === '' ? [] : shape.split(SEPARATOR)
 }
 
-/** Maps between token numbers and offsets in a text, and records which tokens are literals. */
+/** Maps between token indexes and offsets in a text, and records which tokens are literals. */
 export class Tokens {
   readonly #starts: number[] = []
   readonly #ends: number[] = []

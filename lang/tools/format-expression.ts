@@ -23,10 +23,13 @@ import type { Lexemes, WrittenLiteral } from './lexemes.ts'
 export class ExpressionLayouts {
   readonly #lexemes: Lexemes
   readonly #literals: readonly WrittenLiteral[]
-  /** How far the layout has advanced in the source: the highest token index (`at`) seen so far. */
+  /**
+   * The highest token index of any expression laid out so far. The formatter searches from here for the `{` that
+   * follows an `if` or `for` header.
+   */
   last = -1
 
-  /** `literals` gives the output spelling of each string literal and number literal in the program. */
+  /** `literals` holds the text to print for each string and number in the program. */
   constructor(lexemes: Lexemes, literals: readonly WrittenLiteral[]) {
     this.#lexemes = lexemes
     this.#literals = literals
@@ -132,8 +135,8 @@ export class ExpressionLayouts {
   }
 
   /**
-   * Lays out the key after `expires`. A variable named `after`, `limit` or `ttl` needs parentheses. Without them, the
-   * parser would read `expires` as a variable and the key as a clause keyword.
+   * Lays out the key after `expires`. `expires (limit)` must keep its parentheses, or it would parse as a variable
+   * named `expires` followed by a `limit` clause. The same goes for `after` and `ttl`.
    */
   #keyOfExpires(key: Expression): Layout {
     const layout = this.key(key)
@@ -249,13 +252,12 @@ function clausesOf({ from, to, after, isReverse, limit }: Scan): readonly (reado
 }
 
 /**
- * Whether the scan's next clause would be parsed as part of `operand` if the operand had no parentheses. `next` is the
- * keyword that begins that clause.
+ * Whether `operand` needs parentheses to keep it from swallowing the scan's next clause. `next` is that clause's
+ * keyword.
  */
 function capturesNextClause(operand: Expression, next: string): boolean {
-  // A variable named `expires` is ambiguous: in `from expires to x`, the parser would read `expires to` as the expiry
-  // of the key `to`. There is no ambiguity if `next` is `after`, `limit` or `ttl`, because the parser never treats
-  // those words as the operand of `expires`.
+  // A variable may be named `expires`. In `from expires to x`, the parser would misread `expires to` as the expiry of
+  // the key `to`. This cannot happen with `after`, `limit` or `ttl`, which it never accepts as that key.
   if (operand.type === 'variable') return operand.name === 'expires' && !clauseWords.has(next)
   return operand.type === 'scan' && (operand.limit === null || capturesNextClause(operand.limit, next))
 }

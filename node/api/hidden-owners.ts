@@ -9,9 +9,11 @@ const PATH = [WatchResponseTag.batches, WatchBatchTag.changes, KeyChangeTag.prev
 const CHANGE_DEPTH = 2
 
 /**
- * Redacts an encoded `WatchResponse`: each owner key that the token may not read is replaced by `HIDDEN_OWNER`. This
- * has to happen after encoding, because batches are encoded once for all watchers. If there is nothing to redact, the
- * response is returned unchanged, without decoding its values.
+ * Redacts an encoded `WatchResponse`. A changed key may be owned by another key that this watcher may not read. If so,
+ * the owner's name is replaced by `HIDDEN_OWNER`.
+ *
+ * We cannot redact before encoding, because all watchers share the encoded batches. The response is decoded only if
+ * there is something to redact.
  */
 export function withoutHiddenOwners(response: Uint8Array, guard: Pick<Guard, 'mayRead'>): Uint8Array {
   if (!hasHiddenOwner(new WireReader(response), response.length, 0, guard)) return response

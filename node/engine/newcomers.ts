@@ -4,7 +4,7 @@ import type { Addresses } from './addresses.ts'
 import type { EngineOptions } from './host.ts'
 import type { MemberAnswer, MemberRequest } from './members.ts'
 
-/** The maximum number of distinct non-member addresses whose `form` messages get a reply. See `#mayAnswer`. */
+/** The maximum number of addresses outside the cluster that this node replies to. See `#mayAnswer`. */
 const FOREIGN_MAX = 16
 
 /** What `Newcomers` needs from the engine. */
@@ -85,8 +85,9 @@ export class Newcomers {
     if (phase?.type !== 'leading') return null
     const occupiesAddress = (member: Member): boolean => member.address === address && member.id !== id
     const occupant = phase.ruling.members.find(occupiesAddress)
-    // A new node at a member's address normally means that the member lost its disk and must be replaced. But if the
-    // member is still responding, this is a delayed request from an earlier node at that address, so ignore it.
+    // If the sender has a member's address but another id, the member has probably lost its disk and needs replacing.
+    // But the request could also be a stale one from a node that used to have this address. So ignore it while the
+    // member is still responding.
     for (const member of membersAndLearner(phase.ruling).filter(occupiesAddress)) {
       if (core?.reachesMajorityOf({ ...phase.ruling, members: [member] })) return null
     }
@@ -96,9 +97,8 @@ export class Newcomers {
   }
 
   /**
-   * Whether this node may reply to `address`. Members always get a reply. Non-members need one too, since they may have
-   * been started with a wrong address list. However, only the first `FOREIGN_MAX` non-members get a reply, so that this
-   * node cannot be made to contact arbitrarily many addresses.
+   * Whether this node may reply to `address`. We reply even to non-members, since they may just be misconfigured. But
+   * we limit their number, so that nobody can make this node contact arbitrarily many addresses.
    */
   #mayAnswer(address: string): boolean {
     if (this.#options.addresses.includes(address) || this.#addresses.at(address).length > 0) return true

@@ -100,8 +100,8 @@ function reopenNonBlocking(descriptor: number): number {
   try {
     return openSync(`/dev/fd/${descriptor}`, constants.O_WRONLY | constants.O_NONBLOCK | constants.O_NOCTTY)
   } catch {
-    // Reopening fails for a socket, such as systemd's journal, and for a pipe created by another user. As a fallback,
-    // access `process.stdout`, which causes Node to make the descriptor non-blocking until the process exits.
+    // We cannot reopen a socket, such as systemd's journal, or another user's pipe. Fall back on a side effect: merely
+    // evaluating `process.stdout` causes Node to make the descriptor non-blocking until the process exits.
     void process.stdout
     return descriptor
   }

@@ -22,8 +22,8 @@ interface TraceStep {
 }
 
 /**
- * Replays the actions on three cores without merging states or caching transitions, so that the result does not depend
- * on the explorer's abstractions.
+ * Replays the actions on three fresh cores. This bypasses the explorer's state deduplication and caches, so a bug in
+ * those cannot affect the result.
  */
 export function replay(worlds: Worlds, actions: readonly Action[], bounds: Bounds, rules: Rules = RULES): Trace {
   const lines: string[] = []
@@ -74,8 +74,10 @@ function isPossible({ core, pending }: NodeModel, happening: NodeEvent, sent: Re
 }
 
 /**
- * Converts the actions to a list of events to replay. The explorer delivers some messages implicitly, without recording
- * an action. The list includes such a delivery only if a later action depends on the recipient's reply.
+ * Converts the actions to a list of events to replay.
+ *
+ * If a message only triggers a reply, the explorer delivers it without recording an action. We add those deliveries
+ * back, but only where a later step needs the reply.
  */
 function traceStepsOf(worlds: Worlds, actions: readonly Action[]): TraceStep[] {
   const steps: {
@@ -96,7 +98,8 @@ function traceStepsOf(worlds: Worlds, actions: readonly Action[]): TraceStep[] {
     }
     steps.push({ action, sent: transition.sent, answers })
   }
-  // Walk backwards, so that each delivery is seen before the step that sent its message.
+  // Walk backwards, so that we know which replies are needed later. `wanted` holds the messages that a later step
+  // delivers, until we find the step that produced them.
   const traceSteps: TraceStep[] = []
   const wanted = new Set<number>()
   for (const { action, sent, answers } of steps.reverse()) {
@@ -106,11 +109,8 @@ function traceStepsOf(worlds: Worlds, actions: readonly Action[]): TraceStep[] {
       wanted.add(letter)
       traceSteps.push({ node, happening: { type: 'deliver', message: worlds.letters.at(letter) } })
     }
-    // Every message that the trace delivers must be produced by an earlier step. `wanted` holds the messages whose
-    // producer has not been found yet.
-    //
-    // A `persist` does not count as a producer. A node can hold a reply back until its writes are durable, so the real
-    // producer may be an earlier delivery, which the trace must also include.
+    // A completed disk write (`persist`) may merely release a reply that an earlier delivery queued. The trace needs
+    // that delivery too, so keep looking for it.
     if (kindOf(action) !== 'persist') for (const some of sent) wanted.delete(some)
     if (kindOf(action) === 'deliver') wanted.add(messageIdOf(action))
     traceSteps.push({ node: nodeOf(action), happening: eventOf(action, worlds.letters) })

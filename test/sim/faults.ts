@@ -69,10 +69,10 @@ function bothWays(a: Machine, b: Machine): [string, string][] {
 }
 
 /**
- * Crashes the leader while a member is catching up after a long downtime. The crash happens once that member has
- * started voting again.
+ * Crashes the leader while a member is catching up after a long downtime.
  *
- * The member must then finish catching up from the remaining peers. This is the hard case: those peers lack the latest
+ * We first cut off some followers, so that they fall behind while the returning member votes on new decrees. After the
+ * crash, the member must finish catching up from those followers. This is the hard case: they have missed the latest
  * decrees, and have already dropped tombstones that the member needs.
  */
 export const LEADER_CRASH_DURING_CATCH_UP: Fault = {
@@ -87,8 +87,8 @@ export const LEADER_CRASH_DURING_CATCH_UP: Fault = {
       const leader = machines.find(({ leads, isPaused }) => leads && !isPaused)
       if (leader === undefined) return
       const running = machines.filter((machine) => machine.isRunning && machine !== leader && machine !== returned)
-      // Pick the machines to crash: the leader and possibly some followers. Together with the restarted member, they
-      // form the smallest possible majority.
+      // Leave the leader just enough followers that it needs the returning member's vote for a majority. The leader and
+      // these followers will crash. Cut off the others until then.
       const lost = [leader, ...running.splice(0, Math.ceil((running.length + 2) / 2) - 2)]
       for (const late of running) {
         late.pause()
@@ -293,9 +293,9 @@ export const FAULTS: readonly Fault[] = [
     },
   },
   {
-    // Pauses the leader until it is deposed, and delays the messages from its peers. When the old leader resumes, it
-    // receives client reads before it learns of the new leader. In a five-node cluster, one follower is also paused and
-    // delayed, so that this follower still supports the old leader.
+    // Tries to provoke a stale read. The leader is paused until it has been replaced. When it resumes, client reads
+    // reach it before the news of its successor does. With five nodes, one follower gets the same treatment, so it
+    // still acknowledges the old leader.
     name: 'leader hears late',
     strike: (world, random) => {
       const leader = world.machines.find(({ leads, isPaused }) => leads && !isPaused)
@@ -415,8 +415,8 @@ export const FAULTS: readonly Fault[] = [
     }),
   },
   {
-    // Makes the leader hand off to a random member, using the same mechanism as the leader placement policy. The member
-    // is picked even if it is down, partitioned or far behind.
+    // Makes the leader hand off to a random member, as if that member were in a better location. The member may be
+    // down, partitioned or far behind.
     name: 'handed to one member',
     strike: (world, random) => {
       const leader = world.machines.find(({ leads, isPaused }) => leads && !isPaused)

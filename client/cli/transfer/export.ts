@@ -141,7 +141,8 @@ function createTableFormatter(
     const cells = columns === undefined ? [formatCell(value, isUnsafe)] : fieldsOf(key, value, columns)
     if (hasExpiry) cells.push(expiresMs === 0 ? '' : new Date(expiresMs).toISOString())
     const row = rowOf([formatText(key, isUnsafe), ...cells])
-    // An import skips rows that are identical to the header. If this row is one, quote the key to make the row differ.
+    // An entry may happen to look exactly like the header row, and an import would then skip it. Quote its key to make
+    // it differ.
     return `${row === head ? `"${key}"${row.slice(key.length)}` : row}\n`
   }
   return { begin: `${head}\n`, entry, end: '' }

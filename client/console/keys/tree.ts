@@ -49,8 +49,8 @@ export type Row = { readonly parent: string; readonly depth: number } & (
 /** How long a changed row is highlighted, in ms. Must match page.css. */
 export const HIGHLIGHT_MS = 1_500
 /**
- * After a key is deleted, the tree sends a request to check whether the key's folder is now empty. One call to `update`
- * checks at most this many folders, and leaves the rest to later calls.
+ * The maximum number of folders that one `update` checks for emptiness after deletions. Each check costs a request, so
+ * the rest wait for later updates.
  */
 const EMPTY_CHECKS_MAX = 5
 
@@ -163,8 +163,8 @@ export class Tree {
   }
 
   /**
-   * Scans beyond the loaded keys to find more subfolders. The tree displays folders above keys, so subfolders cannot
-   * wait for later pages.
+   * Scans ahead for subfolders among the keys that are not loaded yet. Subfolders are listed first, so the user expects
+   * to see them all on the first page.
    */
   async #findFolders(level: Level, search: Search): Promise<void> {
     let place: SearchCursor | null = level.place
@@ -211,17 +211,16 @@ export class Tree {
   }
 
   /**
-   * Whether the top level simply lists the prefixes that the access token may read. This is needed for restricted
-   * tokens, which cannot scan all keys.
+   * Whether the top level shows one folder for each prefix that the access token may read. A restricted token cannot
+   * scan the whole store to find the top-level folders.
    */
   get #startsAtRoots(): boolean {
     return this.text === '' && !this.#roots.includes('')
   }
 
   /**
-   * Returns the searches that load a folder. When the user has entered a search text, keys that start with the text are
-   * looked up first, because that is fast regardless of the number of keys. The slower scans for keys that merely
-   * contain the text follow.
+   * Returns the scans needed to load a folder. A text search starts with the keys that begin with the text, because a
+   * prefix scan is fast even in a large store. Slower scans then find the text elsewhere in a key.
    */
   #searchesOf(folder: string): readonly Search[] {
     const { text } = this

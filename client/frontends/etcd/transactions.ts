@@ -73,9 +73,9 @@ const ABORT_ERRORS = new Map<string, () => EtcdError>([
 ])
 
 /**
- * Runs the transaction as a Decree program. The `returned` argument controls which entries the program returns. If
- * `isDeep` is true, uses a variant of the program that can handle deeply nested values. If the program exceeds a limit,
- * it writes nothing and this function returns `undefined`.
+ * Makes one attempt to run the transaction as a Decree program. Returns undefined, having written nothing, if the
+ * program exceeds a limit. The caller can then retry with another `ReturnMode`, or with `isDeep` to allow deeply nested
+ * values.
  */
 async function execute(
   call: EtcdCall,

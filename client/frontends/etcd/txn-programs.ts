@@ -1,13 +1,15 @@
 import { HIDDEN_OWNER } from '../../../lang/keys.ts'
 import { LEASE_KEY_PREFIX } from './keys.ts'
 
-// All transactions run as one of a few fixed programs, so the cluster compiles each program only once. txn-plan.ts
-// describes their parameters. The programs return `[taken, results]`. `taken` records whether each branch was taken,
-// and `results` contains `[count, [[key, entry], …]]` for each operation that ran.
+// Every etcd transaction runs as one of a few fixed programs, so the cluster compiles each program only once.
+// txn-plan.ts describes their parameters.
+//
+// The programs return `[taken, results]`. `taken` has a boolean for each branch. `results` has an element for each
+// operation that ran: the number of matching keys, followed by a list of `[key, entry]` pairs.
 
 /**
- * The abort reasons of the transaction programs. A program can also abort with a number, which is the index of a range
- * operation whose read at a specific revision failed.
+ * The reasons with which a transaction program aborts. If a read at a specific revision failed, the program aborts with
+ * that operation's index instead.
  */
 export const ABORTS = { key: 'key', lease: 'lease', rights: 'rights', large: 'large' } as const
 
@@ -15,12 +17,11 @@ export const ABORTS = { key: 'key', lease: 'lease', rights: 'rights', large: 'la
 const SCAN = 'scan (s[0]) from (s[1]) to (s[2])'
 
 /**
- * A program fragment that sets `v` to the property being compared. The property is read from the entry `e`, which is
- * empty if the key does not exist.
+ * A program fragment that sets `v` to the property of entry `e` that is being compared. `e` is empty for a missing key.
  *
- * Before comparing a value, the program converts it to the bytes that etcd clients receive. By default, it converts
- * only strings, bytes and lists. Any other value raises a type error, and the caller then reruns the program with
- * `$comparesAnyType` set. That mode is not the default because it relies on `text()`, which fails for large values.
+ * etcd compares values as bytes, so we must convert them first. The general conversion uses `text()`, which fails for
+ * large values. So the first attempt assumes that the value is a string, bytes or a list. If that raises a type error,
+ * the caller retries with `$comparesAnyType` set.
  */
 const PROPERTY = `
   if c.property == "revision" { v = e.revision ?? 0; }
@@ -75,19 +76,20 @@ for condition in $conditions {
 const INLINE = 'found += [[k, entry(k)]];'
 
 /**
- * Like `INLINE`, but delivers the key's value in the result's `reads` field. A deeply nested value could otherwise make
- * `found` exceed the nesting limit.
+ * Like `INLINE`, but for values that would exceed the nesting limit inside the program's return value. The response
+ * lists the values fetched by `get` separately, in its `reads` field. So we `get` the key and return its entry without
+ * the value.
  *
- * If this transaction wrote the key, the value still goes into `found`, because `reads` holds only the values from
- * before the transaction. Such a value is never nested, since etcd clients write only strings and bytes.
+ * This does not work for a key that the transaction has overwritten, because `reads` would hold the old value. We
+ * return the new value inline. It came from an etcd client, so it is never nested.
  */
 const BY_READS = 'e = entry(k); if !contains(replaced, k) { get k; e.value = null; } found += [[k, e]];'
 
 /**
  * Builds the program fragment that reads the entries for the operation `o`.
  *
- * The program applies `o.limit` only to ASCII keys. It returns every matching non-ASCII key, because Decree and etcd
- * may sort these keys differently. The caller must then sort the entries and apply the limit.
+ * Decree and etcd may sort non-ASCII keys differently, so the program cannot know which of them fall within `o.limit`.
+ * It returns them all, and counts only ASCII keys towards the limit. The caller must sort and truncate the result.
  */
 const read = (addEntry: string) => `
   k = o.key;
@@ -150,9 +152,8 @@ const textsOf = (write: string) => ({ inline: textOf(read(INLINE) + write), byRe
 
 /**
  * The transaction programs. `reading` is cheaper than `writing`, because a read-only program needs neither a session
- * nor a Paxos decree. Each comes in two variants:
+ * nor a Paxos decree.
  *
- * - `inline` puts the values that it reads in its return value.
- * - `byReads` delivers them in the result's `reads` field. This costs more, but works for deeply nested values.
+ * Each has a normal variant, `inline`, and a more expensive one for deeply nested values, `byReads` (see `BY_READS`).
  */
 export const PROGRAMS = { reading: textsOf(''), writing: textsOf(WRITE) } as const

@@ -135,7 +135,7 @@ async function reconnect(url: string, token: string): Promise<Connection> {
   }
 }
 
-/** Waits until Redis has read its files and has a complete append-only file. */
+/** Waits until Redis has finished loading its data and rewriting its append-only file. */
 async function waitUntilReady(connection: Connection): Promise<Instance> {
   const startedMs = performance.now()
   for (;;) {

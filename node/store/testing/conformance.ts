@@ -150,7 +150,7 @@ export interface Subject {
   reopen(): Promise<void>
 }
 
-/** Registers existing tests to run against one kind of store. `load` must import the files that define the tests. */
+/** Runs the shared store tests against `kind` instead of the usual stores. `load` must import the test files. */
 export async function withKind(kind: Kind, load: () => Promise<void>): Promise<void> {
   const usual = kinds
   kinds = [kind]

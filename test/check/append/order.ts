@@ -7,8 +7,8 @@ import type { Append, Element, List, Read } from './lists.ts'
 export interface Order {
   readonly list: List
   /**
-   * The appends that wrote the elements of the longest observed list, in list order. An entry is undefined if its
-   * element is a duplicate or if no successful operation wrote that element.
+   * For each element of the longest read, the append that wrote it. Undefined if the element is a duplicate, or if no
+   * successful operation wrote it.
    */
   readonly appends: readonly (Append | undefined)[]
   /** The reads that are prefixes of the longest read. In a valid history, this includes every read. */
@@ -94,7 +94,10 @@ function resolve(list: List, read: Read, findings: Findings): (Append | undefine
   })
 }
 
-/** Reports a read that shows only some of another operation's appends to the list. */
+/**
+ * An operation may append several elements atomically. Reports an anomaly if another operation's read ends partway
+ * through them.
+ */
 function checkLastElement(list: List, read: Read, appends: readonly (Append | undefined)[], findings: Findings): void {
   const append = appends[read.elements.length - 1]
   if (append === undefined || append.isLast || append.operation === read.operation) return
@@ -115,7 +118,7 @@ function checkNeighbours(
   for (const [index, append] of appends.entries()) {
     if (append?.earlier === undefined) continue
     const before = appends[index - 1]
-    // Skip this element if its predecessor has no valid append, because `resolve` has already reported that anomaly.
+    // If the preceding element is itself invalid, `resolve` has already reported it. Do not report a second anomaly.
     if (before === append.earlier || (before === undefined && index > 0)) continue
     const { operation, earlier, element } = append
     const message =
@@ -126,13 +129,12 @@ function checkNeighbours(
 }
 
 /**
- * Returns the appends that took effect but appear in no read. These must have happened after all appends that do
- * appear.
+ * Returns the appends that took effect but that no read saw. They must come after all the appends that were seen.
  *
- * An append is lost if a read missed it despite starting after the append was acknowledged. Lost appends are reported
- * to `findings` and left out of the result.
+ * A read must see every append that was acknowledged before the read began. An append that breaks this rule is reported
+ * as lost instead of being returned.
  *
- * `tookEffect` contains the operations whose outcome was unknown to the client but whose effects were observed.
+ * `tookEffect` holds the operations whose effects were observed even though their clients never learned the outcome.
  */
 export function unseenAppends(list: List, tookEffect: ReadonlySet<Operation>, findings: Findings): readonly Append[] {
   let latest: Read | undefined
