@@ -175,7 +175,8 @@ describe('verification after a copy', () => {
     expect(await compared(created), 'not every store keeps `created`').toEqual({ changed: 0, wrong: null })
     rmSync(to, { recursive: true })
     expect(await compared(without)).toEqual({ changed: 0, wrong: 'key 1000' })
-    // An owned key that exists in only one store is not a mismatch, because its owner may have expired in the other.
+    // A key disappears when its owner expires, and one store may get there first. An extra key is therefore not a
+    // mismatch if it has an owner.
     const owned = ({ state, entries }: BackupPiece): BackupPiece => {
       const more = entries.map((entry) => ({ ...entry, key: `${entry.key}!`, owner: 'session' }))
       return { state, entries: [...entries, ...more.slice(-1)] }

@@ -160,8 +160,7 @@ export async function verifyCopy(
     if (isCopied(a, b, from, copied)) continue
     const nowMs = Date.now()
     const hasExpired = [a, b].some((entry) => entry !== undefined && entry.expiresMs > 0 && entry.expiresMs <= nowMs)
-    // An entry is deleted when its owner expires. Assume that this is the cause if an entry that has an owner exists in
-    // only one store.
+    // A key is deleted when its owner expires. If an owned key is missing from one store, assume that this is why.
     const hasGone = (a === undefined || b === undefined) && (a ?? b)?.owner !== ''
     // A target entry with a higher revision than the copied snapshot was written after the copy.
     const isNew = b !== undefined && b.revision > copied.revision
@@ -180,8 +179,8 @@ function isCopied(
   from: DataSource,
   { revision, driftMsMax = 0 }: CopiedSnapshot,
 ): boolean {
-  // The access token entries are expected to differ, because the target either keeps its own tokens or stores the
-  // source's tokens at a new revision. Check only that the source's tokens have not changed since the snapshot.
+  // Access tokens cannot be compared, because the target keeps its own or stores the source's at a new revision. Count
+  // them as copied unless they have since changed in the source.
   if (TOKEN_KEYS.has((entry ?? copy)?.key ?? '')) return (entry?.revision ?? 0) <= revision
   return (
     entry !== undefined &&
