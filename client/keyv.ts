@@ -30,8 +30,8 @@ const RUN_OPTIONS = { reads: false, noteWarnings: false }
 
 const SET = 'for key, item in $items { put key item[0] ttl item[1]; }'
 /**
- * The program that writes a single entry. It is the fallback for deeply nested values, which can exceed the nesting
- * limit in a batch because the batch adds three levels around each value.
+ * Writes a single entry. `SET` wraps each value in three lists, which can push a deeply nested value over the nesting
+ * limit. This program takes the value unwrapped.
  */
 const SET_ONE = 'put $key $value ttl $ttl;'
 /**

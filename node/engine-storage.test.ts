@@ -16,8 +16,8 @@ it("aborts the engine's step if it writes to a store that has already failed", a
   const storage = storageOf(store, { isStopping: () => false, fail: (why) => failures.push(why), metDamage: () => {} })
   await new Promise<void>((durable) => storage.write([promised(1)], durable))
 
-  // A failed checkpoint can break the store without the engine noticing. Simulate this by writing to the store
-  // directly.
+  // Make the store fail without the engine noticing, as it would in a failed checkpoint. This write bypasses `storage`,
+  // so the engine never sees the error.
   isFull = true
   await expect(store.write([promised(2)])).rejects.toThrow('no room')
   expect(failures).toEqual([])

@@ -52,9 +52,7 @@ interface WatchRun {
   readonly writesPerSecond: number
   /** Changes received per second, summed over all watchers. */
   readonly changesPerSecond: number
-  /**
-   * The fraction of batches that were merged, from 0 to 1. A merged batch omits changes that a later write superseded.
-   */
+  /** The fraction of watch batches that skipped intermediate changes and reported only each key's latest state. */
   readonly merged: number
   /**
    * How long a change takes to reach the slowest watcher. `sinceSent` is measured from when the write was sent, and
@@ -76,7 +74,7 @@ interface WatchSeries {
 }
 
 /**
- * Each round runs two loads on every system: one watcher with few writes, and all watchers with writes at full speed.
+ * Measures each system twice per round: with one watcher at a low write rate, and with all watchers under full load.
  */
 async function runWatchRounds(
   sides: readonly WatchContestant[],

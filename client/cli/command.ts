@@ -269,9 +269,8 @@ function unknownCommandMessage(word: string, { commands }: Command): string {
 /**
  * Lets users separate server addresses with spaces, by rewriting `--server-ip a:1 b:2` as `--server-ip a:1,b:2`.
  *
- * The difficulty is knowing where the list ends. Extra addresses must contain a dot or a colon, so that a command name
- * ends the list even if it is misspelled. After a command such as `get`, we rewrite nothing, because a key like
- * `user:1` looks like an address.
+ * The list continues only while the arguments contain a dot or a colon, so even a misspelled command ends it. A key
+ * like `user:1` would pass for an address, so we rewrite nothing after a command such as `get`.
  */
 function joinServers(args: readonly string[]): readonly string[] {
   const joined: string[] = []

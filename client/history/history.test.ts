@@ -137,8 +137,8 @@ describe('reads at a revision', () => {
     const scan = db.scan('restart/', { at: 'now' })
     await scan.next()
     const at = await db.revision()
-    // The restart must remove revision `at` from the history. A restarted node may recover the history of its last few
-    // decrees, so push `at` out of that range with several writes.
+    // We want the restarted node to have forgotten revision `at`. It may still remember its last few decrees, so write
+    // a few more first.
     for (const value of [1, 2, 3]) await db.put('restart/later', value)
     await cluster.nodes[0]?.restart()
     expect(await codeOf(all(scan))).toBe('compacted')

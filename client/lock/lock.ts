@@ -57,8 +57,8 @@ export function hold(what: string, ttlMs: number, place: LockPlace): Lock {
     if (leaving !== undefined) return leaving
     clearTimeout(renewal)
     clearTimeout(expiry)
-    // The application must see the abort before another client can take the lock. Calling `leave` first is safe,
-    // because it sends its request asynchronously.
+    // `leave` sends its request asynchronously, so the abort below still happens first. This matters because the
+    // application must learn that the lock is gone before another client can take it.
     leaving = place.leave(place.leftMs)
     end.abort(reason)
     return leaving

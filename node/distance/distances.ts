@@ -11,8 +11,9 @@ const PING_TICKS = 50
 const PLACEMENT_TICKS = 100
 
 /**
- * Measures the round-trip time and clock offset of each peer. The round-trip times are used to choose the best leader
- * and to schedule the start of each slot. The clock offsets are used to compute the cluster time.
+ * Measures the round-trip time and clock offset of each peer. Round-trip times help to decide which node should lead,
+ * and whether the leader should wait for more requests before proposing (see `SlotTiming`). Clock offsets are used to
+ * compute the cluster time.
  *
  * Every `nowMs` argument must come from a monotonic clock.
  */
@@ -37,8 +38,8 @@ export class Distances {
 
   /** Must be called once per tick. Returns the member that this node should hand off leadership to, or null. */
   tick(config: Config, leads: boolean, nowMs: number): NodeId | null {
-    // Test the counter before incrementing it, so that pings start on the first tick. This node could become the leader
-    // soon, and would then need its peers' clock readings.
+    // Start pinging on the very first tick. This node could be elected soon, and a leader needs its peers' clock
+    // readings to timestamp decrees.
     if (this.#ticks % PING_TICKS === 0) {
       this.#roundTrips.ask(config, nowMs)
       this.clock.compareClocks(config, nowMs)

@@ -28,8 +28,8 @@ export interface EngineHost {
   /**
    * Reads a snapshot chunk and passes it to `done` asynchronously. The snapshot includes every write so far.
    *
-   * `isUrgent` means that a new leader needs the chunk while clients are waiting. The host may throttle reads that are
-   * not urgent, to avoid slowing down clients.
+   * The host may throttle these reads to avoid slowing down clients, unless `isUrgent` is set. A chunk for a new leader
+   * is urgent, because clients must wait until the leader has caught up.
    */
   serve(request: ChunkRequestNotice, isUrgent: boolean, done: (piece: ChunkRead) => void): void
   /**
@@ -50,10 +50,11 @@ export interface EngineHost {
   /** Calls `run` after approximately `ms` milliseconds. */
   later(ms: number, run: () => void): void
   /**
-   * A host may skip ticks while the node is idle (see `Engine.restTicks`). When work arrives, the engine calls `wake`,
-   * and the host must deliver the missed ticks and resume ticking.
+   * Asks the host to deliver any skipped ticks and resume ticking. A host may skip ticks while the node is idle (see
+   * `Engine.restTicks`), so the engine calls this when work arrives.
    *
-   * Peer messages are the exception: the host must catch up by itself before it calls `Engine.receive`.
+   * The engine does not call this for peer messages. The host must deliver the skipped ticks before it calls
+   * `Engine.receive`.
    */
   wake?(): void
   /** Monotonic time in ms. Request deadlines use this clock. */

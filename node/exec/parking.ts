@@ -29,7 +29,7 @@ export class ParkedWork {
   readonly #shapes = new Map<string, Shape>()
   /** The sessions in round-robin order. Each maps to the program shapes that it is waiting for, oldest first. */
   readonly #turns = new Map<string, Set<string>>()
-  /** The parse job in progress, with the program text and the scheduling key for which it was started. */
+  /** The parse job in progress. `text` is the program's source, and `turn` is the requester's key in `#turns`. */
   #current: { readonly job: ParseJob; readonly text: string; readonly turn: string } | null = null
   /** No waiting request has a deadline earlier than this time. */
   #earliestMs = Number.POSITIVE_INFINITY
@@ -137,11 +137,10 @@ export class ParkedWork {
 }
 
 /**
- * Requests with the same key share one turn at the parser. Normally, each session or sessionless stream gets its own
- * turn.
+ * Decides which parse queue a request joins. The queues take turns, and each session normally has its own.
  *
- * Some APIs create a session for every request, which would earn their clients unlimited turns. We group those sessions
- * by kind, which is the first character of the name.
+ * Some APIs create a new session for every request, so their clients could crowd out everyone else. All requests from
+ * such an API share one queue, named after the first letter of their session ids.
  */
 function schedulingKey({ request: { session } }: Parked): string {
   const hasMany = isOfKind('client', session) || isOfKind('reads', session)

@@ -11,9 +11,10 @@ export interface Request {
   /**
    * The session id, in one of these forms:
    *
-   * - `s<revision>` for a client session.
-   * - `l<id>` or `x<id>` for a one-request session.
-   * - `r<lane>` for a read without a session. `lane` identifies the client's stream, for fair scheduling.
+   * - `s<number>` for a session that a client opened.
+   * - `x<id>` for a single `Execute` call.
+   * - `l<id>` for a single call to the LattiStore API.
+   * - `r<stream>` for a read without a session. The stream is named so that clients can be scheduled fairly.
    * - An empty string for a request that opens a session.
    */
   readonly session: string
@@ -26,8 +27,8 @@ export interface Request {
   /** The sender of the request. Undefined for in-process requests, which are unrestricted. */
   readonly caller?: Caller | undefined
   /**
-   * Set only on forwarded requests. It shows whether the forwarding node still recognized this leader, which can save a
-   * read from waiting for a heartbeat round. See `Backing`.
+   * The promised ballot of the follower that forwarded this request, if any. The ballot can help to confirm that we
+   * still lead, so a read may not need a heartbeat round.
    */
   readonly backing?: Backing | undefined
   readonly kind: ProgramCall | { readonly type: 'open' } | { readonly type: 'outcome'; readonly number: number }
@@ -45,8 +46,8 @@ export interface ProgramCall {
    */
   readonly managesLeases?: boolean
   /**
-   * Set if the client wants to read key ranges directly instead of running a program. The node that received the
-   * request serves them from its own store, so the executor ignores this field.
+   * Key ranges to read instead of running a program. The executor ignores this field, because the node that the client
+   * contacted reads the ranges from its own store.
    */
   readonly rows?: RowsQuery
 }

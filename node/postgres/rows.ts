@@ -14,8 +14,8 @@ import { RANGE_BYTES } from './statements.ts'
  */
 const ARRAYS_BYTES_MAX = 4 * 1024 * 1024
 /**
- * The estimated overhead per array element. A number and its separator take up to 20 bytes as text. Our estimates are
- * half the text size (see `ARRAYS_BYTES_MAX`), hence 10.
+ * The bytes that we count for each array element, on top of any binary data. A number and its separator take up to 20
+ * bytes as text. We count half of that, because `ARRAYS_BYTES_MAX` already allows for sizes to double.
  */
 const ELEMENT_OVERHEAD_BYTES = 10
 

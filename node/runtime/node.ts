@@ -155,8 +155,8 @@ export class Node implements ApiHandler {
   }
 
   /**
-   * Evidence that this node has not moved on to a newer leader. It is sent with forwarded requests, and can save the
-   * leader a heartbeat round on a read. See `Engine.backing`.
+   * This node's id and promised ballot, for attaching to forwarded requests. Before serving a read, the leader must
+   * confirm with a majority that it still leads. The ballot can count as our confirmation and save a heartbeat round.
    */
   get backing(): Engine['backing'] {
     return this.engine.backing
@@ -202,9 +202,8 @@ export class Node implements ApiHandler {
   }
 
   /**
-   * Waits for a request that was forwarded to the leader. If this node finds the request's result in a chosen decree,
-   * it calls `respond` without waiting for the leader's reply. Returns a function that cancels the wait. See
-   * `ForwardedRequests.expect`.
+   * Calls `respond` if the result of a forwarded request appears in a chosen decree. This can happen before the
+   * leader's reply arrives. Returns a function that stops watching. See `ForwardedRequests.expect`.
    */
   watchForwarded(request: Request, respond: Respond): () => void {
     return this.engine.forwarded.expect(request, respond)

@@ -14,11 +14,11 @@ export type LocalRows = Readonly<Record<Table, Pick<MergedTable<{ readonly slot:
 export interface UnequalRow {
   /** The row's position in a snapshot, as a cursor. */
   readonly at: string
-  /** The slot that wrote this node's live row. 0 if there is no live row, and null if the row is unreadable. */
+  /** The slot that wrote this node's row. 0 if the row is missing or deleted, and null if it is unreadable. */
   readonly own: number | null
   /** The slot of this node's tombstone; 0 if there is none. */
   readonly deleted: number
-  /** The slot that wrote the other node's live row, or 0 if that node has no live row. */
+  /** The slot that wrote the other node's row. 0 if the row is missing or deleted. */
   readonly other: number
   /** The other node's live row, encoded, or null if that node has no live row. */
   readonly row: Uint8Array | null
@@ -33,8 +33,8 @@ export interface ComparisonResult {
 }
 
 /**
- * Maximum number of local rows compared against one chunk from another node. The limit matters when the other node is
- * new or has lost its rows, because the key range of one chunk can then contain a huge number of local rows.
+ * The maximum number of local rows to compare against one chunk. If the other node is nearly empty, a single chunk from
+ * it can span our entire store.
  */
 export const COMPARED_ROWS_MAX = 2_000
 

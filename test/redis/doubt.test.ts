@@ -39,8 +39,8 @@ const countScriptCalls = async () =>
   Number(/cmdstat_eval:calls=(\d+)/.exec(String(await server.command('INFO', 'commandstats')))?.[1])
 
 /**
- * Performs two writes, reopening the store in between. Redis's snapshot contains only the first write, so the second is
- * persisted only in the append-only file.
+ * Writes once, makes Redis save a snapshot, and writes again. If Redis later restarts without its append-only file, it
+ * loses the second write.
  */
 async function writeTwice(): Promise<Store> {
   const first = await openRedisStore(server.url)

@@ -1,12 +1,14 @@
-/** Members remember the time that a peer has reported for 5 s. The extra second allows for network delay. */
+/**
+ * How long a reading of this clock can affect other members. They keep it for 5 s, and we add 1 s for network delay.
+ */
 const READING_LIFETIME_MS = 6_000
 
 /** The skew of a machine's wall clock. */
 export class MachineClock {
   readonly #nowMs: () => number
   /**
-   * Called just before the skew changes, so that the simulator can record the old skew. A decree may already carry a
-   * timestamp from the old clock, and the checker must allow for it.
+   * Lets the timestamp checker sample the skew just before it changes. Otherwise the checker could reject a valid
+   * decree that was timestamped under the old skew.
    */
   readonly #beforeChange: () => void
   #aheadMs = 0

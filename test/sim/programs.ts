@@ -9,15 +9,15 @@ import {
 import type { Programs } from '../../node/exec/index.ts'
 import { parseNamedCall } from '../../node/exec/named-call.ts'
 
-// To save time, all simulated nodes and runs share their compiled programs. This is safe because compilation is
-// deterministic. Each node still simulates its own cache misses, starting from an empty cache.
+// Compilation is deterministic, so we save time by sharing compiled programs across all simulated nodes and runs. To
+// exercise cache misses anyway, each node pretends to have a small cache of its own (see `NodePrograms`).
 
 /** The result of preparing each program text with a cold cache: a compiled program, or a job for the parser thread. */
 const PREPARED = new Map<string, Program | ParseJob>()
 const OUTCOMES = new Map<string, ParseOutcome>()
 const FINISHED = new Map<string, Program>()
 
-/** The capacity of the temporary `ProgramCache` that compiles each program. It needs to hold only that program. */
+/** Each program is compiled in a throwaway `ProgramCache`. Any capacity will do, as long as one program fits. */
 const CACHE_BYTES = 64 * 1024 * 1024
 
 /**

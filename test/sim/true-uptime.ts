@@ -6,8 +6,8 @@ import { Failure } from './failure.ts'
  */
 const OUTAGE_MS = 3_000
 /**
- * A delayed duplicate heartbeat can convince a node that an outage is already over. Its grace period then starts and
- * ends too early. The check tolerates an error of this many ms.
+ * How early a node may end the grace period that protects keys from expiry after an outage. A stale heartbeat can make
+ * the outage appear to be over, so the node may start counting too soon.
  */
 const TOLERANCE_MS = 1_300
 /** The highest clock rate of any node. */

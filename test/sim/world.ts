@@ -104,8 +104,8 @@ export class World {
   }
 
   /**
-   * Reports the current clock skews to the checker of decree timestamps. A timestamp may be only as far ahead as a
-   * majority of the clocks. For example, skews of 0, 2 and 5 s allow it to be 2 s ahead.
+   * Reports the current clock skews to the timestamp checker. The median skew limits how far ahead a decree's timestamp
+   * may be. For example, if the clocks are 0, 2 and 5 s fast, the limit is 2 s.
    */
   sampleClocks(): void {
     const ahead = this.machines.map(({ clock }) => clock.recentSkewMsMax).sort((a, b) => b - a)
@@ -126,7 +126,7 @@ export class World {
     return found
   }
 
-  /** Simulates the connections that break when a process exits. Each other machine has a 70% chance of noticing. */
+  /** Breaks the connections of a process that has exited. Each peer has a 70% chance of noticing. */
   onProcessExit(machine: Machine): void {
     for (const other of this.machines) {
       if (other === machine || this.#random.chance(0.3)) continue
@@ -137,8 +137,8 @@ export class World {
   }
 
   /**
-   * Runs a check from inside a node's code. The node might catch a failure and treat it as its own error, so we rethrow
-   * the failure from a separate event.
+   * Runs `check` now, but throws any failure from a separate simulator event. Use this in callbacks from a node, where
+   * the node's own error handling could swallow the failure.
    */
   checkSoon(check: () => void): void {
     try {

@@ -31,8 +31,8 @@ function partialKey({ first: read, terms: [next] }: Sum, context: Context): void
 }
 
 /**
- * Detects a `put` whose key only looks like a function call. `put key(id) -1` parses as `put key (id - 1)`, where `key`
- * is a variable. `put key(id) [1]` has the same problem. A space before the parenthesis suppresses the warning.
+ * Warns about `put f(id) -1` and `put f(id) [1]`. The user probably meant to call `f`, but the parser takes the
+ * variable `f` as the key and the rest as the value. A space before the parenthesis suppresses the warning.
  */
 function ambiguousCall({ key, value }: Put, context: Context): void {
   if (key.type !== 'variable' || (value.type !== 'sum' && value.type !== 'path')) return

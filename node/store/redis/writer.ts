@@ -35,8 +35,8 @@ export interface WriterOptions {
 }
 
 /**
- * How long a reply from Redis proves that this node still owns the store, in ms. Another process may take over from an
- * idle node, so this must be shorter than the takeover timeout (`IDLE_S_MAX` in `ownership.ts`).
+ * If Redis confirms no write for this many ms, we stop assuming that we own the store. That must happen before another
+ * process can take over, so keep this shorter than `IDLE_S_MAX` in `ownership.ts`.
  */
 const HELD_MS_MAX = 15_000
 /** How long Redis may be unresponsive before operators are warned, in ms. */
@@ -71,8 +71,8 @@ export function redisWriter(options: WriterOptions) {
   /** A check to run before the next write. */
   let check: ((connection: Connection) => Promise<void>) | null = null
   /**
-   * Every successful write proves that this node still owns the data. This records the connection and the age of the
-   * latest one. To be safe, the age counts from when the write was sent.
+   * The last successful write, which is our proof that we still own the store. To be safe, we measure its age from when
+   * it was sent.
    */
   let owned: { readonly over: Connection; readonly agoMs: () => number } | null = null
 
@@ -102,8 +102,8 @@ export function redisWriter(options: WriterOptions) {
   })
 
   /**
-   * Builds the Redis command for a write. An empty write keeps the current sequence number. It only verifies that the
-   * data is intact and still ours.
+   * Builds the Redis command for a write. An empty write is only a probe for lost writes or a takeover, so it does not
+   * advance the sequence number.
    */
   const commandOf = (next: QueuedWrite): readonly (string | Buffer)[] => {
     const { records, changes, dropped, log } = next
@@ -150,16 +150,16 @@ export function redisWriter(options: WriterOptions) {
   }
 
   /**
-   * A disconnected node cannot serve reads, because another process may have taken over the data. So reconnect as soon
-   * as the connection drops, rather than at the next write.
+   * Reconnects as soon as the connection drops, by scheduling a no-op check. Otherwise reads would be blocked until the
+   * next write, because a disconnected node cannot be sure that it still owns the store.
    */
   const watch = (watched: Connection): void => {
     void watched.lost.then(() => scheduleCheck(async () => undefined))
   }
 
   /**
-   * Schedules a health check of Redis. Checks run just before a write, so force an empty write if none is queued. That
-   * write also verifies that Redis has not lost the previous one.
+   * Schedules a health check to run before the next write. An idle node may not write for a long time, so we queue an
+   * empty write if necessary. Like any write, it also detects whether Redis has lost earlier writes.
    */
   const scheduleCheck = (wanted: (connection: Connection) => Promise<void>): void => {
     check ??= wanted
@@ -169,7 +169,10 @@ export function redisWriter(options: WriterOptions) {
   return {
     queue,
     check: scheduleCheck,
-    /** Verifies that no other node took over while this node was reading the data. Must be called first. */
+    /**
+     * Starts the writer. Call this before any other method. Another process may have taken over while we were loading
+     * the store, so we send an empty write to confirm that we still own it.
+     */
     begin: async (): Promise<void> => {
       await write({ records: [], changes: [], dropped: 0, log: options.log })
       watch(options.connection)

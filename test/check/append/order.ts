@@ -95,8 +95,8 @@ function resolve(list: List, read: Read, findings: Findings): (Append | undefine
 }
 
 /**
- * An operation may append several elements atomically. Reports an anomaly if another operation's read ends partway
- * through them.
+ * Reports an anomaly if a read saw only part of another operation's appends. For example, if one operation appends 1
+ * and 2, nobody else may read a list that ends in 1.
  */
 function checkLastElement(list: List, read: Read, appends: readonly (Append | undefined)[], findings: Findings): void {
   const append = appends[read.elements.length - 1]
@@ -118,7 +118,8 @@ function checkNeighbours(
   for (const [index, append] of appends.entries()) {
     if (append?.earlier === undefined) continue
     const before = appends[index - 1]
-    // If the preceding element is itself invalid, `resolve` has already reported it. Do not report a second anomaly.
+    // A gap in `appends` marks an invalid element. `resolve` has already reported it, so do not blame its neighbour
+    // too.
     if (before === append.earlier || (before === undefined && index > 0)) continue
     const { operation, earlier, element } = append
     const message =
@@ -129,10 +130,10 @@ function checkNeighbours(
 }
 
 /**
- * Returns the appends that took effect but that no read saw. They must come after all the appends that were seen.
+ * Returns the appends that took effect but were never read. They belong at the end of the list.
  *
- * A read must see every append that was acknowledged before the read began. An append that breaks this rule is reported
- * as lost instead of being returned.
+ * If a read began after such an append was acknowledged, the read should have seen it. We report that append as lost
+ * and leave it out of the result.
  *
  * `tookEffect` holds the operations whose effects were observed even though their clients never learned the outcome.
  */

@@ -21,9 +21,10 @@ export function addNetworkOptions(command: Command): Command {
 }
 
 /**
- * In proxy mode, calls `run` in this process. In namespace mode, reruns the current script with `args` inside a network
- * namespace, and kills that child process after `msMax`. Returns the exit status, which is 2 if this machine does not
- * support the selected mode.
+ * Calls `run` from a process that can reach the selected network. With loopback proxies, this process will do. With
+ * network namespaces, we rerun the script with `args` inside a namespace, and kill it after `msMax`.
+ *
+ * Returns the exit status, which is 2 if this machine does not support the selected network.
  */
 export async function runInNetwork(
   { mode, inside }: NetworkOptions,
