@@ -27,12 +27,12 @@ export async function withCallerStack<T>(call: Promise<T>): Promise<T> {
 export async function addCallerStack(error: unknown): Promise<unknown> {
   if (!(error instanceof DecreeError) || errorsWithCallerStack.has(error)) return error
   errorsWithCallerStack.add(error)
-  // When an async function returns a promise, it only starts waiting for that promise one microtask later. Wait that
-  // long, or V8 may leave some callers out of the trace.
+  // V8 can trace only the callers that are already waiting. An async function that does `return promise` starts waiting
+  // one microtask later, so let that microtask run first.
   await undefined
   if (error.retryable) {
-    // Merging two stack traces is slow, and an overload causes thousands of retryable errors. For these errors, just
-    // replace the original trace.
+    // An overload causes thousands of retryable errors, so keep this path cheap. Overwrite the stack trace instead of
+    // appending to it.
     Error.captureStackTrace(error)
     return error
   }

@@ -90,8 +90,8 @@ export class TrialCallers {
 }
 
 /**
- * Starts the control caller, which calls an echo server instead of the system under test. Its latency therefore
- * reflects only the machine's own CPU and disk delays.
+ * Starts the control caller, which calls an echo server instead of the system under test. That server only syncs a
+ * small write and replies, so any delay comes from the machine's own CPU or disk.
  */
 export async function startControl(): Promise<{ readonly echo: Listener; readonly control: Callers }> {
   const echo = await startEcho()

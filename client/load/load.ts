@@ -95,9 +95,9 @@ function cancelled(signal: AbortSignal): DecreeError {
 }
 
 /**
- * Wraps a synchronous or asynchronous iterable. Awaiting every array element would be slow, so `next` returns a promise
- * only for an asynchronous source. Aborting `stop` rejects that promise. Call `close` to stop early and release the
- * source.
+ * Returns an iterator over the entries to load. Its `next` returns a promise only if the source is asynchronous,
+ * because awaiting every element of an array would be slow. Aborting `stop` rejects a pending `next`. Call `close` to
+ * release the source early.
  */
 function sourceOf(entries: LoadEntries, stop: AbortSignal) {
   const source = Object(entries) as Partial<AsyncIterable<LoadEntry> & Iterable<LoadEntry>>

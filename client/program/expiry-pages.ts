@@ -21,8 +21,8 @@ export async function* expiryPages(
   } catch (error) {
     const isOld = error instanceof DecreeError && ['syntax_error', 'version_mismatch'].includes(error.code)
     if (!isOld || hasBegun) throw error
-    // Warn only on `version_mismatch`, which means that some nodes support expiry and others do not. A syntax error
-    // means that no node supports expiry, so there are no expiry times to export.
+    // A cluster that predates expiry rejects our scan with a syntax error. It has no expiry times to lose, so we need
+    // not warn. A partly upgraded cluster reports `version_mismatch`, and may have some.
     if (error.code === 'version_mismatch') warn(`The export does not include expiry times: ${error.message}.`)
     yield* scanPages(request, prefix, range)
   }

@@ -66,8 +66,8 @@ function sortedBy(list: readonly Value[], k: Value, call: BuiltinCall): readonly
 }
 
 function memberOf(element: Opened, k: string, index: number, call: BuiltinCall): Value {
-  // Treat a two-element list as a `[key, value]` pair from a scan, and look up the field `k` in `value`. Lists have no
-  // named fields, so `k` cannot refer to anything else.
+  // A scan returns `[key, value]` pairs, and users want to sort them by a field of the value. This is unambiguous,
+  // because the pair itself has no named fields.
   const map = isList(element) && element.length === 2 ? opened(element[1] ?? null) : element
   if (isMap(map)) return lookUpInMap(map, k, call.context.spend)
   throw call.typeError(`element ${index} must be a map, or an entry of a scan with a map as its value`)

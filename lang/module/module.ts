@@ -78,8 +78,8 @@ function extract(entry: CheckedProgram, source: ModuleSource): ExportedProgram {
 const HEADER: TokenRange = [0, 2]
 
 /**
- * Returns the tokens to copy from a declaration when extracting a program from its module. Only the extracted program
- * (`isEntry`) may be exported, so its helpers lose their `export` keyword.
+ * Returns a declaration's token range for `extract`. The extracted source must export only its entry point, so we skip
+ * the `export` keyword of every other declaration.
  */
 function rangeOf({ at, end, isExported }: Declaration, isEntry: boolean): TokenRange {
   return [isExported && !isEntry ? at + 1 : at, end]

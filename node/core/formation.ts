@@ -137,8 +137,8 @@ export class Formation {
   }
 
   /**
-   * Called when a peer announces that a cluster already exists. This node starts as part of it if `config` lists the
-   * node. A pledge to that cluster counts too, because it proves that the node was a founding member.
+   * Decides whether this node belongs to an existing cluster that a peer has announced. It does if `config` lists it,
+   * or if its pledge shows that it was one of the founders.
    */
   #join(config: Config): FormStep {
     const isIncluded = membersAndLearner(config).some(({ id }) => id === this.#id)

@@ -19,8 +19,8 @@ type FoundingOptions = Pick<
 >
 
 /**
- * Logged when this node has lost its data and no other node has any. Forming a new, empty cluster would hide the loss
- * from clients, so the node refuses to do so.
+ * Logged when this node has lost its data and all the other nodes are empty too. We refuse to form a new cluster,
+ * because that would hide the loss from clients.
  */
 const ALL_DATA_LOST_MESSAGE =
   'The data of this node was damaged, and no other node has any. Restore a backup into a new cluster, with empty data directories.'
@@ -42,8 +42,8 @@ export class Founding {
   /** The cluster that this node has discovered but is not a member of. */
   #outside: Config | null = null
   /**
-   * Counts announcements, to decide when to warn about a long wait. The count restarts when this node first discovers
-   * an existing cluster, because the wait to be admitted begins then.
+   * How long this node has been waiting, measured in calls to `announce`. If the node discovers an existing cluster, it
+   * begins a new wait for admission and the count restarts.
    */
   #announcements = 0
 

@@ -37,13 +37,13 @@ const RECORD_BYTES = 256
 /** A safe upper bound on the number of revisions that a cluster can assign per millisecond. */
 const REVISIONS_PER_MS = 1_000
 /**
- * Caps a backup's age at one year when we estimate how far its source cluster has advanced since. The backup's
- * timestamp may be far off, e.g. it is 0 if the cluster had no decrees yet.
+ * `sourceRevisionMax` treats a backup as at most a year old, because the timestamp can be wildly wrong. For example, a
+ * backup of an unused cluster is dated 1970.
  */
 const BACKUP_AGE_MS_MAX = 366 * 86_400_000
 /**
- * The highest revision that a backup may have. A session normally takes a revision as its number, but numbers from
- * `FIRST_UNRECORDED` upwards are reserved for read-only tokens. Revisions must never grow into that range.
+ * The highest revision that a backup may have. Revisions double as session numbers, so they must stay well below
+ * `FIRST_UNRECORDED`, where the numbers of read-only sessions begin.
  */
 const REVISION_MAX = FIRST_UNRECORDED / 2
 /** Retry delay for a chunk that does not fit into the batch. */
@@ -55,11 +55,10 @@ const BATCH_FULL_RETRY_MS = 50
 const RESTORE_RETRY_MS = 1_000
 
 /**
- * Adds a chunk of a backup to the batch being built. Entries are restored in key order.
+ * Adds a chunk of a backup to the batch being built, and responds with the number of entries restored so far.
  *
- * The response is a committed result whose value is the number of entries restored so far. The next chunk must start at
- * that offset. A chunk that starts elsewhere has no effect, so each entry is written once, regardless of who sends the
- * chunks or how often.
+ * Entries are restored in key order, and each chunk must start where the previous one ended. Any other chunk has no
+ * effect, so retries and concurrent senders cannot write an entry twice.
  *
  * The first chunk is accepted only if the cluster contains no entries and no modules.
  */
@@ -114,8 +113,8 @@ export function restoreChunk(term: Term, chunk: RestoreChunk, respond: Respond, 
     const kept = created === undefined || !isTracked ? entry : { ...entry, created }
     layers.put(key === ACCESS_KEY ? RESTORED_ACCESS_KEY : key, kept)
   }
-  // Watches and the history normally split a batch into transactions by revision. That would not work here, because
-  // restored entries keep their revisions from the source cluster. Mark the batch as indivisible.
+  // Restored entries keep their original revisions, but we do not have the whole transactions that wrote them. Watches
+  // and the history must therefore not try to split this batch into transactions.
   building.isWhole = false
   const restored = from + patch.entries.size
   if (isLast) activateRestoredTokens(term)
@@ -144,8 +143,7 @@ export function undoRestore(term: Term, respond: Respond, { batchBytesMax }: Lim
   if (building.bytes + bytes > batchBytesMax) return answer(BATCH_FULL)
   building.revision += 1
   building.bytes += bytes
-  // Historical reads must not see a partly restored store. Clearing this flag makes the history start over after this
-  // batch.
+  // Historical reads must not see a partly restored store. Clearing `isWhole` discards the history before this batch.
   building.isWhole = false
   if (layers.get(RESTORED_ACCESS_KEY)?.value) keys.push(RESTORED_ACCESS_KEY)
   for (const key of keys) layers.put(key, { revision: building.revision, version: 0, value: null })
@@ -155,8 +153,8 @@ export function undoRestore(term: Term, respond: Respond, { batchBytesMax }: Lim
 }
 
 /**
- * Yields the keys to delete when undoing a restore. A module spans several keys and must not be left partly deleted. So
- * modules come first, where they all fit into the first `undoRestore` call.
+ * Yields the keys to delete when undoing a restore. A module spans several keys, which must be deleted together. There
+ * are few enough modules for one `undoRestore` call to delete them all, so we yield their keys first.
  */
 function* restoredKeys(layers: Layers): Iterable<string> {
   for (const [key] of layers.scan(SUMMARY_PREFIX, '')) yield* keysOfModule(key.slice(SUMMARY_PREFIX.length))
@@ -205,7 +203,7 @@ function hasEntries(layers: Layers, prefix: string): boolean {
   return false
 }
 
-/** Whether the key stores access tokens or grants. A cluster may contain these keys before a restore. */
+/** Whether the key stores access tokens or grants. A restore needs an empty cluster, but these keys do not count. */
 function isTokenKey(key: string): boolean {
   return key === ACCESS_KEY || key === GRANTS_KEY
 }
@@ -254,8 +252,8 @@ function invalid(why: string): Failure {
 }
 
 /**
- * The key that holds a backup's access tokens until the restore is complete. If the tokens took effect immediately, the
- * operator would need one of them to continue the restore.
+ * The key that holds a backup's access tokens until the restore is complete. Activating them sooner could lock out the
+ * operator halfway through.
  */
 export const RESTORED_ACCESS_KEY = '\0access of a backup'
 

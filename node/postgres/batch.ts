@@ -34,7 +34,7 @@ export interface BatchResult {
   readonly answers: readonly HeldResponse[]
   /** Requests that did not fit into the batch. They had no effect. */
   readonly left: readonly Work[]
-  /** Calls to stored programs that have not been parsed yet. They had no effect, and must be retried after parsing. */
+  /** Requests whose stored program still needs parsing. They had no effect, and must be retried once it is parsed. */
   readonly unparsed: ReadonlyMap<Work, NotParsed>
   readonly tokens: Tokens | null
   readonly hasWritten: boolean
@@ -45,8 +45,8 @@ export interface Task {
   /** The keys that the task is known to read. */
   readonly keys: readonly string[]
   /**
-   * Whether the task restores a backup. If so, it may write entries with any revision, and the batch first loads the
-   * sessions that record how far each restore has got.
+   * Whether the task restores a backup. Such a task may write entries with any revision. It also needs the saved
+   * progress of earlier restores, so the batch fetches that first.
    */
   readonly restores?: boolean
   /**
@@ -63,8 +63,8 @@ export interface Task {
 export interface BatchOptions extends Pick<ExecutionContext, 'stored' | 'logRedacted'> {
   readonly mayWrite: boolean
   /**
-   * Set on retries and under high contention. Batches with this flag take a common lock and run one at a time, so that
-   * they cannot conflict with each other.
+   * Whether to take a lock before running. Batches that take the lock run one at a time, so they cannot conflict with
+   * each other. We use it for retries and under high contention.
    */
   readonly inTurn: boolean
   /** All transactions up to this revision had finished before the batch began. */
@@ -78,10 +78,11 @@ export interface BatchOptions extends Pick<ExecutionContext, 'stored' | 'logReda
 export class WriteRequired extends Error {}
 
 /**
- * Thrown when an entry's revision is ahead of the database's revision counter. A write would then move the entry's
- * revision backwards, so `Connector.raise` must advance the counter first.
+ * Thrown when an entry's revision is ahead of the database's revision counter. Overwriting the entry would lower its
+ * revision, so `Connector.raise` must advance the counter first.
  *
- * Such an entry was copied from another server or, on CockroachDB and YugabyteDB, written by an earlier Decree release.
+ * This can happen if the data was copied from another server. On CockroachDB and YugabyteDB, it can also happen with
+ * data from an earlier Decree release.
  */
 export class RevisionCounterBehind extends Error {
   readonly revision: number
@@ -100,8 +101,8 @@ const PAGE_GROWTH = 4
 /** How long one batch may spend executing programs. Any remaining requests are deferred to the next batch. */
 const RUN_MS_MAX = 30
 /**
- * The executor normally yields to the event loop after reading `headsBytesMax` bytes of rows to check their metadata.
- * Here the rows are already in memory, so the limit is unnecessary.
+ * `headsBytesMax` keeps the executor from blocking the event loop while it reads key metadata from storage. Our rows
+ * are already in memory, so we lift that limit.
  */
 const EXECUTOR_OPTIONS = { ...DEFAULT_EXECUTOR_OPTIONS, headsBytesMax: Number.POSITIVE_INFINITY }
 
@@ -188,9 +189,10 @@ class Batch {
   }
 
   /**
-   * Wraps a read request to correct the revision in its result. Transactions do not commit in revision order, so the
-   * batch's snapshot may not match any single revision. For example, it may include everything up to revision 5, and
-   * also 7, but not 6. The result then reports revision 5 and is marked `inexact`.
+   * Wraps a read so that its result reports a revision that the snapshot fully includes.
+   *
+   * Transactions can commit out of order. For example, our snapshot may include revisions 1 to 5 and 7, but not 6. The
+   * read then reports revision 5 and is marked `inexact`.
    */
   #withSnapshotRevision(work: Work): Work {
     const revision = this.#seenAtLeast
@@ -213,8 +215,8 @@ class Batch {
       if (this.#options.mayWrite && highest > revision) throw new RevisionCounterBehind(highest)
       this.#deleteExpired(term, deleted)
       const unready: Work[] = []
-      // Waiting for a fetch yields to the event loop, so each pass over the requests gets a fresh time budget. The
-      // first request always runs, which guarantees progress.
+      // The budget limits how long we block the event loop. We yield between passes, so each pass starts a new budget.
+      // The first request always runs, which guarantees progress.
       const budget = new TimeBudget(RUN_MS_MAX).renew()
       for (const work of waiting) {
         this.#ids.begin(work)
@@ -372,8 +374,8 @@ class Batch {
     const restoring = restore !== null && isRestoreInProgress(restore) ? restore.session : null
     if (restoring !== this.#restoring) sent.push(this.#connection.run(statements.restoring, [restoring]))
     const hasRestored = [...building.sessions.keys()].some((id) => isOfKind('restore', id))
-    // Restored entries keep their revisions from the backup, so watches would not see them as new. At the start and end
-    // of a restore, make watches reload all entries, and move the revision counter past the restored revisions.
+    // Restored entries keep their original revisions. Advance the revision counter past them when a restore starts or
+    // ends. This also forces watches to reload, since they would otherwise miss entries with old revisions.
     if (hasRestored && (restoring === null || this.#restoring === null)) {
       sent.push(this.#connection.run(statements.continueAbove, [building.revision]))
     }

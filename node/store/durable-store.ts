@@ -17,11 +17,11 @@ export interface DurableStoreOptions extends RecorderOptions {
   /** Whether `close` writes a checkpoint, so that there is no log to replay at the next startup. Default true. */
   readonly checkpointsOnClose: boolean
   /**
-   * Someone may delete the store's files while they are open. The store can still read them, so it copies the data to
-   * new files. It then fails with a RewrittenError and must be reopened.
+   * Enables recovery if someone deletes the store's files while they are open. Called with null when the deletion is
+   * detected, and with an error for each failed attempt to recover.
    *
-   * This callback receives null when the deletion is detected, and an error each time the copy fails. Without the
-   * callback, the store does not check for deletion.
+   * Open files remain readable, so the store recovers by copying its data to new files. After a successful copy, the
+   * store stops with a RewrittenError and must be reopened.
    */
   readonly onDeleted: (failure: unknown) => void
   /** How long to wait before retrying a failed copy of deleted files (see `onDeleted`), in ms. Default 10 s. */
@@ -148,8 +148,8 @@ export class DurableStore {
   }
 
   /**
-   * Whether the storage is slow to write. Reads normally wait for all pending writes, but on slow storage they wait
-   * only for the writes that they saw.
+   * Whether the storage is slow to write. The leader normally holds a read's response until all pending writes have
+   * committed. On slow storage, it waits only for writes to the data that was read.
    */
   get isSlow(): boolean {
     return this.#storage.isSlow?.() ?? false
@@ -175,11 +175,11 @@ export class DurableStore {
   }
 
   /**
-   * Writes a checkpoint and returns a snapshot of all data, including every write made before the call. The caller must
-   * release the snapshot.
+   * Returns a snapshot of all data. The caller must release it.
    *
-   * If the caller only needs the data up to some slot, it can pass that slot as `slotMin`. The checkpoint is then
-   * skipped if the tables already contain that data. Such a snapshot may also contain some rows from later slots.
+   * By default, we write a checkpoint first, so the snapshot includes every write made before the call. If an older
+   * state will do, pass the last slot that you need as `slotMin`. We may then skip the checkpoint, in which case later
+   * slots may be only partly included.
    */
   async snapshot(slotMin = Number.POSITIVE_INFINITY): Promise<StoreSnapshot> {
     if (this.#closing !== null) throw closedError(this.#place)
@@ -235,9 +235,9 @@ export class DurableStore {
   /**
    * Returns whether the store should keep running after a failed write.
    *
-   * A failure is normally fatal. But if the files were deleted, only this process can still read them, and stopping
-   * would lose the data. We must first copy the tables to new files, so we retry failed table writes. The copy does not
-   * need the log, so we ignore failed log writes.
+   * A failure is normally fatal. But if our files were deleted, exiting would lose the data, so we must survive long
+   * enough to copy it. The copy is made from the tables, so we retry a failed write to a table and ignore a failed
+   * write to the log.
    */
   #tolerateFailure(thrown: unknown, again: RetryWrite): boolean {
     if (this.#detectDeletion()) void this.#saveUntilDone()
@@ -256,8 +256,8 @@ export class DurableStore {
   }
 
   /**
-   * Returns true the first time that it finds the store's files deleted. From then on, writes no longer become durable
-   * through the log.
+   * Checks whether the store's files have been deleted. If so, the log is gone too, and we stop reporting writes as
+   * durable. Returns true only on the first detection.
    */
   #detectDeletion(): boolean {
     const { onDeleted } = this.#options
@@ -271,8 +271,8 @@ export class DurableStore {
   }
 
   /**
-   * Copies the data from the deleted but still open files to new ones, and retries until it succeeds. The copy may miss
-   * the latest writes. That is safe, because they were never reported as durable.
+   * Rescues the data after the store's files were deleted, by copying it to new files. Retries until it succeeds. The
+   * copy may miss the latest writes, but those were never reported as durable.
    */
   async #saveUntilDone(): Promise<void> {
     if (this.#closing !== null || this.#hasFailed) return

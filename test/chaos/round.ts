@@ -32,7 +32,7 @@ export interface RoundResult {
   readonly logs: readonly string[]
 }
 
-/** A round with few commits proves little, so it must average at least this rate while faults are injected. */
+/** The minimum average commit rate while faults are injected. A round with fewer commits would prove too little. */
 const COMMITS_PER_SECOND_MIN = 3
 /** After fault injection stops, the cluster must recover within this time, in ms. */
 const RECOVERY_MS_MAX = 90_000
@@ -113,8 +113,8 @@ async function areCaughtUp({ addresses, leader }: Nodes): Promise<boolean> {
 }
 
 /**
- * Kills all nodes and inspects their disks. Adds a hash of each disk's state to the history, for the checkers to
- * compare. Returns a message for each node whose disk is behind the slot that it reported before the kill.
+ * Kills all nodes and checks that no completed slot was lost. Returns a message for each node that lost one. Also adds
+ * a hash of each disk's state to the history, for the checkers to compare.
  */
 async function compareDisks(nodes: Nodes, clients: JudgedClients): Promise<readonly string[]> {
   const state = await waitFor('all nodes to converge', () => commonState(nodes.addresses), RECOVERY_MS_MAX)

@@ -48,9 +48,8 @@ const RUN_ELSEWHERE = [
 ]
 
 /**
- * Options that make long-running scripts finish quickly. They are appended to the documented command, so they override
- * its options. Each script runs only the first time it appears in the manual. After that, the test only checks that the
- * documented options exist.
+ * Options that make slow scripts finish quickly. We append them to the documented command, so they take precedence. If
+ * the manual has several examples for one of these scripts, we run the first and only check the options of the rest.
  */
 const QUICK_RUN_OPTIONS: Readonly<Record<string, readonly string[]>> = {
   sim: ['--seeds', '2'],

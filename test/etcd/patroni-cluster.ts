@@ -149,8 +149,9 @@ export class PatroniCluster extends Processes {
   }
 
   /**
-   * Waits for a full TTL to pass on every running instance. If `reached` is true, each must then contact etcd again.
-   * Otherwise each must have been out of contact with etcd for the whole TTL.
+   * Waits long enough for an unrenewed lease to expire. `reached` says whether etcd is expected to be reachable:
+   * - If true, waits until every running instance has contacted etcd more than one TTL after this call.
+   * - If false, waits until every running instance has been cut off from etcd for a full TTL.
    */
   async waitOutTtl(reached: boolean): Promise<void> {
     const begin = Date.now() / 1_000

@@ -3,8 +3,8 @@ import { RULES, type Rules } from '../../node/core/rules.ts'
 import { MUTANTS as WALK_MUTANTS } from '../walk/mutants.ts'
 
 /**
- * Mutants are deliberately broken versions of the protocol rules. This list contains all those from the random walk
- * test, plus several that violate an invariant within a few steps.
+ * Deliberately broken versions of the protocol rules. We reuse the random walk test's mutants, and add some that
+ * violate an invariant within a few steps.
  */
 export const MUTANTS: Readonly<Record<string, Rules>> = {
   ...WALK_MUTANTS,

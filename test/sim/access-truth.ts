@@ -9,8 +9,8 @@ import { Failure } from './failure.ts'
 export const TENANT_PREFIX = 'tenant/'
 
 /**
- * Checks access control in the chosen decrees. Each write needs a token that permitted it at the time. A read-only
- * token must not cause any write, not even to a session record.
+ * Checks that every write in a chosen decree was authorized at the time. A read-only token must not cause any write,
+ * not even to a session record.
  */
 export class AccessTruth {
   #tokens: readonly Token[] = []

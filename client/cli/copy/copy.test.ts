@@ -175,8 +175,8 @@ describe('verification after a copy', () => {
     expect(await compared(created), 'not every store keeps `created`').toEqual({ changed: 0, wrong: null })
     rmSync(to, { recursive: true })
     expect(await compared(without)).toEqual({ changed: 0, wrong: 'key 1000' })
-    // A key disappears when its owner expires, and one store may get there first. An extra key is therefore not a
-    // mismatch if it has an owner.
+    // An owned key that exists in only one store is not a mismatch. Its owner may have just expired in the other store,
+    // taking the key with it.
     const owned = ({ state, entries }: BackupPiece): BackupPiece => {
       const more = entries.map((entry) => ({ ...entry, key: `${entry.key}!`, owner: 'session' }))
       return { state, entries: [...entries, ...more.slice(-1)] }

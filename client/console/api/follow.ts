@@ -48,8 +48,8 @@ export async function follow({ next, hear, onOpen, onLost, signal }: FollowOptio
       isOpen = true
       onOpen?.()
       if (body !== null && (await receive(body, onEvent, lifetimeMs))) {
-        // A large first event may take longer to arrive than a stream stays open. So if no event arrived, keep the next
-        // stream open twice as long.
+        // If nothing arrived, we may have closed the stream too soon for a large first event. Allow twice as long next
+        // time.
         if (!hasEvent) lifetimeMs *= 2
         continue
       }
@@ -57,8 +57,7 @@ export async function follow({ next, hear, onOpen, onLost, signal }: FollowOptio
       if (signal.aborted) return
       if (hidden.aborted) continue
       if (error instanceof Problem) {
-        // A 401 on an open stream means that the token is no longer valid. Retry, which prompts the user for a new
-        // token.
+        // The token may expire or be revoked while the stream is open. Reconnecting prompts the user for a new one.
         const isOutdated = isOpen && error.status === 401
         if (error.status >= 400 && error.status < 500 && !isOutdated) throw error
         why = error.message

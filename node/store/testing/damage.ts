@@ -5,8 +5,8 @@ const BINARY = { encoding: 'binary', keyEncoding: 'binary', overlappingSync: fal
 /**
  * Garbles or removes a key's row in the data file of a closed store.
  *
- * The store must not have been shut down cleanly, because a clean shutdown saves a digest of the file. The damaged file
- * would no longer match that digest, so the next startup would reject the whole file.
+ * Use this only after an unclean shutdown. A clean shutdown saves a digest of the file, so the next startup would
+ * notice the damage and reject the whole file.
  */
 export async function damageEntry(directory: string, key: string, how: 'garble' | 'remove'): Promise<void> {
   const root = open<Uint8Array, Uint8Array>({ path: directory, noSubdir: false, maxDbs: 10, ...BINARY })

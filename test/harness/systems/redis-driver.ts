@@ -68,10 +68,7 @@ async function open(
   }
 
   return {
-    /**
-     * Each caller needs its own keys. If callers shared a key, the consistency check would need revisions to order
-     * their transactions, and Redis has no revisions.
-     */
+    /** Redis does not report the order of transactions, so we could not verify the results if callers shared keys. */
     ownKeys: true,
 
     async fill(from, to) {
