@@ -35,8 +35,7 @@ export function generateProtos() {
   generateCodecs(MESSAGE_FILES, { 'Mdecree/v1/value.proto': posix.relative(`${OUTPUT}/decree/v1`, WIRE_VALUE) })
   // Users can put any 64-bit integer in these messages, so use bigint.
   //
-  // Keep this call after the previous one. That call also emits value.ts, as an import, but without bigint. This one
-  // overwrites it.
+  // Order matters: the call above also generates value.ts, without bigint, and we must overwrite that file.
   generateCodecs(['client.proto', 'decree/v1/value.proto'], { forceLong: 'bigint' })
   generateCodecs(['health/v1/health.proto', 'grpc/reflection/v1/reflection.proto'])
   // etcd's messages are also sent as JSON, with the field names of the .proto files.

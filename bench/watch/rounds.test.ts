@@ -7,8 +7,7 @@ test('a write counts as delivered with the first batch at or after its revision'
     { revision: 4, fromMs: 11, toMs: 22 },
     { revision: 6, fromMs: 12, toMs: 15 },
   ]
-  // Each pair of numbers describes one batch of changes: its revision, then its arrival time. The second batch covers
-  // revisions 4 to 6.
+  // Each batch is a pair of numbers: its last revision and its arrival time. So writes 4 and 6 both arrive at 20 ms.
   const arrivals = Float64Array.of(3, 13, 6, 20, 7, 99)
   expect(latenciesOf(writes, arrivals)).toEqual({
     sinceSent: { p50Ms: 8, p99Ms: 9 },

@@ -70,7 +70,7 @@ export class Entries {
       return withJson({ ...toWriteResult(result), existed: isTrue(result) })
     } catch (error) {
       if (!(error instanceof DecreeError) || error.code !== 'not_allowed' || error.outcome !== 'none') throw error
-      // Retry without the existence check, because the access token may allow writing the key but not reading it.
+      // `DELETE` reads the key to report whether it existed. A write-only token cannot do that, so try a plain delete.
       return toWriteResult(await this.#run('delete $key;', { key }, options))
     }
   }

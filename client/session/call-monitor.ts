@@ -40,8 +40,8 @@ export function createCallMonitor(
     const now = performance.now()
     for (const stream of routes.all) stream.checkActivity(now)
     let waiting: SessionCall | undefined
-    // In a mostly idle process, a check costs as much as a call, so check as rarely as possible. We can sleep for up to
-    // `silenceMs`, because a new call must wait that long before its server counts as silent.
+    // Waking an idle process for this check is as expensive as making a call, so sleep as long as possible. Sleeping
+    // for `silenceMs` is safe: a call that starts in the meantime cannot be overdue any sooner.
     let nextMs = now + LIMITS.silenceMs
     for (const call of calls) {
       if (now >= call.deadlineMs) {
@@ -93,8 +93,8 @@ export function createCallMonitor(
     begin(deadlineMs: number): void {
       if (isClosed || (timer !== undefined && deadlineMs >= dueMs)) return
       const now = performance.now()
-      // Data may have arrived while the monitor was idle. Account for it now, or the first check would take it as a
-      // fresh sign of life.
+      // Incoming bytes are timestamped when we notice them, and we do not look while idle. Look now. Otherwise the next
+      // check would mistake old bytes for new ones, and a dead server would seem alive.
       if (timer === undefined) for (const stream of routes.all) stream.checkActivity(now)
       scheduleCheck(Math.min(now + LIMITS.silenceMs, deadlineMs), now)
     },
@@ -136,8 +136,8 @@ export function isSilent(call: SessionCall, now: number): boolean {
 }
 
 /**
- * Returns the extra silence to tolerate during a large request. While the upload lasts, we hear from even a healthy
- * server only twice a second.
+ * Returns how much longer a server may stay silent if the request is large. During the upload, the server reports its
+ * progress only twice a second.
  */
 function uploadGraceMs({ bytes }: SessionCall): number {
   return bytes < LIMITS.largeBytes ? 0 : LIMITS.takingInMs

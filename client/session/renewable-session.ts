@@ -29,8 +29,8 @@ export class RenewableSession implements Connection {
   readonly #renew: Renew
   #session: Session
   /**
-   * The sessions of earlier tokens, kept until their calls finish. The newest is kept even after that, because the
-   * application may still ask for the outcome of a call that timed out there.
+   * Sessions that were opened with earlier tokens. Each stays open until its calls finish. We always keep the most
+   * recent one, so that the application can still look up the outcome of a timed-out call.
    */
   #retired: readonly Session[] = []
   #renewal: Promise<boolean> | undefined
@@ -82,8 +82,8 @@ export class RenewableSession implements Connection {
       return await this.#session.execute(program, mayWrite, options)
     } catch (error) {
       if (!(error instanceof DecreeError) || error.outcome !== 'none') throw error
-      // A stored program is first tried as a read, and is sent again if it turns out to write. The session looks idle
-      // between those two requests, so a token change may close it. Retry in that case too.
+      // A token change closes old sessions that look idle, and this can interrupt a call. A stored program may take two
+      // requests, first as a read and then as a write, and its session looks idle in between. Retry such a call too.
       const wasRetired = error.code === 'closed' && routes !== this.routes
       if (error.code !== 'not_allowed' && !wasRetired) throw error
       if (renewals === RENEWALS_MAX) throw error

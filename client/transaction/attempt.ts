@@ -46,8 +46,8 @@ export class Attempt implements Transaction {
    */
   readonly #readCache = new Map<string, FoundEntry>()
   /**
-   * Caches each key's owner (undefined if it has none). After a delete, reads use this to hide the keys that were
-   * deleted along with their owner.
+   * Caches each key's owner, or undefined if it has none. If this transaction deletes an owner, later reads must hide
+   * the keys that it owns.
    */
   readonly #owners = new Map<string, string | undefined>()
   readonly #writes = new WriteSet()
@@ -64,8 +64,8 @@ export class Attempt implements Transaction {
 
   get(key: string, options?: unknown): Promise<Value> {
     const value: Promise<Value> = withCallerStack(this.#get(key, options)).catch((error: unknown) => {
-      // The caller may never await this promise, so mark the rejection as handled. Doing so before the failure would
-      // drop the caller from the async stack trace.
+      // Avoid an unhandled rejection in case the caller never awaits `value`. We attach the handler only now, because
+      // attaching it up front would drop the caller from the async stack trace.
       value.catch(() => undefined)
       throw error
     })
@@ -81,8 +81,8 @@ export class Attempt implements Transaction {
   }
 
   /**
-   * Sets the key to the result of `compute`, which receives the current value. If this transaction has not read the
-   * key, `compute` receives null instead.
+   * Sets the key to the result of `compute`. If this transaction has already read the key, `compute` receives the
+   * current value. Otherwise it receives null; we do not fetch the key just for this.
    */
   putComputed(key: string, compute: (replaced: Value) => Promise<Input>, options?: TtlOption): Promise<void> {
     const replaced = this.#readCache.has(key) ? this.#get(key) : Promise.resolve(null)
@@ -133,8 +133,8 @@ export class Attempt implements Transaction {
   /** Makes all further reads and writes fail. */
   end(): void {
     this.#isOver = true
-    // If the application forgot to await a put, that put will now fail. `commit` reports the mistake, so avoid an
-    // unhandled rejection here.
+    // A put that the application forgot to await will fail, now that the attempt is over. Silence that rejection,
+    // because `commit` already reports the mistake.
     for (const pending of this.#pendingPuts) pending.catch(() => undefined)
   }
 
@@ -156,8 +156,8 @@ export class Attempt implements Transaction {
     const earlier = { own: new Map(written && [[key, written]]), deleteCount: this.#writes.deleteCount }
     if (written !== undefined && !mayHaveLostOwner(key, earlier)) return decodeValue(written.value)
     const stored = await this.#readCached(key).catch((error: unknown) => {
-      // A transaction may read back its own write even if its token is write-only, so ignore a permission error for a
-      // key that the transaction wrote.
+      // If we wrote this key, we are reading it only to check its owner. A write-only token cannot do that, but should
+      // still see its own write.
       if (written === undefined || DecreeError.from(error).code !== 'not_allowed') throw error
       return { key, value: NULL_VALUE, revision: 0n }
     })
@@ -186,10 +186,10 @@ export class Attempt implements Transaction {
   }
 
   /**
-   * Yields the stored entries, after validating each page against earlier reads.
+   * Yields the stored entries in the range. Throws `conflict` if the transaction's earlier reads have become stale.
    *
-   * The caller skips deleted entries, so it may need more than `range.limit`. We keep fetching for as long as it
-   * iterates.
+   * The scan does not stop at `range.limit`, because deleted entries must not count towards the limit. The caller
+   * decides when to stop.
    */
   async *#scanStored(
     prefix: string,
@@ -230,7 +230,8 @@ export class Attempt implements Transaction {
     const isDeleted = (key: string): boolean => {
       const owner = this.#owners.get(key)
       const index = owner === undefined ? undefined : this.#writes.deleteIndex(owner)
-      // The owner's deletion counts only if it came after our last put of the key and before this read began.
+      // Order matters. A put after the owner's deletion recreates the key. And a read must not see a deletion that was
+      // made after the read began.
       return index !== undefined && index >= (earlier.own.get(key)?.deletesBefore ?? 0) && index < earlier.deleteCount
     }
     return new Set(candidates.map(({ key }) => key).filter(isDeleted))
@@ -249,8 +250,8 @@ export class Attempt implements Transaction {
 }
 
 /**
- * Whether one of this transaction's deletes may have removed the key along with its owner. This cannot happen once we
- * have deleted the key itself or set its TTL, because the key then has no owner.
+ * Whether this transaction may have deleted the key indirectly, by deleting its owner. Setting a key's TTL or deleting
+ * the key detaches it from its owner, so such a key is unaffected.
  */
 function mayHaveLostOwner(key: string, { own, deleteCount }: EarlierWrites): boolean {
   const write = own.get(key)
@@ -269,8 +270,8 @@ function isWithin(key: string, prefix: string, { from, to, after, reverse }: Sca
 }
 
 /**
- * A stored entry found by a scan. `isDeleted` means that this transaction deleted the entry along with its owner. That
- * also cancels any buffered write to the entry.
+ * A stored entry found by a scan. `isDeleted` is true if this transaction deleted the entry by deleting its owner. The
+ * scan must then skip the key, even if it has a buffered write.
  */
 interface Found {
   readonly entry: FoundEntry

@@ -47,8 +47,8 @@ export interface ProgramView {
 }
 
 /**
- * The state of a key after the transaction. A deleted key has a null value and version 0. `created` is omitted at
- * version 0, because it could only be this transaction's revision.
+ * The state of a key after the transaction. A deleted key has a null value and version 0. A new key omits `created`,
+ * which is implicitly this transaction's revision.
  */
 export type Written = Omit<ViewEntry, 'revision'>
 
@@ -66,11 +66,11 @@ export interface RunResult {
    * `get`. A computed key is included only if it was actually read.
    */
   readonly reads: ReadonlyMap<string, Value>
-  /** The new state of each written key. Keys that existed neither before nor after the transaction are omitted. */
+  /** The new state of each written key. Omits deletes of keys that did not exist before the transaction. */
   readonly writes: ReadonlyMap<string, Written>
   /**
-   * The owners that the program deleted without deleting all the keys that they own. The caller must delete the
-   * remaining keys. See `RunOptions.ownedMax`.
+   * Deleted owners that had too many keys for one transaction. The caller must delete their remaining keys. See
+   * `RunOptions.ownedMax`.
    */
   readonly deferred?: ReadonlySet<string>
   /**
@@ -91,16 +91,18 @@ export interface Guard {
   /**
    * Whether `key` is a shared owner, such as an etcd lease. Default: false.
    *
-   * Access to a shared owner depends on the keys that it owns. To list those keys, a program must be allowed to read
-   * them all. To add another, it must be allowed to write them all. Only writing or deleting the owner itself also
-   * requires write access to the owner.
+   * Attaching a key to an owner normally requires write access to the owner. A shared owner is protected by the keys
+   * that it already owns:
+   * - To list those keys, a program needs read access to all of them.
+   * - To attach another key, it needs write access to all of them.
+   * - To write or delete the owner, it needs write access to all of them and to the owner.
    */
   isSharedOwner?(key: string): boolean
   /** The key prefixes that the program may read. They are listed in the error for a rejected scan. */
   readonly readable?: readonly string[]
   /**
-   * The key prefixes that the program may write. Used together with `readable` to check access to all the keys of a
-   * shared owner (see `isSharedOwner`).
+   * The key prefixes that the program may write. It can modify a shared owner only if these prefixes cover all of the
+   * owner's keys (see `isSharedOwner`).
    */
   readonly writable?: readonly string[]
 }
@@ -113,17 +115,17 @@ export interface RunOptions {
   /** The maximum number of entries per scan. Default: `limits.scanEntriesMax`. */
   readonly scanEntriesMax?: number
   /**
-   * Limits a program's writes. The cost limit normally keeps their number low, so set this if you raise `costMax`.
+   * Set this if you raise `costMax`, because the program could then write more than fits into a decree.
    * - `keysMax` is the maximum number of keys written.
-   * - `entryBytes` is added to the size of each write when checking `limits.patchBytesMax`.
+   * - `entryBytes` is the encoding overhead per write. It counts towards `limits.patchBytesMax`.
    */
   readonly writeLimit?: { readonly keysMax: number; readonly entryBytes: number }
   /**
-   * The maximum number of keys that the program may delete by deleting their owners. Can be Infinity.
+   * Deleting an owner also deletes the keys that it owns. This option limits how many such keys one transaction
+   * deletes. It can be Infinity.
    *
-   * An owner may have too many keys to delete in one transaction. By setting this option, the caller agrees to finish
-   * such deletions later. A program that exceeds any limit after deleting owned keys then runs a second time, and
-   * leaves the excess keys to the caller (see `RunResult.deferred`).
+   * If the option is set, a large deletion need not fail when it hits this or any other limit. We rerun the program,
+   * and leave the remaining keys for the caller to delete (see `RunResult.deferred`).
    */
   readonly ownedMax?: number
   /** The result of `now()`, in milliseconds since 1970. Default: 0. */

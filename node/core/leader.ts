@@ -72,9 +72,11 @@ function catchUpBeforeLeading(step: Step, phase: Leading): void {
   const { state, rules } = step
   const last = (phase.reproposed?.slot ?? 1) - 1
   if (rules.completeThrough(state.marks) < last && phase.reproposed !== null) {
-    // One of the promises may already contain the chosen decree for `last`, which saves us a fetch. That slot was
-    // decided no later than ballot `origin`, in which the next slot was first proposed. Once a slot is decided, Paxos
-    // allows no other decree for it. So we can trust any decree accepted in `origin` or later.
+    // A promise may carry a decree for slot `last`. That saves us a fetch, but only if it is the chosen decree.
+    //
+    // `origin` is the ballot that first proposed our decree for slot `last + 1`. A leader starts a slot only after the
+    // previous one is chosen, so `last` was chosen by then. From that ballot on, Paxos allows only the chosen decree to
+    // be accepted for `last`.
     for (const { accepted } of phase.promises.values()) {
       if (accepted?.slot === last && rules.isChosenOne(accepted, phase.reproposed.origin)) {
         merge(step, last, accepted.decree)
@@ -87,8 +89,10 @@ function catchUpBeforeLeading(step: Step, phase: Leading): void {
   if (phase.union === null && best !== undefined && best[1].complete >= last) {
     return startSync(step, best[0])
   }
-  // None of the nodes that elected us has every slot up to `last`, so sync from each in turn. One of them merged `last`
-  // when it accepted the next slot. Each earlier slot was merged by a majority, which must overlap ours.
+  // The nodes that elected us all have gaps, but together they have every slot up to `last`. So sync from each in turn.
+  //
+  // The node that accepted `last + 1` had to merge `last` first. Every earlier slot was merged by a majority, and any
+  // majority includes a node that elected us.
   phase.union ??= [...phase.promises.keys()].filter((id) => id !== state.id)
   const source = phase.union[0]
   if (source !== undefined) return startSync(step, source, true)
@@ -117,9 +121,8 @@ function establish(step: Step, phase: Leading): void {
 }
 
 /**
- * Records a request to start or cancel a membership change, or to update an address. The leader includes the requested
- * configuration in its next decree. For a new membership change, that configuration only announces the change; later
- * decrees add or remove the members.
+ * Queues `config` for the leader's next decree. It may update an address, or start or cancel a membership change.
+ * Starting a change does not add or remove any members yet; later decrees do that.
  */
 export function onReconfigure(step: Step, config: Config): void {
   const { phase } = step.state
@@ -195,8 +198,8 @@ export function onVoted(step: Step, from: NodeId, { ballot, slot }: Body<'voted'
 }
 
 /**
- * Handles a follower's report that it lacks the latest chosen decree. If the leader still has that decree, it sends the
- * decree and then resends the `accept` for the slot in flight.
+ * Sends the latest chosen decree to a follower that missed it. The follower could not accept the next slot without that
+ * decree, so we also resend the pending `accept`.
  */
 export function onMissing(step: Step, from: NodeId, message: Body<'missing'>): void {
   const { state } = step
@@ -218,9 +221,9 @@ export function onMissing(step: Step, from: NodeId, message: Body<'missing'>): v
 /**
  * Handles a refusal. The leader abandons its ballot only if the sender has promised a higher one (rule C).
  *
- * A node also refuses if it has accepted a higher slot. That node cannot be part of the majority that elected us, so we
- * do not need its vote. A new election could even livelock: the same majority might elect us every time, and the same
- * node would refuse again.
+ * A node also refuses if it has accepted a later slot than ours. We ignore that refusal: the nodes that elected us
+ * reported no such slot, and their votes are enough. Starting a new election could livelock, with the same majority
+ * electing us and the same node refusing every time.
  */
 export function onRefused(step: Step, message: Body<'refused'>): void {
   const { state, options } = step

@@ -63,22 +63,22 @@ export function checkEntryFeatures(
 }
 
 /**
- * Whether entries may record the revision at which their key was created. Otherwise, that revision is known only until
- * the key is first overwritten.
+ * Whether entries may store the revision at which their key was created. Without this feature, overwriting a key loses
+ * that revision.
  *
- * This feature turns itself on, without any client asking for it. So we wait until every member is known to support it,
- * even an offline one, which might come back running an older version.
+ * The feature is enabled automatically, so it must not break a member that still runs an older version. We wait until
+ * every member is known to support it, including members that are offline.
  */
 export function mayTrackCreation(view: ReadView, memberBelow: MemberBelow): boolean {
   return view.isTracked || memberBelow(FEATURES.owners.level) === null
 }
 
 /**
- * Whether a program may delete a key and leave the keys that it owns for later transactions to delete.
+ * Whether deleting an owner and its keys may be spread over several transactions.
  *
- * An older version does not understand such a half-finished delete, and as leader it would bring the key back. Nothing
- * locks that version out, because the storage format is unchanged. So every member must be known to support the
- * feature, even an offline one.
+ * If an older version became leader halfway through, it would resurrect the owner. The feature does not change the
+ * storage format, so nothing stops an older version from rejoining. Every member must therefore be known to support it,
+ * including members that are offline.
  */
 export function mayDeferDeletes(memberBelow: MemberBelow): boolean {
   return memberBelow(DEFERRED_DELETES_LEVEL) === null
@@ -87,7 +87,7 @@ export function mayDeferDeletes(memberBelow: MemberBelow): boolean {
 const DEFERRED_DELETES_LEVEL = 3
 
 /**
- * Retry delay while a member's feature level is unknown. It matches the interval between pings, through which nodes
- * learn each other's levels.
+ * How long a client should wait before retrying if we do not know a member's feature level yet. Pings carry the level,
+ * so this is one ping interval.
  */
 const UNKNOWN_LEVEL_RETRY_MS = 500

@@ -17,8 +17,7 @@ function requestOf(session: string, number: number, kind: Request['kind']['type'
 }
 
 test('a forwarded request is answered exactly once, when the decree with its result is learned', () => {
-  // `other` plays the leader. The forwarding node shares the leader's store, so a decree becomes visible to both at
-  // once.
+  // `other` plays the leader. `forwarded` reads the leader's store directly, so the test needs no replication.
   const other = new LoneCluster().lead()
   const session = other.openSession()
   const answers: Response[] = []

@@ -26,7 +26,7 @@ export function lookUp(layers: Layers, id: string, number: number): RequestStatu
   for (const layer of layers.fromTop) {
     const update = layer.sessions.get(id)
     if (update === undefined) continue
-    // The session was closed in this batch, so anything older is obsolete. A newer batch may have reopened it.
+    // This batch closed the session, so stop searching. `exists` is true only if a newer batch has reopened it.
     if (update.dropped) return statusWithoutResult(id, number, exists, acked)
     const result = update.results.get(number)
     if (result !== undefined) return { type: 'recorded', result, layer }
@@ -55,10 +55,8 @@ export function recordResult(layer: Layer, id: string, number: number, acked: nu
 }
 
 /**
- * Returns the count and total size of a session's recorded results, across the store and all pending batches.
- *
- * The totals are upper bounds. A result is discarded when the client acknowledges it, but may still be counted here
- * until the acknowledgement reaches the store.
+ * Returns the count and total size of a session's recorded results, across the store and all pending batches. Both may
+ * be too high, because we do not subtract the results that pending batches will discard.
  */
 export function recordedTotals(layers: Layers, id: string): { readonly count: number; readonly bytes: number } {
   const session = layers.view.session(id)

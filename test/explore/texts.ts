@@ -117,8 +117,8 @@ function restText(local: NodeModel, names: Names): string {
     state.votesHeard === null ? '' : `+${names.nodes(state.votesHeard)}`,
     marksText(state.marks),
     syncMarkText(state.syncMark),
-    // `floorMet` is the highest slot up to which a peer is known to have dropped tombstones. A node that is behind this
-    // slot must request a whole snapshot. Once the node has caught up, the value no longer matters, so omit it.
+    // Peers may have dropped their tombstones up to slot `floorMet`. This affects how the node syncs, but only until it
+    // has caught up to that slot.
     state.floorMet > state.marks.complete ? state.floorMet : '',
     [...state.recent]
       .sort((a, b) => a[0] - b[0])

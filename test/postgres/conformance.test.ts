@@ -26,8 +26,8 @@ const isUsersDatabase = process.env.MODE === 'database'
 const TARGETS: readonly (readonly [name: string, options: Partial<EngineOptions>])[] = isUsersDatabase
   ? [['the database in DECREE_STORE', {}]]
   : [
-      // Revisions are derived from PostgreSQL's transaction ids. With one revision per transaction and no other users
-      // of the server, the tests can expect consecutive revisions.
+      // Revisions normally have gaps, because each PostgreSQL transaction reserves a block of them. Use blocks of one.
+      // Nobody else uses this server, so the tests can then expect consecutive revisions.
       ['PostgreSQL', { revisions: 1, batchMax: 1 }],
       ['PostgreSQL, with the statements for distributed databases', { engine: 'yugabyte' }],
     ]
@@ -85,8 +85,8 @@ describe.each(TARGETS)('on %s,', (_, options) => {
       return () => session.close()
     })
 
-    // All cases run nearly the same SQL. So in a short run, a sample is enough to cover the SQL for distributed
-    // databases.
+    // To save time, short test runs try only every eighth case with the statements for distributed databases. We lose
+    // little coverage, because all cases run nearly the same SQL.
     const stride = options.engine === undefined ? 1 : rounds(1, 8)
     describe.each([...readCases()])('%s:', (_, all) => {
       const cases = all.filter((_, index) => index % stride === 0)

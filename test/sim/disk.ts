@@ -47,8 +47,8 @@ export class SimDisk {
   /** The number of times that the files have been deleted. */
   #deletions = 0
   /**
-   * True from the moment a process has replaced its deleted files until the next process starts. The new files are
-   * protected from `deleteFiles` during that time.
+   * Whether the node has recreated its deleted files but has not restarted yet. While this is set, `deleteFiles` does
+   * nothing.
    */
   #isSaved = false
   /** Whether the most recent process replayed any log records at startup. */
@@ -160,9 +160,9 @@ export class SimDisk {
     checkpoint: <T>(act: () => T) => Promise<T>,
   ): Promise<void> {
     this.#files.close()
-    // The simulator must know exactly which writes get saved, so `user.saving()` has to run just as the checkpoint
-    // starts. But `checkpoint` calls back only at the end. So run an extra checkpoint first, and start the real one
-    // from its callback.
+    // `user.saving()` records which writes the new files will contain, so it must run just as our checkpoint starts.
+    // But our checkpoint may have to wait for one that is already running. So we let one checkpoint finish first, and
+    // start the real one from its callback.
     const { tables, log, saved } = await checkpoint(() => {
       const saved = user.saving()
       return checkpoint(() => ({ ...this.#copy(), saved }))
@@ -216,8 +216,8 @@ export class SimDisk {
   }
 
   /**
-   * Hands the disk to a new process while the old process keeps running. As with Redis storage, the old process still
-   * reads its own copy of the tables, and never sees the new process's writes.
+   * Simulates a second process taking over the storage while the first is still running, as can happen with Redis. The
+   * first process is left with a stale copy of the tables.
    */
   takeOver(): void {
     this.crash('kill')

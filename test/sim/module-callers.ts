@@ -37,8 +37,7 @@ interface ModuleCall {
   readonly request: Request
   readonly isReadOnly: boolean
   /**
-   * The module version and tokens as of the last change that was acknowledged before this call began. The call must not
-   * see anything older.
+   * The latest module version and tokens known to be committed when this call began. The call must not see older ones.
    */
   readonly confirmed: Rules
 }
@@ -157,8 +156,8 @@ export class ModuleCallers {
     if (!this.#truth.since(call.confirmed).some((rules) => mayFail(call, code, rules))) {
       fail(call, `failed without a reason: ${code}: ${message}`)
     }
-    // The response must match the result that the cluster saved for retries. There may be no such result after
-    // `not_allowed`: nothing is saved for a token that may not call any program.
+    // The cluster records failures too, so that a retry gets the same response. Skip `not_allowed`: if a token has no
+    // permission to call programs at all, the cluster records nothing.
     if (code !== 'not_allowed') this.#checkRecord(call, response)
     if (message.includes('logged')) this.#world.witness.saw('failure of a stored program redacted')
   }
@@ -194,8 +193,8 @@ function moduleOf(version: string, canWrite: boolean, nesting = 0): StoredModule
 if fails { return int("${SECRET}"); }
 ${canWrite ? `put ("${CALL_PREFIX}" + id) "${version} " + who;` : ''}
 return ${'('.repeat(nesting)}"${version}"${')'.repeat(nesting)}; }`
-  // Some simulations use tiny batches, and the module must fit into one. Nodes only hash `source` and never compile it,
-  // so save space by putting the version name there.
+  // Keep the module small, because it must fit into one batch and some simulations use tiny batches. `source` is only
+  // hashed, never compiled, so the version name can stand in for the real text.
   const programs = [{ name: 'run', canWrite, text }]
   return { name: 'app', hash: '', deployedMs: 0, programs, source: version, description: version }
 }

@@ -50,8 +50,8 @@ export class Invariants {
   }
 
   /**
-   * Records a durable vote. Once a majority has voted for a decree in one ballot, the decree is chosen. Without a
-   * `header`, the majority is counted in the initial configuration.
+   * Records a durable vote. A decree is chosen once a majority has voted for it in one ballot. The decree's `header`
+   * says which members may vote; the default is the initial membership.
    */
   voted(node: NodeId, ballot: Ballot, slot: number, body: string, header?: DecreeHeader): void {
     const config = header?.config ?? this.#configs.get(1) ?? fail('there is no configuration')
@@ -95,8 +95,8 @@ export class Invariants {
   }
 
   /**
-   * Checks that a node has not lost a key or resurrected a deleted one. Peers may ask for tombstones, so the node must
-   * also keep those above its garbage collection limit, `marks.floor`.
+   * Checks that a node has not lost a key or resurrected a deleted one. The node may drop tombstones only up to slot
+   * `marks.floor`, because peers may still need the later ones.
    */
   checkRows(node: NodeId, { marks, merged, rows }: Disk): void {
     for (const [slot, body] of merged) {
@@ -119,8 +119,8 @@ export class Invariants {
   }
 
   /**
-   * Checks that a node is not notified of its removal too early. A slot must already have been chosen under a
-   * configuration that excludes the node.
+   * Checks that a removed node does not leave too early. The cluster needs it until the new configuration has chosen
+   * its first slot.
    */
   checkRemoval(node: NodeId): void {
     const ruling = this.#configs.get(this.highest)
@@ -144,8 +144,7 @@ export class Invariants {
         }
         return
       case 'heartbeatAck':
-        // Acknowledging a heartbeat requires no promise for its ballot. It is wrong only if a higher promise is already
-        // on disk.
+        // A node may acknowledge a heartbeat without promising its ballot, as long as it has not promised a higher one.
         if (compareBallots(disk.promised, body.ballot) > 0) fail(`${from} confirmed a ballot below its promise`)
         return
       default:
@@ -170,8 +169,8 @@ export class Invariants {
   }
 
   /**
-   * Checks that the decree chosen for `slot` cannot be lost: every majority must include a node that has it. After a
-   * membership change, this must hold for both the old and the new members until another slot is chosen.
+   * Checks that the decree chosen for `slot` cannot be lost: every majority must include a node that has it. Until a
+   * new configuration has chosen its first slot, we check the old configuration too.
    *
    * `diskOf` returns undefined for a node that has lost its disk.
    */
@@ -194,11 +193,10 @@ export class Invariants {
   }
 
   /**
-   * Checks that a new leader has missed nothing. `slot` is the first slot that it will propose. It must have merged all
-   * earlier slots, and no previous leader may have chosen a later one.
+   * Checks that a new leader has missed nothing before it proposes `slot`. It must have merged all earlier slots.
    *
-   * A leader with a higher ballot may already have chosen later slots. That is harmless, because this leader's
-   * proposals will then be rejected.
+   * If a later slot is already chosen in a lower ballot, the leader has overlooked it. A higher ballot is fine: this
+   * leader has already been replaced, and its proposals will be rejected.
    */
   checkNewLeader(node: NodeId, ballot: Ballot, view: Disk, slot: number): void {
     for (const [chosen, body] of this.chosen) {

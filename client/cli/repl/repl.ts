@@ -71,7 +71,7 @@ class Repl {
   readonly #options: ReplOptions
   readonly #connection: ClusterConnection
   readonly #reader: Reader
-  /** Set by `.explain` without an argument. The next program then goes to `#explain` instead of being run. */
+  /** Whether to explain the next program instead of running it. Set by a bare `.explain`. */
   #explaining = false
   #timing = false
   /** The database keys seen so far, oldest first. Used for tab completion. */

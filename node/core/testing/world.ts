@@ -142,7 +142,7 @@ export class World {
   /**
    * Ticks the node once.
    *
-   * @param count how many ticks the node has received during the current command, including this one
+   * @param count the number of ticks so far, for the transcript heading "after N ticks"
    */
   tick(node: Node, count: number): void {
     const lines = this.#capture(() => this.step(node, { type: 'tick' }))

@@ -57,8 +57,7 @@ describe('a data file', () => {
   }
 
   /**
-   * Reads a value as text. The `subarray` call is needed because lmdb returns a buffer that is really larger than its
-   * `length` property says.
+   * Reads a value as text. lmdb returns an oversized buffer and overrides its `length`, so we trim it with `subarray`.
    */
   function textOf(tables: LmdbTables, of: Buffer): string {
     const bytes = tables.get('entries', of)
