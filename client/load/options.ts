@@ -13,7 +13,7 @@ export type LoadEntries<T = Input> = Iterable<LoadEntry<T>> | AsyncIterable<Load
 
 /** The progress of a load. */
 export interface LoadProgress {
-  /** The number of entries stored. If this call resumes an interrupted load, the count includes that load's entries. */
+  /** The number of entries stored so far, including those counted in `resumed`. */
   readonly stored: number
   /** If this call resumes an interrupted load, the number of entries that were already stored. */
   readonly resumed: number

@@ -5,7 +5,7 @@ import { decodeKey, decodeString } from '../../proto/wire/wire-text.ts'
 import { contentOf, endOf } from './canonical.ts'
 import { copyOf, NO_ITEMS, NO_PAIRS } from './value-reader.ts'
 
-/** Wraps the byte range of a nested, non-empty list or map, so that it can be decoded later. */
+/** Returns a placeholder for the non-empty list or map at the given byte range, to be decoded later. */
 export type Nested = (start: number, end: number) => Value
 
 /**

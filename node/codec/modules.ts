@@ -7,14 +7,15 @@ import { MODULE_KEY_PREFIX } from '../../proto/wire/entries-format.ts'
 
 export const SUMMARY_PREFIX = `${MODULE_KEY_PREFIX}/`
 /**
- * The key prefix for full modules. It must sort after `SUMMARY_PREFIX`, so that summaries are restored first. To undo
- * an unfinished restore, we find the modules through their summaries.
+ * The key prefix for full modules. It must sort after `SUMMARY_PREFIX`, so that a restore writes the summaries first.
+ * Undoing a restore finds modules by their summaries, and would miss a module that had none yet.
  */
 export const FULL_MODULE_PREFIX = `${MODULE_KEY_PREFIX}:`
 
 /**
- * A marker key, written when a token is granted permission to call stored programs. Older versions would silently drop
- * these grants. So any decree, snapshot or backup with this key uses a format that they reject.
+ * A marker key that locks out older versions, which would silently drop a token's permission to call stored programs.
+ * We write it when we grant such a permission. Any decree, snapshot or backup that contains the key uses a format that
+ * older versions reject.
  */
 export const GRANTS_KEY = `${MODULE_KEY_PREFIX} grants`
 

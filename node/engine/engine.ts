@@ -48,7 +48,10 @@ const ANNOUNCE_TICKS = 10
 const CLOCK_TICKS = 100
 /** Ticks between checks that the leader still has exclusive access to its storage. */
 const STORAGE_TICKS = 10
-/** An idle node may delay its pings and checks by at most this many ticks, even if the heartbeat interval is longer. */
+/**
+ * An idle node sleeps for at most this many ticks, so that a long heartbeat interval does not hold up pings and other
+ * periodic work.
+ */
 const REST_TICKS_MAX = 10
 
 /**
@@ -102,8 +105,8 @@ export class Engine {
       }),
     )
     const ping = (message: PingMessage): void => {
-      // Another process may have taken over our storage and accepted more slots. Our consensus state would then be
-      // stale, so report it to peers only while we still hold the storage.
+      // Report our consensus state only while we have exclusive access to our storage. Otherwise another process may be
+      // running on the same data, and our state may be stale.
       const state = host.holdsStorage() ? (this.#core?.state ?? null) : null
       const ping = message.answer === null ? message : Object.assign(this.#peerStatus.localStatus(state), message)
       this.#post(message.to, { type: 'ping', ping })
@@ -144,9 +147,9 @@ export class Engine {
     this.#executor = new Executor(
       options.view,
       {
-        // Until enough members have reported their clocks, time continues from the last decree. A new cluster has no
-        // decree, so it uses this node's clock. An accepted decree counts even if it is not chosen yet, because the
-        // leader will propose it again.
+        // Our own clock may be wrong. So until enough members have reported theirs, we count time from the last
+        // decree's timestamp. Only a new cluster has no decree and must trust our clock. A cluster is no longer new
+        // once we have accepted a decree, because the leader will re-propose it.
         clockMs: () => this.time.read(options.view.timeMs === 0 && this.#core?.state.accepted === null),
         memberBelow: (level) =>
           this.#config === null ? null : this.#peerStatus.findMemberBelow(level, this.#config, host.nowMs()),
@@ -184,14 +187,14 @@ export class Engine {
   }
 
   /**
-   * The configuration of a cluster that this node has found but does not belong to, because the node is new or has lost
-   * its data.
+   * The cluster's configuration, if this node has contacted the cluster but is not a member. This happens when the node
+   * is new or has lost its data.
    */
   get outside(): Config | null {
     return this.#config === null ? this.#outside : null
   }
 
-  /** Addresses of the nodes that this node is waiting for before it can be part of a cluster. */
+  /** The addresses of the peers that must respond before this node can form or join a cluster. */
   get awaited(): readonly string[] {
     return this.#founding?.awaited ?? []
   }
@@ -217,15 +220,20 @@ export class Engine {
   }
 
   /**
-   * This node's id and promised ballot. Each forwarded request carries both, as evidence that this node has not moved
-   * on to a newer leader. Null if this node is not running in a cluster, or has lost exclusive access to its storage.
+   * This node's id and promised ballot, sent with each forwarded request. The leader counts them as confirmation that
+   * it still leads, which can save a heartbeat round before a read (see `Core.isBackedBy`).
+   *
+   * Null if this node is not running in a cluster, or has lost exclusive access to its storage.
    */
   get backing(): Backing | null {
     const state = this.#host.holdsStorage() ? this.#core?.state : undefined
     return state === undefined ? null : { node: state.id, promised: state.promised }
   }
 
-  /** How far decree timestamps are ahead of most members' clocks, in ms. A lead of up to a second is reported as 0. */
+  /**
+   * The leader stamps each decree with the time. This is how far those timestamps run ahead of most members' clocks, in
+   * ms. A difference of a second or less is reported as 0.
+   */
   get timeAheadMs(): number {
     return this.#executor.timeAheadMs(this.time.read(false), this.#host.nowMs())
   }
@@ -245,7 +253,8 @@ export class Engine {
    * How many ticks the host may sleep for. 1 means that the next tick must arrive on time. Any tick or message may
    * change the value.
    *
-   * The host must make up the missed ticks before it calls `receive`, and whenever the engine calls `wake`.
+   * Sleeping only postpones ticks. The host must deliver the overdue ones before it calls `receive`, and whenever the
+   * engine calls `wake`.
    */
   get restTicks(): number {
     let ticks = this.#core === null || this.#isStepping || this.watches.size > 0 ? 1 : this.#core.restTicks
@@ -357,8 +366,8 @@ export class Engine {
     if (this.#config !== null && cluster !== this.#config.cluster) return this.#log.onForeignNode(from, cluster)
     this.#log.recordContact(this.#addresses.of(from))
     this.#log.onMessage(message)
-    // A new leader sends heartbeats before it can serve clients. The cluster is available only once one of that
-    // leader's proposals has been chosen.
+    // A heartbeat alone does not prove that the cluster is available. A new leader cannot serve clients until its first
+    // proposal is chosen, and it sends `chosen: 0` until then.
     if (body.type === 'heartbeat' && body.chosen > 0) this.time.recordAvailable()
     if (this.#core !== null && this.comparison.receive(message, this.#core.state)) return
     this.#step({ type: 'message', message })
@@ -395,8 +404,7 @@ export class Engine {
   /** Called when the connection to a peer is broken and cannot currently be reopened. */
   unreachable(address: string): void {
     this.#wake()
-    // An address outside the cluster matches no node id, and is ignored. That is harmless, because we only ever send
-    // replies there.
+    // We ignore addresses outside the cluster. We only reply to such nodes, and never wait for them.
     for (const id of this.#addresses.at(address)) {
       if (this.#core !== null) this.#log.onPeerLost(address)
       this.#step({ type: 'unreachable', node: id })
@@ -482,8 +490,8 @@ export class Engine {
       formed: (config) => this.#join(config),
       outside: (config, member) => {
         this.#outside = config
-        // This node is not a member and cannot serve clients. Redirect them to the member that answered us, which knows
-        // the leader.
+        // The cluster exists, but we are not part of it and cannot serve clients. Redirect them to the member that sent
+        // us `config`, which can point them to the leader.
         this.#executor.deposed(member)
       },
     })
@@ -613,8 +621,8 @@ export class Engine {
     this.#host.serve(request, isUrgent, ({ chunk, cursor }) => {
       if (this.#core === null) return
       const { to, nonce, after, upTo } = request
-      // The receiver needs to know up to which slot we have dropped tombstones (`floor`). We may have dropped more
-      // while reading the chunk, so look it up afterwards.
+      // We have dropped tombstones up to slot `floor`, so a receiver that is further behind could miss deletes. Send
+      // the current value, because it may have advanced while we read the chunk.
       const { floor } = this.#core.state.marks
       this.#guarded(() => this.#send(to, { type: 'syncChunk', nonce, after, cursor, upTo, floor, chunk }))
     })

@@ -9,8 +9,8 @@ import { MARKED_MS } from '../../proto/wire/entries-format.ts'
 import { Interrupted } from './heads.ts'
 
 /**
- * Returns the owner's entry with a special expiry time that means "being deleted". Watchers see this as an ordinary
- * write, so it must keep the old value.
+ * Returns the owner's entry with a special expiry time that means "being deleted". We leave the value unchanged,
+ * because watchers see the marked entry as an ordinary write.
  */
 export function markedForDeletion({ value, version, revision, created }: ViewEntry): Written {
   const createdAt = created ?? (version === 0 ? revision : undefined)

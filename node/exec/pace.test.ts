@@ -11,8 +11,8 @@ test('the estimate is 0 until 100 ms have been measured', () => {
 
 test('the estimate is capped at the measured peak concurrency', () => {
   const pace = new WaitEstimator(0)
-  // Measure requests that arrive one at a time and take 20 ms each. The estimator must not conclude that 1,000 requests
-  // would take 20 s, because they would share one decree.
+  // One request at a time takes 20 ms. It does not follow that 1,000 concurrent requests take 20 s: they would be
+  // batched into one decree.
   for (let ms = 20; ms <= 100; ms += 20) pace.answered(1, 0, ms)
   expect(pace.expectedMs(1_000)).toBe(20)
   pace.answered(1_000, 1_000, 200)

@@ -26,8 +26,8 @@ export interface Change {
 const CHANGE_BYTES = 256
 
 /**
- * Changes queue up while the store is merging, and are then added to the window in one go. Adding this many blocks the
- * event loop for about 30 ms. If more pile up, the window discards its history instead.
+ * The maximum number of changes that may wait to enter the window. Beyond this, we discard the history. Waiting changes
+ * are all added in one go, and this many block the event loop for about 30 ms.
  */
 const WAITING_CHANGES_MAX = 100_000
 
@@ -43,14 +43,13 @@ interface Decree {
 const DROPPED: Decree = { revision: 0, tick: 0, bytes: 0, changes: [] }
 
 /**
- * Keeps the changes of recent transactions in memory. Together with the stored rows, they can reconstruct the state at
- * any revision from `start` to `revision`.
+ * Keeps recent changes in memory, so that the store can be read as of any revision from `start` to `revision`.
  *
- * The history must be in slot order, but the store merges decrees lazily and in any order. So the window buffers the
- * patches and the rows that they overwrite. When the store has caught up, the window replays the patches in order.
+ * The store may merge decrees late and out of order, but the history must be in slot order. So we buffer each decree's
+ * patch, along with the rows that it overwrites. Once the store has finished merging, we replay the patches in order.
  *
- * The history must also have no gaps. Installing a snapshot skips decrees, so it closes the window. A closed window is
- * empty, and records nothing until `open` is called.
+ * Installing a snapshot skips decrees and would leave a gap in the history, so it closes the window. The window then
+ * stays empty until `open` is called.
  */
 export class HistoryWindow implements MergeObserver {
   readonly #bounds: HistoryBounds
@@ -177,8 +176,8 @@ export class HistoryWindow implements MergeObserver {
     })
     this.revision = Math.max(this.revision, revision)
     if (!isWhole) {
-      // We cannot reconstruct the states between this decree's transactions, so restart the history after it. This
-      // happens during a restore, or if the leader kept only the last write to each key.
+      // This decree cannot be split into its transactions, e.g. because it is part of a restore or holds only the last
+      // write to each key. The history must not have gaps, so start over after this decree.
       this.#dropAll()
       this.start = this.revision
     } else if (changes.length > 0) {

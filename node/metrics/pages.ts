@@ -4,8 +4,8 @@ import { hostOf, portOf } from '../../proto/transport/address.ts'
 import { describeListenError } from '../../proto/util/listen-error.ts'
 
 /**
- * Maximum number of connections to the metrics server. Keep it low: they use the file descriptors that the node
- * reserves for its files and peer connections.
+ * The maximum number of connections to the metrics server. Keep it low, because each connection takes a file descriptor
+ * from the node's reserve for files and peers.
  */
 const CONNECTIONS_MAX = 8
 

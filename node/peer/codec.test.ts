@@ -154,8 +154,8 @@ describe('a message survives encoding and decoding', () => {
 })
 
 /**
- * Asserts that a message survives encoding and decoding. The generated objects have no prototype, so `toStrictEqual`
- * would fail.
+ * Asserts that a message survives encoding and decoding. We cannot use `toStrictEqual`, because fast-check generates
+ * objects without a prototype.
  */
 function expectUnchanged(message: PeerMessage): void {
   expect(overTheWire(message)).toEqual(message)

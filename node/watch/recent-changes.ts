@@ -50,8 +50,8 @@ export class RecentChanges {
   }
 
   /**
-   * Returns the last slot that has no changes newer than `revision`. A watch that has reached `revision` resumes in the
-   * next slot. Returns null if some of the newer changes have already been evicted.
+   * Returns the last slot that a watch at `revision` has seen in full. The watch resumes in the next slot. Returns null
+   * if changes that it needs have been evicted.
    */
   slotAt(revision: number): number | null {
     if (revision >= this.revision) return this.slot
@@ -86,5 +86,5 @@ export class RecentChanges {
   }
 }
 
-/** Evicted decrees are removed in batches, because removing them one by one would copy the array every time. */
+/** How many evicted decrees may accumulate before we remove them. Each removal copies the array. */
 const COMPACT_AT = 1_024

@@ -12,9 +12,7 @@ import { Table } from '../ui/table.tsx'
 /** The state of the dialog that asks the user whether to remove a member. */
 interface Removal {
   readonly address: string
-  /**
-   * The cluster may refuse a removal until the user confirms it again. This is its warning, or null on the first try.
-   */
+  /** The cluster's reason for asking the user to confirm a second time. Null on the first attempt. */
   readonly warning: string | null
 }
 

@@ -109,8 +109,8 @@ const ALL: readonly string[] = ['']
 const learned = signal<{ readonly token: string; readonly prefixes: readonly string[] } | null>(null)
 
 /**
- * The key prefixes that the current access token may read. All keys are assumed to be readable until a denied request
- * reveals the actual prefixes.
+ * The key prefixes that the current access token may read. We learn them from the first permission error. Until then,
+ * we assume that every key is readable.
  */
 export const readable = computed(() => (learned.value?.token === token.value ? learned.value.prefixes : ALL))
 

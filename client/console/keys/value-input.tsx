@@ -74,8 +74,8 @@ export function ValueInput({
         )}
       </div>
       <ValueEditor
-        // Remount the editor to clear its undo history. Otherwise, undo could bring back text from another display
-        // format.
+        // Undo must not bring back text from a read-only view, which is in another format. Changing `key` remounts the
+        // editor and so clears its undo history.
         key={String(isEditable)}
         text={shown}
         format={view}

@@ -23,8 +23,10 @@ export interface EtcdEndpoint {
 }
 
 /**
- * Creates etcd's Cluster service. All nodes must serve etcd on the same port: we advertise our own port for every
- * member, and clients switch to the advertised endpoints.
+ * Creates etcd's Cluster service.
+ *
+ * The member list builds each client URL from the member's host and our own etcd port. Clients connect to those URLs,
+ * so all nodes must serve etcd on the same port.
  */
 export const cluster = ({ url }: EtcdEndpoint): ServiceHandlers<typeof ClusterDefinition> => ({
   async memberList(call, { linearizable }) {

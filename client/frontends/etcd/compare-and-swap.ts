@@ -39,8 +39,8 @@ export async function compareAndSwap(call: EtcdCall, request: TxnRequest): Promi
   if (answer === undefined) return undefined
   if (answer.$case === 'aborted') throw leaseNotFound()
   const { revision, value, complete } = answer.value
-  // The cluster does not save large return values for retries, so a retry may get null instead. Fail in that case,
-  // because null would look like a successful swap.
+  // `SWAP` returns null on success. But a retried request also gets null if the original result was too large to
+  // record. Do not mistake that for success.
   if (!complete) throw resultLost()
   const header = innerHeader(revision)
   const succeeded = isNull(value)

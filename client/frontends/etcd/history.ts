@@ -34,9 +34,8 @@ const CATCH_UP_MS = 500
 const ENTRY_BYTES = 200
 
 /**
- * Caches how many keys remain after each page of a range read, so that the next page does not have to recount them. The
- * cache key consists of the revision and the range. Each session pool has its own cache, because different pools may
- * serve different clusters.
+ * etcd reports the number of remaining keys with every page of a range read. We cache that number by revision and
+ * range, to avoid recounting for each page. Session pools may connect to different clusters, so each has its own cache.
  */
 const remainingCounts = new WeakMap<EtcdCall['sessions'], Lru<number>>()
 const REMAINING_COUNTS_BYTES = 1024 * 1024
@@ -50,8 +49,8 @@ export function lacksHistory(error: unknown): boolean {
 }
 
 /**
- * Reads ranges from a node's recent history. Each instance serves one request, and limits the total size of the entries
- * that it reads.
+ * Reads ranges from a node's recent history. Create one instance per request, because all reads through an instance
+ * share one size limit.
  */
 export class History {
   readonly #call: EtcdCall
@@ -116,8 +115,8 @@ export class History {
       const lastRead = page.entries.at(-1)?.key
       if (!page.more || lastRead === undefined) continue
       let rest = subtract(spans, [isReverse ? [lastRead, END] : ['', afterKey(lastRead)]])
-      // Having `limit` entries does not mean that we are done. etcd sorts "a\0" before "ab", but Decree returns it
-      // later (see byte-order.ts). Keep reading the spans that could still hold a key that belongs on this page.
+      // Keys arrive in Decree's order, but the page must follow etcd's (see byte-order.ts). For example, "a\0" arrives
+      // after "ab" but belongs before it. So even if the page is full, keep reading wherever such a key could still be.
       const last = entries[limit - 1]?.key
       if (last !== undefined)
         rest = subtract(rest, spansOf(isReverse ? rangeOf(ZERO, successorOf(last)) : rangeOf(last, ZERO)))

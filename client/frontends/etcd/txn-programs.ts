@@ -8,8 +8,8 @@ import { LEASE_KEY_PREFIX } from './keys.ts'
 // operation that ran: the number of matching keys, followed by a list of `[key, entry]` pairs.
 
 /**
- * The reasons with which a transaction program aborts. If a read at a specific revision failed, the program aborts with
- * that operation's index instead.
+ * The values that the programs pass to `abort`. A failed read at a specific revision passes the operation's index
+ * instead.
  */
 export const ABORTS = { key: 'key', lease: 'lease', rights: 'rights', large: 'large' } as const
 
@@ -17,11 +17,11 @@ export const ABORTS = { key: 'key', lease: 'lease', rights: 'rights', large: 'la
 const SCAN = 'scan (s[0]) from (s[1]) to (s[2])'
 
 /**
- * A program fragment that sets `v` to the property of entry `e` that is being compared. `e` is empty for a missing key.
+ * A program fragment that sets `v` to the compared property of entry `e`. `e` is empty for a missing key.
  *
- * etcd compares values as bytes, so we must convert them first. The general conversion uses `text()`, which fails for
- * large values. So the first attempt assumes that the value is a string, bytes or a list. If that raises a type error,
- * the caller retries with `$comparesAnyType` set.
+ * etcd compares values as bytes, but a Decree value can have any type. Detecting the type requires `text()`, which
+ * fails on large values, so we skip that step by default. A value such as a number or a map then raises a type error,
+ * and the caller retries with `$comparesAnyType` set.
  */
 const PROPERTY = `
   if c.property == "revision" { v = e.revision ?? 0; }
@@ -76,12 +76,11 @@ for condition in $conditions {
 const INLINE = 'found += [[k, entry(k)]];'
 
 /**
- * Like `INLINE`, but for values that would exceed the nesting limit inside the program's return value. The response
- * lists the values fetched by `get` separately, in its `reads` field. So we `get` the key and return its entry without
- * the value.
+ * Like `INLINE`, but for deeply nested values. Wrapping such a value in our result lists would exceed the nesting
+ * limit. So we leave it out and `get` the key, which delivers the value in the response's `reads` field.
  *
- * This does not work for a key that the transaction has overwritten, because `reads` would hold the old value. We
- * return the new value inline. It came from an etcd client, so it is never nested.
+ * Keys that this transaction has overwritten stay inline, because `reads` would hold their old values. That is safe,
+ * because etcd clients never write nested values.
  */
 const BY_READS = 'e = entry(k); if !contains(replaced, k) { get k; e.value = null; } found += [[k, e]];'
 

@@ -15,10 +15,10 @@ import { jsonResponse, KEY, object, optionalFields, responses, TIMEOUT, VALUE } 
 const READ = 'get $key; return version $key;'
 const PUT = 'put $key $value; return version $key;'
 /**
- * The compare-and-swap program. It should send back the current value only on a conflict.
+ * The compare-and-swap program. It sends back the current value only on a conflict.
  *
- * A result includes the value of every `get` on a literal or parameter, even in a branch that was not taken. That rule
- * does not apply to variables, so we copy `$key` into one.
+ * `key = $key` is not redundant. With `get $key`, the key would be known in advance, and the server would return its
+ * value even if the branch was not taken.
  */
 const CAS = `
 if version $key != $expected { key = $key; get key; abort version key; }

@@ -89,7 +89,7 @@ export function problemOf(thrown: unknown): Problem {
   return { status: httpStatus, title, code, detail, outcome, retryable, retryAfterMs, position, notes, readable }
 }
 
-/** The errors that can occur before the cluster checks whether an earlier attempt of the request has run. */
+/** These errors can occur before the cluster has checked whether the request is a duplicate. */
 const ERRORS_BEFORE_DEDUPLICATION: ReadonlySet<string> = new Set([
   'timeout',
   'overloaded',

@@ -25,9 +25,8 @@ const RETRY_DELAY_MS = 1_000
 const saved = new Map<string, SavedDataFile>()
 
 /**
- * A running node recreates its files if they are deleted, but whatever deleted them may strike again. This function
- * holds the new data file open until the store is reopened. An open file stays readable after deletion, so `openSaved`
- * can copy it back.
+ * Protects a recreated data file in case it is deleted again before the store reopens. We hold the file open, which
+ * keeps it readable after deletion. `openSaved` can then copy it back.
  *
  * Call this as soon as the file is in `directory`.
  */
@@ -37,8 +36,8 @@ export function keepSaved(directory: string, segment: string, writeLog: () => Pr
 }
 
 /**
- * Opens a store whose files may have been deleted a second time. If they were, restores them from the descriptor that
- * `keepSaved` holds open. Retries while the files keep disappearing, and reports each error to `failed`.
+ * Opens the store. If `keepSaved` is protecting a data file and the store's files have disappeared, restores them
+ * first. Retries for as long as they keep disappearing, and reports each error to `failed`.
  */
 export async function openSaved(
   directory: string,

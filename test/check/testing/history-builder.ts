@@ -18,7 +18,7 @@ export class HistoryBuilder {
   readonly events: (Event | EndEvent)[] = []
   readonly #open = new Map<number, OperationSpec>()
 
-  /** Starts an operation by adding its `invoke` event. Its results enter the history only when `ok` is called. */
+  /** Records an operation's `invoke` event. Any results in `told` are held back until `ok` is called. */
   begin(process: number, told: OperationSpec): this {
     const { ops, program, parameters, workload } = told
     this.#open.set(process, told)
