@@ -86,5 +86,5 @@ export class RecentChanges {
   }
 }
 
-/** How many evicted decrees may accumulate before we remove them. Each removal copies the array. */
+/** Removing evicted decrees copies the array, so we wait until there are at least this many. */
 const COMPACT_AT = 1_024
