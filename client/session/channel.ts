@@ -66,12 +66,13 @@ export interface Line<Frame = ClientFrame> {
 /** The transport to one server, used for as long as the client is open. */
 export interface Channel {
   /**
-   * Whether to assume that the server forwards requests to the leader, without waiting for its greeting. Default false.
+   * Set if the server is known to forward requests to the leader. By default, the client learns this from the server's
+   * greeting.
    */
   readonly passesOn?: boolean
   /**
-   * Schedules `write`, which sends the queued requests. If `soon` is omitted, the requests are sent after the current
-   * event loop callback.
+   * Lets the channel delay sending, so that more requests share a frame. The channel calls `write` when it is time to
+   * send. By default, requests are sent right after the current event loop callback.
    */
   readonly soon?: (write: () => void) => void
   open(events: LineEvents): Line

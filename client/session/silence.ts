@@ -4,11 +4,11 @@ import { LIMITS } from '../limits.ts'
 /**
  * Measures how long a stream has been silent.
  *
- * A healthy stream can look silent while its data is queued behind other streams on the same connection. We therefore
- * subtract the time that a slow network would need for their data.
+ * A healthy stream may be stuck behind other streams on the same connection. So we estimate how long their data would
+ * take on a slow network, and do not count that time as silence.
  *
- * We allow for at most one flow-control window, the most that can be queued. Otherwise a busy node could mask a dead
- * node behind the same proxy forever.
+ * This allowance needs a limit. A proxy can serve several nodes over one connection, and one node's traffic could hide
+ * another's death forever. The limit is one flow-control window, since no more than that can be queued.
  */
 export class Silence {
   #ms = 0

@@ -12,7 +12,7 @@ const int = define('int(x)', 'a float or numeric string as an int, truncated tow
 })
 
 const float = define('float(x)', 'an int or numeric string as the nearest float', ([x = null], call) =>
-  // A string of digits may be too large for an int, so always parse it as a float. Ints beyond 2^53 are rounded.
+  // Parse a string directly as a float. Even if it looks like an int, it may be too large for one.
   Number(typeof x === 'string' ? parseNumber(x, readFloat, 'float', call) : numberOf(x, call)),
 )
 

@@ -16,8 +16,8 @@ export interface HeldStatus {
   /** Size of the data. This figure is at most one second old. */
   readonly usedBytes: number
   /**
-   * Size of the data files, including free space. The node reuses that space while it runs. At startup, it returns the
-   * free space to the file system.
+   * Size of the data files, including unused space inside them. A running node reuses that space, and returns it to the
+   * file system only at startup.
    */
   readonly fileBytes: number
   /** The process's memory usage, excluding memory-mapped files. */
@@ -45,10 +45,7 @@ export interface DelayStatus {
   readonly slots: number | null
   /** When the member became unreachable, in ms since 1970; null if it is not away. */
   readonly sinceMs: number | null
-  /**
-   * The time left until the others stop keeping tombstones for this member. Null if they will wait indefinitely for it
-   * to return, catch up or be upgraded.
-   */
+  /** How much longer the cluster will keep tombstones for this member. Null if there is no time limit. */
   readonly leftMs: number | null
 }
 
@@ -236,9 +233,8 @@ function withoutNulls<T extends object>(fields: T) {
 }
 
 /**
- * Returns the status as a non-admin caller may see it. Reports of faulty data reveal keys and session names, so we keep
- * only those about keys that the caller may read. If the token has just been revoked, `holder` is null and we keep
- * none.
+ * Returns the status for a non-admin caller. Fault reports reveal keys and session names, so the caller sees only
+ * faults in keys that it may read. A null `holder` means that the token has just been revoked, and hides all faults.
  */
 export function visibleTo(holder: Holder | null, status: NodeStatus): NodeStatus {
   const faults = status.faults.filter(({ key }) => key !== undefined && holder?.guard?.mayRead(key) === true)

@@ -6,16 +6,16 @@ import type { Leading, State } from './state.ts'
 const OVERDUE_TICKS = 2
 
 /**
- * Returns the number of ticks until the core next has work to do. The result is at least 1.
+ * Returns the number of ticks until the core next has work to do, at least 1.
  *
- * To save wakeups, the host may defer these ticks and deliver them in one batch. It must deliver them before any other
+ * To save wakeups, the host may sleep for that long. When it wakes, it must deliver the deferred ticks before any other
  * event.
  */
 export function restTicks(state: Readonly<State>, options: CoreOptions, rules: Rules): number {
   const { phase, tick } = state
   if (state.sync !== null || state.marks.complete < state.knownChosen) return 1
-  // A slow disk can stall the whole process. Deferred ticks would still be delivered after the stall, and the core
-  // would blame its peers for the silence. So do not defer ticks while a write is pending.
+  // Do not defer ticks during a write, because a slow disk can freeze the whole process. Afterwards the core would get
+  // the deferred ticks before any waiting messages, and conclude that its peers had been silent.
   if (state.durableToken < state.token) return 1
   if (phase.type === 'leading') {
     const heartbeatAt = tick - (tick % options.heartbeatTicks) + options.heartbeatTicks
@@ -24,13 +24,13 @@ export function restTicks(state: Readonly<State>, options: CoreOptions, rules: R
     return Math.max(1, Math.min(heartbeatAt, rotateAt) - tick)
   }
   if (phase.type !== 'follower') return 1
-  // Deferred ticks count even if this machine was paused. If we deferred them all the way to the election timeout, our
-  // own pause could look like a dead leader. So defer them only until the next heartbeat is overdue.
+  // This machine may be paused while we sleep. On resuming, the core gets the deferred ticks before any waiting
+  // heartbeats, so a long sleep could trigger a needless election. Sleep only until the next heartbeat is overdue.
   const overdueAt = state.leaderHeardAt + options.heartbeatTicks + OVERDUE_TICKS
   return state.electionAt > overdueAt + 1 ? Math.max(1, overdueAt - tick) : 1
 }
 
-/** Whether the leader has nothing in progress and has recently heard from a majority (at tick `since` or later). */
+/** Whether the leader has no work in progress and has heard from a majority at or after tick `since`. */
 function isIdle({ id }: Readonly<State>, phase: Leading, since: number, rules: Rules): boolean {
   if (phase.stage !== 'established' || phase.inFlight !== null || phase.handoff !== null || phase.wantsRound)
     return false

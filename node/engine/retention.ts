@@ -66,12 +66,11 @@ export class Retention {
     this.#tombstones = tombstones
     const samples = [...this.#samples, { tick, slot, made: this.#made }]
     const { keptTicks, tombstonesMax } = this.#options
-    // Discard old samples. The oldest one left is the cutoff, and tombstones from before it may be dropped. The cutoff
-    // is normally `keptTicks` in the past. If there are too many tombstones, move it forward until at most half the
-    // limit remain.
+    // Tombstones are retained back to the oldest sample, so discarding samples releases them. Normally we keep
+    // `keptTicks` of history. If there are too many tombstones, we keep only the newest, up to half of `tombstonesMax`.
     //
-    // The `tombstones` count does not fall until the next checkpoint, so it cannot show how many would remain. Count
-    // the tombstones created since each sample instead.
+    // Released tombstones stay in the `tombstones` count until the next checkpoint. So we go by the number created
+    // since each sample instead.
     const old = samples.findLastIndex((sample) => tick - sample.tick >= keptTicks)
     const isCut = tombstones > tombstonesMax
     const half = isCut ? samples.findIndex(({ made }) => this.#made - made <= tombstonesMax / 2) : 0

@@ -78,8 +78,8 @@ function withReadable(respond: Respond, { readable = [] }: Guard): Respond {
 }
 
 /**
- * Returns the failure for a request whose token was rejected. The outcome is reported as unknown if an earlier attempt
- * at the same request may have run while the token was still valid.
+ * Returns the failure for a request whose token was rejected. The request may be a retry of one that ran while the
+ * token was still valid. Unless the session rules that out, we report the outcome as unknown.
  */
 function tokenFailure({ layers }: Term, { session, number, kind }: Request, refusal: Failure): Failure {
   if (kind.type === 'open' || session === '' || isOfKind('reads', session)) return refusal
@@ -181,12 +181,12 @@ function read(
   const { backing } = work.request
   layers.beginRead()
   const { result } = runWork(term, work, call, guard, context)
-  // A read must wait until the writes that it saw are chosen. Normally we make it wait for all pending writes, which
-  // improves batching: clients that are answered together send their next requests together. On slow storage, we skip
-  // this extra wait.
+  // For correctness, a read only has to wait until the writes that it saw are chosen. We still make it wait for all
+  // pending writes, unless storage is slow. This improves batching, because clients that are answered together send
+  // their next requests together.
   //
-  // A new leader must not skip it until the term is `established`. The read could otherwise miss a decree that an
-  // earlier leader proposed.
+  // A new leader always waits for all pending writes until its term is established. Otherwise the read could miss a
+  // decree from an earlier leader.
   const awaited = established && context.isStorageSlow() ? layers.seen : layers.unsettled
   const response = awaited === null ? asOf(layers.chosenRevision, result) : result
   const isCertain = established && awaited === null && backing !== undefined && context.isBackedBy(backing)
@@ -196,8 +196,8 @@ function read(
 }
 
 /**
- * Makes a read's result report `revision`, the latest chosen revision. Reporting a pending transaction's revision would
- * be unsafe: that transaction could still be lost, and its revision reused.
+ * Replaces the revision in a read's result. A read must not report the revision of a pending transaction, because that
+ * transaction could still be lost and its revision reused.
  */
 function asOf(revision: number, result: Result): Result {
   return result.type === 'committed' && result.revision !== revision ? { ...result, revision } : result
@@ -215,11 +215,11 @@ function respondIfRejected(refusal: Failure | null, term: Term, respond: Respond
 /**
  * Rejects a write because storage is full.
  *
- * A duplicate of the request could arrive after space has been freed. To keep it from running, we record the rejection
- * in the client's session.
+ * We record the rejection in the client's session. Otherwise a delayed duplicate could run once space is freed, even
+ * though the client saw the write fail.
  *
- * We skip this for sessions that exist for just one request. Each of those would be stored for ten minutes, so a flood
- * of rejections would use up the remaining space.
+ * Single-request sessions get an unrecorded `overloaded` error instead. Recording it would store a new session for ten
+ * minutes, so a flood of requests could use up the remaining space.
  */
 function rejectStorageFull(
   term: Term,
@@ -291,8 +291,8 @@ function runStored(
 }
 
 /**
- * Runs a program with its limits, clock and source of random values. `now()` reads the clock that later stamps the
- * decree, so a program never sees a time after its decree's timestamp.
+ * Runs a compiled program. `now()` and the decree's timestamp come from the same clock, so the program never sees a
+ * time later than that timestamp.
  */
 function runCall(
   { layers }: Term,
@@ -315,8 +315,8 @@ function runCall(
   if (caller?.isEtcd) {
     given.costMax = options.etcdCostMax
     given.scanEntriesMax = limits.elementsMax
-    // The interpreter underestimates the encoding overhead per write, and an etcd request can write many keys. Pass the
-    // real overhead, or the request could pass the size check and still not fit into a decree.
+    // By default, the interpreter underestimates the encoded size of each write. An etcd request can write so many keys
+    // that it would pass the size check and still not fit into a decree. So supply the real overhead per write.
     given.writeLimit = { keysMax: options.etcdWritesMax, entryBytes: ENTRY_FIELDS_BYTES }
   }
   if (program.canWrite && layers.owned !== undefined && mayDeferDeletes(context.memberBelow))
@@ -343,8 +343,8 @@ function record(
   const answerBytes = responseBytes(ran.result)
   if (building.count > 0 && building.answersBytes + answerBytes > options.answersBytesMax) return false
   const held = recordedTotals(term.layers, request.session)
-  // Reject the request if its session holds too many results. Always admit the oldest unacknowledged request, though.
-  // The client acknowledges results in order, so without this one it could never free the others.
+  // Reject the request if its session holds too many results. The oldest unacknowledged request is exempt: clients
+  // acknowledge results in order, so rejecting it would leave the session full forever.
   if (number > request.acked && held.count >= unackedResultsMax(request, options)) {
     term.reads.add(respond, SESSION_FULL, term.layers.unsettled)
     return true
@@ -381,8 +381,8 @@ function record(
 /**
  * Returns the maximum number of unacknowledged results that a session may hold.
  *
- * A client that has lost a response must ask for that request's outcome before it can acknowledge later results. This
- * must work even in a full session, so `outcome` requests get twice the limit.
+ * Clients acknowledge results in order, so one lost response can cause a session to fill up. The client recovers by
+ * sending an `outcome` request. Those requests get twice the limit, so that they still work in a full session.
  */
 function unackedResultsMax({ kind }: Request, { sessionResultsMax }: ExecutorOptions): number {
   return kind.type === 'outcome' ? 2 * sessionResultsMax : sessionResultsMax
@@ -417,13 +417,13 @@ function tooLarge(bytesMax: number): Execution['result'] {
   return failed('limit_exceeded', `the transaction does not fit into a decree (${bytesMax} bytes)`)
 }
 
-/** Adding a huge transaction to the batch takes a while. The node signals that it is alive once per this many keys. */
+/** Adding a huge transaction to the batch takes a while. This is the number of keys between `keepAlive` calls. */
 const KEEP_ALIVE_KEYS = 4_096
 
 /** Retry delay when storage is full. It equals the interval at which free space is measured. */
 const STORAGE_FULL_RETRY_MS = 1_000
 
-/** Large results are trimmed to fit their session's size limit. Results up to this size are exempt. */
+/** A result of up to this size is recorded in full, even if its session has reached its size limit. */
 const GUARANTEED_RESULT_BYTES = 256
 
 const SESSION_FULL = failed(
@@ -432,16 +432,16 @@ const SESSION_FULL = failed(
 )
 
 /**
- * Deletes must still work when storage is full, but even a delete stores a small result in its session. So the first
- * bytes of a result do not count as growth.
+ * The storage-full check ignores this many bytes of each result. Even a delete records a small result, and deletes must
+ * still work when storage is full.
  */
 const EXEMPT_RESULT_BYTES = 256
 
 /**
- * Whether a transaction needs more space than it frees. Its recorded result counts, but tombstones do not.
+ * Whether a transaction's writes and recorded result need more space than the transaction frees. Ignores tombstones.
  *
- * When storage is full, a caller could learn the size of a hidden value by testing which overwrites succeed. So a value
- * that the caller may not read counts as freeing no space.
+ * If the caller may not read a value, we pretend that overwriting it frees nothing. Otherwise the caller could learn
+ * the value's size by testing which overwrites succeed when storage is full.
  */
 function increasesStoredSize(
   writes: ReadonlyMap<string, Written>,

@@ -66,8 +66,7 @@ test('with a slow disk, a read of unrelated keys waits for neither the pending s
   const other = cluster.run('l4', 1, 'get a')
   expect(cluster.executor.wantsRound).toBe(true)
   cluster.confirm()
-  // The read must not report revision 2. That write is not chosen yet, so another transaction could still get its
-  // number.
+  // The read must report revision 1. `put b` is not chosen yet, so revision 2 could still go to another transaction.
   expect(other.responses).toEqual(seen(1, { a: 'A' }))
   expect(reader.responses).toEqual([])
   cluster.propose()

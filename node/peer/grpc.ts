@@ -73,10 +73,7 @@ function linkTo(
   credentials: ChannelCredentials,
   events: Pick<PeerEvents, 'unreachable' | 'misbehaved'>,
 ) {
-  /**
-   * Whether we have already reported that the peer is unreachable, or that it rejects our stream. Reset when a stream
-   * opens.
-   */
+  /** These flags suppress repeated reports of the same problem. They are reset when a stream opens. */
   let [isLost, isRefused] = [false, false]
   let isClosed = false
   const streamFor = (traffic: Traffic): OutgoingStream =>

@@ -58,7 +58,7 @@ export function sweeper(connector: Connector, writes: Lane, onTokens: (tokens: T
     const rows = await connection.run(statements.expired, [EXPIRED_MAX])
     if (rows.length > 0) {
       const keys = rows.map(({ key }) => toName(key))
-      // Every transaction deletes the expired keys that it fetches, so an empty transaction on these keys is enough.
+      // No explicit delete is needed. Every transaction fetches its `keys` and deletes those that have expired.
       writes.do({ keys, change: () => {}, deadlineMs: performance.now() + SWEEP_INTERVAL_MS, failed: () => {} })
     }
     if (performance.now() < nextRecordsMs) return

@@ -5,12 +5,12 @@ import { getHeapSpaceStatistics, setFlagsFromString } from 'node:v8'
 const HEADROOM_BYTES = 64 * 1024 * 1024
 
 /**
- * Keeps V8 from running full garbage collections back to back. Only the `server` command calls this function, because
- * the effect is process-wide.
+ * Lets the heap grow further between full garbage collections. This affects the whole process, so only the `server`
+ * command calls it.
  *
- * V8 starts a full collection when the heap and external buffers have grown by a certain percentage of the heap size. A
- * node has a small heap but allocates buffers for large values. By default, V8 would therefore collect ten times a
- * second and use half of the node's CPU time. See docs/internals/performance.md for the measurement.
+ * V8 sets its collection threshold as a percentage of the heap size, but counts external buffers against it too. A
+ * node's heap is small, so buffers for large values quickly reach the threshold. By default, V8 would collect ten times
+ * a second and use half of the node's CPU time (see docs/internals/performance.md).
  */
 export function keepHeapHeadroom(): void {
   let current = 0

@@ -146,13 +146,14 @@ export function syncDirectory(path: string): void {
 /** A temporary file for testing the free space. */
 export const SPACE_CHECK_FILE = 'room.tmp'
 
-/** The size of the test file. This is slightly more disk space than lmdb needs to open a new environment. */
+/** The size of `SPACE_CHECK_FILE`. It is slightly more than lmdb needs to open a new environment. */
 const SPACE_CHECK_BYTES = 256 * 1024
 
 /**
- * Throws a StoreError with the code `unusable` if the directory has no free space. Without this check, a write to
- * lmdb's memory-mapped files would kill the process with no error message. The check writes a test file, so it detects
- * quotas and process limits as well as a full disk.
+ * Throws a StoreError with the code `unusable` if the directory has no free space.
+ *
+ * On a full disk, writing to lmdb's memory-mapped files kills the process with no error message. So we try writing an
+ * ordinary file first. This also detects quotas and process limits.
  */
 export function checkFreeSpace(directory: string): void {
   const file = join(directory, SPACE_CHECK_FILE)

@@ -22,8 +22,8 @@ export class Overlay<T extends { readonly slot: number }> {
   }
 
   /**
-   * Sets a row. Pass `isStored` as true if the key has a live row on disk. The flag is ignored if the overlay already
-   * knows the key.
+   * Sets a row. `isStored` says whether the key has a live row on disk. It matters only if the key is not in the
+   * overlay yet.
    */
   set(key: string, value: T, isStored: boolean): void {
     const before = this.#changed.rows.get(key)
@@ -35,16 +35,16 @@ export class Overlay<T extends { readonly slot: number }> {
     }
     const frozen = this.#frozen?.rows.get(key)
     this.#changed.set(key, value, frozen === undefined ? isStored : !this.#isDead(frozen))
-    // A scan of live rows does not see tombstones, so it would still return the frozen row of a key that was just
-    // deleted. Hide that row. The reverse applies when a deleted key is recreated.
+    // Live rows and tombstones are scanned separately, so one cannot override the other in a scan. If this write
+    // deletes or recreates the key, we must therefore exclude its frozen row from scans.
     if (frozen !== undefined && this.#isDead(frozen) !== isDead) this.#frozen?.hide(key)
   }
 
   /**
-   * Garbage-collects the tombstone that `slot` wrote for `key`. Call this only when no older write can still be merged,
-   * or the key could come back.
+   * Drops the tombstone that `slot` wrote for `key`. The caller must be sure that no older write can still arrive.
+   * Without the tombstone, that write would bring the key back.
    *
-   * If the deleted row is still on disk, the tombstone stays: the next checkpoint needs it to remove that row.
+   * Does nothing if the deleted row is still on disk, because the next checkpoint needs the tombstone to remove it.
    */
   forget(key: string, slot: number): void {
     const held = this.#changed.rows.get(key)
@@ -107,8 +107,8 @@ export interface Frozen<T> {
 class Generation<T> {
   readonly rows = new Map<string, T>()
   /**
-   * The keys in `rows` that shadow a live row on disk, or one that a checkpoint is writing. Deleting such a key must
-   * also remove it from disk.
+   * The keys in `rows` that also have a live row on disk, once any running checkpoint has finished. If one of them is
+   * deleted, the next checkpoint must remove it from disk.
    */
   readonly stored = new Set<string>()
   hiding = 0
@@ -154,8 +154,8 @@ class Generation<T> {
   }
 
   /**
-   * Returns all rows in key order, for a checkpoint. Call this right after freezing. Later writes can hide rows in this
-   * generation, and the checkpoint would miss them.
+   * Returns all rows in key order, for a checkpoint. Call this right after freezing. Otherwise `hide` could remove a
+   * key from the sorted lists first, and the checkpoint would miss its row.
    */
   inOrder(): Frozen<T>['inOrder'] {
     const rows = mergeScans([this.#withValues(this.#living.toArray()), this.#withValues(this.#dead.toArray())])

@@ -9,7 +9,8 @@ export interface HubState {
   readonly rows: WatchedRows
   readonly ticks: number
   /**
-   * The store can be ahead of a watch. According to the node's last report, `rows` may reflect slots up to this one.
+   * The highest slot whose changes may be visible in `rows`. This is not a strict bound, because a snapshot can deliver
+   * newer rows.
    */
   readonly shown: number
 }

@@ -96,8 +96,8 @@ async function backup(
     throw new UsageError('A backup is binary; specify a file or redirect standard output.')
   }
   const { directory, survivors } = given
-  // Assume failure until the backup is complete. If the command at the other end of the pipe closes it early, this
-  // process exits immediately, and the exit status must show that the backup was cut short.
+  // If the reader closes the pipe early, this process exits immediately. Set a failing exit status in advance, so that
+  // a truncated backup does not look like a success.
   if (file === '-' && stdout === process.stdout) process.exitCode = 1
   const to = file === '-' ? stdout : file
   const saving = {
@@ -163,8 +163,8 @@ async function runScheduledBackups(
 }
 
 /**
- * Returns the cluster's addresses and credentials. If a token file was specified, each call reads it again. Throws a
- * DecreeError if the credentials cannot be loaded.
+ * Returns the cluster's addresses and credentials. Rereads the token file, if any, in case the token has changed.
+ * Throws a DecreeError if the credentials cannot be loaded.
  */
 async function accessOf(given: SharedOptions): Promise<ClusterAccess> {
   if (given.tokenFile === undefined) return clusterOf(given)

@@ -67,10 +67,7 @@ function committedSchema({ result }: ExportedProgram): object {
   return object({ status: literal('committed'), revision, value }, { complete })
 }
 
-/**
- * Where a type is used. A record may have undeclared fields in a result but not in an argument, so the two need
- * different schemas.
- */
+/** Arguments and results need different schemas, because only a result may contain undeclared record fields. */
 type Use = 'argument' | 'result'
 
 function schemaOf(type: Type, use: Use): object {

@@ -27,11 +27,11 @@ export interface Group {
   /** Programs that definitely wrote nothing. */
   readonly readers: readonly Entry[]
   /**
-   * The range of free revisions since the previous group. A revision is free if it has no known writer, so a program
-   * with an unknown outcome may have committed there.
+   * The range of revisions since the previous group that have no known writer. A program with an unknown outcome may
+   * have committed at any of them.
    *
-   * For example, if the previous group is at revision 4 and this one is at 7, then 5 and 6 are free. If `writers` is
-   * empty, so is 7.
+   * For example, if the previous group has revision 4 and this one has 7, the range is 5 to 6. It extends to 7 if
+   * `writers` is empty.
    */
   readonly firstFree: number
   readonly lastFree: number
