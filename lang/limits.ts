@@ -33,8 +33,8 @@ export const limits = {
   /** Maximum number of programs in a call chain, including the first. Each call uses stack space. */
   callDepthMax: 16,
   /**
-   * Maximum total nesting in a call chain. Each level of a syntax tree uses stack space at run time, so the depths of
-   * callers and callees add up.
+   * Maximum nesting depth, summed over all programs in a call chain. Each level of nesting uses stack space at run
+   * time.
    */
   callNestingMax: 600,
   /**
@@ -87,13 +87,13 @@ export const costs = {
   step: 1,
   /** The fixed cost of a function call, excluding work that grows with its arguments. */
   call: 4,
-  /** When one program calls another, setting up this many of the callee's parameters and variables costs one unit. */
+  /** A call to another program costs one extra unit for this many variables in the callee, including parameters. */
   variablesPerUnit: 8,
   /**
    * The cost of reading a key with `get`, `exists`, `version`, `revision` or `expires`.
    *
-   * Outside modules, `get "k"` and `get $key` are charged even in a branch that is not taken. The key is read anyway,
-   * because the result must report its value.
+   * Outside modules, the result's `reads` field always includes the keys of `get "k"` and `get $key`. These forms are
+   * therefore charged even in a branch that is not taken.
    */
   get: 25,
   /**
@@ -113,11 +113,10 @@ export const costs = {
   /** Reading this many bytes of a stored value costs one unit. */
   bytesReadPerUnit: 256,
   /**
-   * Decoding a stored list or map costs this many times as much as reading it. Each nesting level is charged
-   * separately.
+   * The cost of decoding one level of a stored list or map, as a multiple of the cost of reading it.
    *
-   * Do not raise this weight, or existing programs could exceed `costMax`. Earlier releases charged 4 times the read
-   * cost for reading and decoding together.
+   * Reading and decoding together cost 1 + 3 = 4 times the read cost, as in earlier releases. Do not raise this weight,
+   * or existing programs could exceed `costMax`.
    */
   openedWeight: 3,
 } as const

@@ -39,8 +39,10 @@ export function callersOf(region: number): string {
 }
 
 /**
- * Delays traffic between the regions to match `ROUND_TRIPS_MS`, and returns a function that removes the delays. `ownMs`
- * is the simulated network's own overhead for each pair of regions, which is deducted from the delay.
+ * Delays traffic between the regions to match `ROUND_TRIPS_MS`. Returns a function that removes the delays.
+ *
+ * The simulated network has some latency of its own, so we add only the difference. `ownMs` holds that latency for each
+ * pair of regions.
  */
 export function injectRegionDelays(network: Network, ownMs: readonly number[]): () => void {
   const mends = ROUND_TRIPS_MS.map(([one, other, roundTripMs], index) => {

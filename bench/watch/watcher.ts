@@ -75,7 +75,7 @@ function formatEntry(entry: Entry | undefined): string {
 /** Uses a watch to maintain a local copy of the keys under a prefix. Stops once the copy contains `lastKey`. */
 export class Watcher {
   readonly prefix: string
-  /** The local copy of the watched keys. Its batch counts exclude the initial batch, which contains all entries. */
+  /** The local copy of the watched keys. `copy.counts` does not include the initial load. */
   readonly copy = new Copy()
   hasBegun = false
   readonly #db: Database
@@ -97,8 +97,8 @@ export class Watcher {
   }
 
   /**
-   * Returns the longest time, in ms, that this watcher has waited for a batch. The current wait counts too. Returns 0
-   * if this watcher interrupts its watch on purpose.
+   * Returns the longest wait for a batch so far, including the current wait. Returns 0 for a watcher that pauses on
+   * purpose, because its pauses would look like stalls.
    */
   silenceMs(): number {
     return this.#pauseRandom === null ? Math.max(this.#silenceMs, performance.now() - this.#lastBatchMs) : 0

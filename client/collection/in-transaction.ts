@@ -28,13 +28,13 @@ export class TransactionCollection<T> {
   /** Returns a value, or null if the key does not exist. */
   get(key: string): Promise<T | null>
   async get(key: string, options?: unknown): Promise<T | null> {
-    // A caller might pass `at`, which transactions do not support. Forward the options so that this is an error.
+    // Pass the options on only so that the transaction can reject `at`, which it does not support.
     return this.#codec.decode(key, await this.#tx.get(this.#codec.fullKey(key), options))
   }
 
   /**
-   * Sets a value when the transaction commits. If the transaction has read the key, stored fields that the schema does
-   * not define are preserved. Validation is asynchronous, so the call must be awaited.
+   * Sets a value when the transaction commits. If the transaction has read the key, the write preserves any stored
+   * fields outside the schema. Await this call, because validation is asynchronous.
    */
   put(key: string, value: T, options?: TtlOption): Promise<void> {
     return this.#tx.putComputed(this.#codec.fullKey(key), (old) => this.#codec.encode(key, value, old), options)

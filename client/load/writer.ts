@@ -53,8 +53,8 @@ export function openWriter(
   /**
    * Writes a batch, and returns the number of entries skipped because they had expired.
    *
-   * A resumable load records its progress in the store. If that record already covers part of the batch, this writes
-   * nothing and returns null.
+   * A resumable load may find that part of the batch is already stored. In that case, this writes nothing and returns
+   * null, and the caller retries with the remaining entries.
    */
   const send = async (part: LoadBatch): Promise<number | null> => {
     hasSent = true

@@ -54,8 +54,8 @@ export class Store {
   readonly handle = (met: ReceivedRequest): void => met.reply(this.execute(met))
 
   /**
-   * A request handler that executes every request but loses some responses. For every second program, it closes the
-   * stream instead of replying.
+   * Like `handle`, but loses the responses to half of the programs. It runs them, then closes the stream instead of
+   * replying.
    */
   readonly handleWithLostResponses = (met: ReceivedRequest): void => {
     const answer = this.execute(met)

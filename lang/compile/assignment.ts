@@ -30,8 +30,8 @@ export function compileAssignment(assignment: Assignment, scope: Scope): (frame:
     if (apply === null) return right
     frame.step(at)
     const result = apply(old, right, at, frame.spend)
-    // Concatenating with null is usually a mistake. But `s += "x"` on an unset variable is a common way to start a
-    // string, so only strict code (a module) rejects it.
+    // Concatenating with null is usually a mistake. Outside modules, we still allow `s += "x"` on an unset variable,
+    // because it is a common way to start a string.
     if (old !== null || frame.isStrict) checkNullConcatenation(old, right, result, frame, at)
     return result
   }

@@ -40,7 +40,6 @@ export function programName(text: string): string | undefined {
   const exported = tokens.filter(
     (_, at) => tokens[at - 1] === 'program' && tokens[at - 2] === 'export' && /^[;}]$/.test(tokens[at - 3] ?? ''),
   )
-  // We have only tokenized the text, so these tokens may not be names at all (e.g. `module 42`). `calledName` validates
-  // them.
+  // The text has not been parsed, so the names may be invalid (e.g. `module 42`). Let `calledName` check them.
   return exported.length === 1 ? calledName(`call ${tokens[1]}.${exported[0]}`) : undefined
 }

@@ -66,8 +66,7 @@ function readProgramFields(reader: WireReader, end: number): Request['kind'] {
     const tag = reader.uint32()
     if (tag === ProgramTag.parameters) {
       count += 1
-      // Each use of a parameter is one token in the program's source, so no valid program can have more parameters than
-      // `programTokensMax`.
+      // It takes a token to mention a parameter, so a program cannot use more parameters than it has tokens.
       if (count > limits.programTokensMax)
         throw protocolViolation('A request has more parameters than any program can use.')
       readParameter(reader, reader.partEnd(end), values, parameters)
@@ -129,8 +128,8 @@ function readParameter(reader: WireReader, end: number, values: ValueReader, par
 }
 
 /**
- * Decodes the string field at offset `at`, without moving the reader. A field can occur many times in a message, but
- * only the last occurrence counts. So callers skip each one with `skipMessage`, and come back for the last.
+ * Decodes the string field at offset `at`, without moving the reader. Protobuf allows duplicates of a field, and the
+ * last one wins. Callers can remember the last offset and decode the string just once.
  */
 export function stringAt(reader: WireReader, at: number): string {
   const after = reader.pos

@@ -48,7 +48,7 @@ export class Redactor {
 }
 
 /**
- * A caller could flood the log by repeating a failing call. So after this many log entries in one second, we skip
- * repeats (same program, line and error code) for the rest of that second.
+ * A caller could flood the log by repeating a failing call. Above this rate, we stop logging duplicates until the next
+ * second. A duplicate has the same program, line and error code.
  */
 const LOGGED_PER_SECOND = 20

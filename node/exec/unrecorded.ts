@@ -5,15 +5,14 @@ import { failed, type Request, type Respond } from './requests.ts'
 import type { Term } from './term.ts'
 
 /**
- * Handles requests from callers with read-only access tokens. The cluster normally records the result of a write
- * request in its session, so that a retry gets the same response. For read-only callers it records nothing, so that
- * they cannot fill the disks.
+ * Handles requests from callers with read-only access tokens. These callers must not be able to fill the disks, so the
+ * cluster stores neither their sessions nor their results.
  *
- * A token's permissions can change between a request and its retry, so two invariants must hold:
+ * Retries need care, because a token's permissions can change between attempts:
  *
- * - If a request was executed while the token allowed writes, a retry gets the recorded result.
- * - If a request was rejected without being recorded, it is never executed later. Its session was never stored, so if
- *   the token regains write access, a retry finds the session expired.
+ * - If the token loses write access, a request that has already run must still get its recorded result.
+ * - If the token gains write access, a request that was rejected must not run after all. The caller's session was never
+ *   stored, so the retry fails as if the session had expired.
  */
 
 /**
@@ -24,17 +23,18 @@ export const FIRST_UNRECORDED = 900_000_000_000_000
 
 /** Opens a session for a read-only caller without storing anything. */
 export function openUnrecorded({ reads, layers }: Term, respond: Respond): boolean {
-  // The leader serves sessions round-robin, so each caller needs its own session number to get a fair share. An
-  // occasional duplicate does not affect correctness.
+  // Vary the session number, because the leader serves sessions round-robin. Two callers may occasionally get the same
+  // number, but that only affects fairness.
   reads.add(respond, { type: 'opened', session: FIRST_UNRECORDED + reads.arrived }, layers.unsettled)
   return true
 }
 
 /**
- * Handles a write request from a caller that may have lost write access since it opened its session. A retry still gets
- * its recorded result. A new request in such a client session fails with `session_expired`.
+ * Handles a write request from a read-only caller. Returns true if the request was answered, or false if the program
+ * should run.
  *
- * Returns true if a response has been sent or queued, and false if the program should run.
+ * The caller may have opened its session while it could still write. In that case, a retry gets its recorded result,
+ * and a new request fails with `session_expired`.
  */
 export function tryAnswerWithoutRunning(
   term: Term,
@@ -45,15 +45,14 @@ export function tryAnswerWithoutRunning(
   const { session, number } = request
   if (isUnrecorded(session)) return false
   if (tryAnswerFromRecord(term, session, number, respond, context)) return true
-  // Sessions of other kinds hold only one request, so just run the program. If it tries to write, it fails and nothing
-  // is recorded. A retry may succeed later, but that is safe: like "storage full", the error promises only that this
-  // attempt had no effect.
+  // In a single-request session, just run the program. It fails if it tries to write. We do not record that failure, so
+  // a retry could succeed later. This is safe, because the error promises only that this attempt had no effect.
   if (!isOfKind('client', session)) return false
   term.reads.add(respond, WRITE_ACCESS_LOST, term.layers.unsettled)
   return true
 }
 
-/** Tells a read-only caller the outcome of one of its earlier requests. `number` is that request's sequence number. */
+/** Answers a read-only caller that asks what happened to its earlier request `number`. */
 export function outcomeUnrecorded(
   term: Term,
   { session }: Request,

@@ -213,15 +213,15 @@ export class Ledger {
     return true
   }
 
-  /** The number of changed rows waiting for the next checkpoint. A patch counts only once it has been merged. */
+  /** The number of changed rows waiting for the next checkpoint. Excludes patches that have not been merged yet. */
   get changes(): number {
     const { changes: expiries } = this.#entries.expiries
     return this.#entries.changes + this.#sessions.changes + this.#journal.changes + expiries
   }
 
   /**
-   * Extra weight that the store adds to `changes` to trigger a checkpoint early. It grows as deleted rows and
-   * tombstones pile up on disk, because they slow down scans until a checkpoint removes them.
+   * Deleted rows and tombstones slow down scans until a checkpoint removes them from disk. The store adds this number
+   * to `changes`, so that the checkpoint happens sooner.
    */
   get urgency(): number {
     return this.#entries.urgency + this.#sessions.urgency
@@ -343,8 +343,8 @@ export class Ledger {
   /**
    * Forces watchers to reload the full state if this write is part of restoring a backup.
    *
-   * Restored entries keep their old revisions, so a watcher would skip them as already seen. To prevent that, we
-   * declare all changes up to `revision` to be no longer available.
+   * Restored entries keep their old revisions, so a watcher would skip them as already seen. We pretend that all
+   * tombstones up to `revision` have been dropped, because a watch cannot resume from before that point.
    */
   #detectRestore({ revision, sessions }: Pick<Patch | Chunk, 'revision' | 'sessions'>): void {
     for (const [id] of sessions) if (isOfKind('restore', id)) this.#collected.raiseTo(revision)
@@ -403,8 +403,8 @@ function prepare(write: Write | IdentityWrite): PreparedWrite {
 }
 
 /**
- * Calls `decode` and wraps any failure in a WriteError. A node can always decode its own version's data, so the message
- * suggests that a peer runs a newer version of Decree.
+ * Calls `decode` and wraps any failure in a WriteError. The likely cause is data from a newer version of Decree, so the
+ * message suggests that.
  */
 function decodeOrThrow<T>(what: string, decode: () => T): T {
   try {

@@ -13,9 +13,6 @@ export interface MergeObserver {
   replacing(key: string, entry: PatchEntry | undefined): void
   /** Called when all pending patches have been merged. */
   settled(): void
-  /**
-   * Deactivates the observer. Called when a snapshot changes entries, because those changes are not reported
-   * individually.
-   */
+  /** Deactivates the observer. Called when a snapshot changes entries, since the observer would miss those changes. */
   close(): void
 }

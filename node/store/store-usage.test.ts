@@ -26,8 +26,8 @@ describeStores('the disk usage of a store', (subject) => {
     await subject.store.write([merge(1, { entries: put('x'.repeat(50_000)) }), marks(1)])
     const full = await subject.store.measure(true)
     expect(full.usedBytes).toBeGreaterThan(5_000_000)
-    // The store keeps copies of recent decrees, but the one above was too large to keep. So deleting the entries frees
-    // almost all the space.
+    // Deleting the entries should free almost all the space. The values have no second copy, because their decree was
+    // too large for the store to retain.
     await subject.store.write([merge(2, { entries: put(null) }), marks(2, 2)])
     const empty = await subject.store.measure(true)
     expect(empty.usedBytes).toBeLessThan(500_000)

@@ -14,8 +14,8 @@ export interface WriteLimits {
    */
   readonly dropsMax: number
   /**
-   * A batch takes no more row changes once it has this many bytes of them. Log records share the same write, and must
-   * not be held up by a large backlog of rows.
+   * Soft limit on the size of the row changes in one batch. Without it, a large backlog of rows would delay the log
+   * records in the same batch.
    */
   readonly commitBytes: number
 }
@@ -111,8 +111,8 @@ export function writeQueue(
     append: (record: Uint8Array, done: () => void): void => {
       records.push({ content: record, bytes: record.length, done })
       waitingBytes += record.length
-      // Fail if the queue grows too large. The node keeps receiving chosen decrees from other nodes even while its
-      // storage is stalled, so it would eventually run out of memory.
+      // Chosen decrees keep arriving from other nodes even while our storage is stalled. Fail before the backlog
+      // exhausts our memory.
       if (waitingBytes > limits.waitingBytesMax) queueMicrotask(failOverloaded)
       run()
     },
@@ -124,7 +124,10 @@ export function writeQueue(
     drop: (first: number): void => {
       kept = Math.max(kept, first)
     },
-    /** Forces a call to `write` even if nothing is queued. The Redis store uses this to trigger its checks. */
+    /**
+     * Forces a call to `write` even if nothing is queued. The Redis store needs this, because it runs its health checks
+     * as part of a write.
+     */
     touch: (): void => {
       isDue = true
       run()

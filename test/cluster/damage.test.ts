@@ -80,8 +80,8 @@ it('a node that reads a damaged entry exits, and refuses to restart with the sam
       const [address = ''] = cluster.addresses
       const data = cluster.dataDirectory(address)
       await db.put('a', 'A')
-      // We need `a` in the data file. The node applies writes lazily, so push it along with a second write. Then force
-      // a checkpoint: `statusOf` does that by asking for the state hash.
+      // We can damage `a` only once it is in the data file. The node applies writes lazily, so a second write makes it
+      // apply the first. `statusOf` then forces a checkpoint by asking for the state hash.
       await db.put('b', 'B')
       await statusOf(address)
       await cluster.kill(address)

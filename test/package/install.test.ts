@@ -59,8 +59,8 @@ beforeAll(async () => {
   if (IS_SHORT) return void (await install(await pack(ROOT, '--ignore-scripts')))
   // Installing a git dependency requires git.
   const hasGit = spawnSync('git', ['--version']).status === 0
-  // The tests compare the installed files with the list that `npm pack` reports. A git install packs the same files as
-  // this tree, so a dry run here provides that list without another build.
+  // The tests need the file list from `npm pack` to check what was installed. The git clone packs the same files as the
+  // working tree, so a dry run in the working tree saves a second build.
   if (hasGit) await Promise.all([pack(ROOT, '--dry-run', '--ignore-scripts'), commit().then(install)])
   else await install(await packCopy())
 }, 180_000)

@@ -7,8 +7,8 @@ import type { World } from './world.ts'
 /** The backup's last revision, which is higher than any that a new cluster has issued. */
 const REVISION = 5_000
 /**
- * The revision that the original cluster reached before it was lost. It is later than the backup. One watcher tries to
- * resume from this revision on the restored cluster.
+ * The last revision of the original cluster, which kept running after the backup was taken. One watcher tries to resume
+ * from this revision on the restored cluster.
  */
 export const LOST_REVISION = 6_000
 /** Timeout in ms after which the client resends the chunk to another node. */
@@ -64,8 +64,8 @@ export function restoreInSim(world: World, backup: SimBackup, random: Random, be
         return again(0)
       }
       if (response.type === 'failed' && response.code !== 'overloaded') {
-        // We may be retrying a chunk of a restore that has already finished. The cluster normally remembers the
-        // restore, but a clock that is far ahead can expire that record early. The rejection is then harmless.
+        // A chunk may be retried after the restore has finished. The cluster normally recognizes the retry, but a fast
+        // clock can expire its record of the restore early. It then rejects the chunk, which is harmless.
         if (world.truth.decrees.restore?.isFinished === true) {
           if (restored === 0) begun()
           restored = backup.entries.size
@@ -112,8 +112,8 @@ export class RestoreTruth {
   }
 
   /**
-   * Checks a chosen decree against the backup, and returns the keys that it restores. Programs may run as soon as the
-   * restore finishes, so their writes may share its last decree.
+   * Checks a chosen decree against the backup, and returns the restored keys. The restore's last decree may also
+   * contain other writes, because programs can run as soon as the restore finishes.
    */
   add(slot: number, { entries }: Patch): ReadonlySet<string> {
     const keys = new Set<string>()

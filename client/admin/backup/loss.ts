@@ -46,9 +46,9 @@ export class LossDetector {
    * Returns the backups in `outdated` that are safe to delete. `times` lists all backups. Both arguments are sorted
    * newest first.
    *
-   * If data seems to have been lost between two backups, both are kept. The older one has the data, and the newer one
-   * is the evidence. For example, take three successive backups with 1,000, 10 and 900 entries. Without the second, the
-   * third would look like a good replacement for the first.
+   * We keep the backups on both sides of a suspected data loss. Suppose that successive backups have 1,000, 10 and 900
+   * entries. Only the first has the lost data. If we deleted the second, the next check would see no sharp drop and
+   * would delete the first too.
    */
   async safeToDelete(times: readonly number[], outdated: readonly number[]): Promise<readonly number[]> {
     const due = new Set(outdated)
@@ -82,8 +82,8 @@ export class LossDetector {
   }
 
   /**
-   * Returns a backup's cluster ID and entry count, or undefined if the file cannot be read. An unreadable backup never
-   * supersedes an older one. Nor is it deleted, because the read error may be transient.
+   * Returns a backup's cluster ID and entry count, or undefined if the file cannot be read. The error may be transient,
+   * so we keep an unreadable backup. But we never rely on it to replace an older one.
    */
   async #summaryOf(ms: number): Promise<Summary | undefined> {
     if (this.#summaries.has(ms)) return this.#summaries.get(ms)

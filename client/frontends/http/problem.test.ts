@@ -8,8 +8,8 @@ it('reports an unknown outcome for a retry unless the cluster has checked for an
   expect(['timeout', 'overloaded', 'unreachable', 'closed'].map((code) => outcomeOf(code as ErrorCode))).toEqual(
     Array.from({ length: 4 }, () => 'unknown'),
   )
-  // Had an earlier attempt succeeded, the cluster would have returned its result instead of these errors. So no attempt
-  // took effect.
+  // These errors prove that no earlier attempt succeeded. Otherwise the cluster would have returned that attempt's
+  // result.
   expect(['type_error', 'limit_exceeded', 'not_allowed'].map((code) => outcomeOf(code as ErrorCode))).toEqual(
     Array.from({ length: 3 }, () => 'none'),
   )

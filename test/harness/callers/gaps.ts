@@ -26,8 +26,8 @@ export const RESOLUTION_MS = 10
 export const OUTAGE_THRESHOLD_MS = 50
 
 /**
- * Returns the longest gap between consecutive responses that overlaps `span`. If there is no response beyond an edge of
- * the span, that edge counts as one.
+ * Returns the longest gap between responses during `span`. A gap may extend beyond the span. If no response marks its
+ * start or end, the span's boundary is used instead.
  */
 export function longestGap(answersMs: readonly number[], span: Span): Span {
   return gaps(answersMs, span).reduce((longest, gap) => (lengthMs(gap) > lengthMs(longest) ? gap : longest))
