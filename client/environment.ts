@@ -30,9 +30,8 @@ export function serversInEnvironment(): string {
 }
 
 /**
- * Returns an error message if an environment variable looks like a misspelled client variable, otherwise undefined.
- * Without this check, the client would silently use a default, such as the server 127.0.0.1. Server variables and
- * unrelated variables are ignored.
+ * Returns an error message if one of the client's environment variables seems to be misspelled. Without this check, a
+ * typo would make the client silently use a default, e.g. connect to 127.0.0.1.
  */
 export function misspelledVariable(): string | undefined {
   const known: readonly string[] = Object.values(VARIABLES)
@@ -45,8 +44,8 @@ export function misspelledVariable(): string | undefined {
 }
 
 /**
- * The options that are allowed when `servers` is omitted. In that case, unknown options are rejected, because the
- * caller may have passed the server addresses under the wrong name.
+ * The valid options other than `servers`. If `servers` is missing, we reject any option that is not listed here.
+ * Otherwise a typo such as `server` could silently connect to the wrong cluster.
  */
 const OPTIONS_WITHOUT_SERVERS: ReadonlySet<string> = new Set([
   'timeoutMs',
@@ -64,7 +63,8 @@ export type ConnectArgument<T extends { readonly servers: unknown }> = T | T['se
  * Converts the arguments of a connect function to an options object. If `servers` is omitted, environment variables
  * supply the addresses, as well as defaults for the certificates and the token.
  *
- * Unlike `connect()`, `connect(undefined)` is an error: the application may have passed an unset variable by mistake.
+ * `connect()` is valid, but `connect(undefined)` is an error. This catches mistakes such as `connect(config.servers)`
+ * with a missing setting.
  */
 export function withServers<T extends AccessOptions & { readonly servers: string | readonly string[] }>(
   args: readonly ConnectArgument<T>[],

@@ -146,8 +146,8 @@ export class ProgramCache {
   /**
    * Creates a program by filling in a compiled shape with literal values.
    *
-   * Most program texts never recur, so we cache the result only when a shape sees the same text twice in a row. Modules
-   * are always cached.
+   * Most program texts are sent only once and are not worth caching. We cache a text only if it is a module, or if it
+   * repeats the previous text of the same shape.
    */
   #bind(text: string, known: CachedShape, { literals }: Scanned): Program {
     const program = new BoundProgram(text, known.key, known.shape, literals)
@@ -174,17 +174,18 @@ interface CachedShape {
 /** A cached compile error. It does not depend on literal values, so it applies to every program with the same shape. */
 type CachedError = Pick<TokenError, 'code' | 'message' | 'at'>
 
-// Followers suspect a failure if the leader blocks for 150 ms. The thresholds below therefore limit a `prepare` call to
-// about 50 ms. This holds even just after startup, when the parser has not warmed up and is several times slower.
+// Parsing blocks the event loop, and followers suspect a leader that is silent for 150 ms. The limits below keep a
+// `prepare` call to about 50 ms. They allow for a cold parser, which is several times slower than a warm one.
 
 /**
- * Programs with at most this many tokens are parsed on the current thread, whether or not they are valid. The limit is
- * low because an invalid program takes two or three parser passes.
+ * A program with at most this many tokens is cheap to parse on the current thread, even if it turns out to be invalid.
+ * The limit is low because diagnosing an error takes two or three parser passes.
  */
 const SMALL_TOKENS_MAX = 50
 /**
- * The maximum number of tokens to parse on the current thread for a valid program. A statement that repeats an earlier
- * one need not be parsed, and counts for much less (see `COPIED_PER_PARSED_TOKEN`).
+ * The token budget for parsing a larger program on the current thread. If the program exceeds the budget or has a
+ * syntax error, another thread takes over. Repeated statements use little of the budget (see
+ * `COPIED_PER_PARSED_TOKEN`).
  */
 const INLINE_PARSED_TOKENS_MAX = 150
 /**
@@ -203,8 +204,8 @@ const SHAPES_SHARE = 0.75
 const TEXTS_SHARE = 0.2
 
 /**
- * To bound memory, a shape remembers its last program text only if the text is not much longer than the shape itself:
- * at most twice as long, plus this many code units.
+ * Limits the memory used by `CachedShape.lastText`. Large literals can make a text far longer than its shape. We keep
+ * the text only if it fits in twice the shape's length plus this many code units.
  */
 const LAST_TEXT_UNITS = 512
 
@@ -225,8 +226,8 @@ const MODULE_BYTES_PER_UNIT = 2 * SHAPE_BYTES_PER_UNIT
 const CACHED_ERROR_BYTES = 256
 
 /**
- * The estimated memory usage of a cached program text, including its literals and the data derived from them: a fixed
- * overhead plus an amount per code unit.
+ * A cached program text is estimated to use `TEXT_BYTES`, plus `TEXT_BYTES_PER_UNIT` for each code unit. The estimate
+ * includes its literals and the data derived from them.
  */
 const TEXT_BYTES = 1_024
 const TEXT_BYTES_PER_UNIT = 8

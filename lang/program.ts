@@ -215,7 +215,7 @@ const NO_READS: RunResult['reads'] = new Map()
 const NO_WRITES: RunResult['writes'] = new Map()
 
 /**
- * A result includes the key-value pairs that the program read. Each pair is charged this many extra bytes for protobuf
- * tags and length prefixes.
+ * The protobuf overhead (tags and length prefixes) of each key-value pair in a result's `reads`. It counts towards the
+ * result's size limit.
  */
 const READ_BYTES = 18

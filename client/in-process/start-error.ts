@@ -11,8 +11,8 @@ const CODES: Readonly<Record<StoreError['code'], ErrorCode>> = {
 /** Converts a node's startup error to a `DecreeError`. */
 export function startError(error: unknown): DecreeError {
   if (!(error instanceof Error)) return DecreeError.from(error)
-  // A plain `Error` means that the node rejected its directory, which is the caller's mistake. System errors, failed
-  // writes and bugs all have a code or a subclass.
+  // The node throws a plain `Error` if the caller gave it an unsuitable data directory. Any other failure (a system
+  // error, a failed write or a bug) has a `code` or uses a subclass of `Error`.
   const isRefusal = error.constructor === Error && !('code' in error)
   const code = error instanceof StoreError ? CODES[error.code] : isRefusal ? 'invalid_argument' : 'internal'
   return new DecreeError(code, error.message, { cause: error })

@@ -18,8 +18,8 @@ export class ClusterSession {
   readonly #waiting = new Set<SessionCall>()
 
   /**
-   * @param ask Starts a call that has no deadline. Used to send the request that opens the session.
-   * @param fail Rejects a call.
+   * @param ask Sends the request that opens the session, without a deadline.
+   * @param fail Rejects a waiting call.
    */
   constructor(ask: (start: CallStart) => SessionCall, fail: (call: SessionCall, error: DecreeError) => void) {
     this.#startCall = ask

@@ -47,8 +47,8 @@ const SESSION: Method<ClientFrame, ServerFrame> = { name: 'session', sent: Clien
 const WATCH: Method<WatchRequest, WatchResponse> = { name: 'watch', sent: WatchRequest, received: WatchResponse }
 
 /**
- * Creates a channel to the server at `address`. The channel starts its gRPC calls through `begin`. It needs
- * `credentials` only for the latency reporter, which opens its own connections.
+ * Creates a channel to the server at `address`. The channel starts its gRPC calls through `begin`. `credentials` are
+ * only for the separate connections that measure and report the latency to each node.
  */
 export function channelOf(address: string, credentials: ChannelCredentials, begin: BeginCall): Channel {
   const nearness = new LatencyReporter(address, credentials)
@@ -114,9 +114,9 @@ export function greetingOf(headers: Metadata): Greeting {
 }
 
 /**
- * Works out from a stream's final status which error to report, and whether the server is worth trying again.
+ * Decides which error to report when a stream ends, and whether the server is worth trying again.
  *
- * @param cause the status, or undefined if the server closed the stream to shut down
+ * @param cause the stream's final status, or undefined after a graceful server shutdown
  * @param isTaken whether the server had accepted the stream
  * @param wasSent whether any data may have reached the server
  */
@@ -158,8 +158,8 @@ const PERMANENT_HTTP_ERRORS: ReadonlyMap<number | undefined, ErrorCode> = new Ma
 ])
 
 /**
- * Converts a proxy's HTTP error to an `Ending`. Whatever the status code, the requests may have taken effect, because
- * the proxy may have forwarded them before it rejected the stream.
+ * Like `statusToEnding`, for a stream that a proxy rejected with an HTTP error. The proxy may have forwarded some
+ * requests first, so no HTTP status proves that they had no effect.
  */
 function httpStatusToEnding(address: string, cause: Status, wasSent: boolean): Ending {
   const code = PERMANENT_HTTP_ERRORS.get(cause.httpStatus)

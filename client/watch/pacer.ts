@@ -4,8 +4,8 @@ import { setImmediate } from '../../proto/util/timers.ts'
 export type Delivery = (nowMs: number) => number
 
 /**
- * The delivery budget for one turn of the event loop. The application processes a batch only after the delivery has
- * returned, so the time limit misses that work. We limit the bytes as well to keep it bounded.
+ * The delivery budget for one turn of the event loop. A time limit alone is not enough: handing over a batch is quick,
+ * and the application does the real work afterwards. The byte limit bounds that work.
  */
 const TURN_MS_MAX = 5
 const TURN_BYTES_MAX = 256 * 1024
@@ -20,10 +20,10 @@ interface Turn {
 }
 
 /**
- * Spreads batch deliveries over several turns of the event loop, in FIFO order.
+ * Delivers watch batches to the application in FIFO order, spread over several turns of the event loop.
  *
- * Without pacing, busy readers would keep the library from reading its sockets. Changes would then queue up in the
- * network, where the library can neither see nor merge them.
+ * Without pacing, a busy application would keep us from reading our sockets. Changes would then queue up in the
+ * network, where we cannot merge them.
  */
 export class Pacer {
   readonly #queue: Delivery[] = []
@@ -39,8 +39,8 @@ export class Pacer {
   }
 
   /**
-   * Records that a batch has arrived. The sockets can supply megabytes in one turn, far more than one budget lets us
-   * deliver. Even fast readers would fall behind, so we renew the budget for every `RENEWAL_BYTES` received.
+   * Records that a batch has arrived. Megabytes can arrive in one turn of the event loop. With a fixed delivery budget
+   * per turn, even a fast reader would fall behind. So we reset the budget after every `RENEWAL_BYTES` received.
    */
   arrived(bytes: number, nowMs: number): void {
     if (this.#turn === null) return

@@ -228,8 +228,8 @@ function putOf(word: ohm.Node, key: ohm.Node, value: ohm.Node, ttl: ohm.Node, _e
 }
 
 /**
- * Builds a chain of conditional expressions. Each child of `rest` has the form `? value : next`, where `next` is either
- * the next condition or the final value.
+ * Builds a chain of conditionals. For `a ? b : c ? d : e`, `first` is `a`, and the children of `rest` are `? b : c` and
+ * `? d : e`.
  */
 function conditionalOf(first: Expression, rest: ohm.Node): Expression {
   if (rest.numChildren === 0) return first

@@ -21,9 +21,10 @@ export function compareValues(left: Value, right: Value, at: number, spend: Spen
 }
 
 /**
- * Compares two strings by code point, and charges the cost in bytes to `weigh`. A short prefix is compared first, which
- * is cheap. If that does not decide the order, the full comparison is charged up front, so that `weigh` can throw
- * before the work is done.
+ * Compares two strings by code point. Reports the cost in bytes to `weigh`, which may throw to stop the program.
+ *
+ * Long strings that differ early should be cheap, so we try a short prefix first. If the prefixes match, we charge for
+ * the full comparison before we run it.
  */
 export function compareStrings(left: string, right: string, weigh: (weight: number) => void): number {
   const shorter = Math.min(left.length, right.length)

@@ -22,7 +22,10 @@ const DIRECT_METHODS: ReadonlySet<string> = new Set(
 export interface Guard {
   /** Checks the calls that grpc-js serves. */
   readonly interceptor: ServerInterceptor
-  /** Checks a call that bypasses grpc-js. Runs the callback if the call is allowed, and rejects the call otherwise. */
+  /**
+   * The equivalent of `interceptor` for calls that bypass grpc-js. Either rejects the call or runs the callback to
+   * serve it.
+   */
   enter(call: DirectCall, enter: () => void): void
 }
 
@@ -35,8 +38,9 @@ interface Intake {
 
 /**
  * A node's gRPC server. It manages its own sockets, so start it with `manageConnections` and `listen` instead of
- * `bindAsync`. It also serves direct connections, which Decree's own clients and nodes use. Direct connections carry
- * only streaming calls and bypass grpc-js.
+ * `bindAsync`.
+ *
+ * Decree's own clients and nodes can bypass grpc-js for streaming calls. We call their connections "direct".
  */
 export class NodeServer extends Server {
   /** The open connections that bypass grpc-js. */

@@ -33,10 +33,13 @@ export class ChosenBound {
     if (sentAtUs > this.#sinceUs && version > 0) this.#reports.set(from, { slot, version })
   }
 
-  /** Returns the bound, or null if it is not known yet. `slot` is this node's own last accepted slot. */
+  /**
+   * Returns an upper bound on the highest chosen slot, or null if none is known yet. `slot` is this node's own last
+   * accepted slot.
+   */
   read(config: Config, id: NodeId, slot: number, nowMs: number): number | null {
-    // Start over if the configuration has changed. The bound relies on any two majorities sharing a member, which is
-    // guaranteed only within one configuration or between consecutive ones.
+    // The members that we ask must overlap the majority that chose the latest decree. After more than one membership
+    // change, they may not. So discard the reports whenever the configuration changes.
     if (config.version !== this.#version) this.begin(config, nowMs)
     const reports = config.members.flatMap((member) => this.#reports.get(member.id) ?? [])
     const isOutdated = reports.some(({ version }) => version > config.version)

@@ -13,15 +13,15 @@ export interface LaggingMember {
   readonly address: string
   readonly isOutdated: boolean
   /**
-   * True if we have given up waiting for the member to report its version. One offline member must not block new
-   * features forever.
+   * True if we have given up waiting for the member to report its version. The feature is then allowed, because an
+   * offline member must not block it forever.
    */
   readonly isAway?: boolean
 }
 
 /**
- * Finds what keeps the cluster from using a feature level: a lagging member, or a storage backend (returned by name).
- * Returns null if the level can be used.
+ * Checks whether the whole cluster supports a feature level, and returns null if so. Otherwise returns the obstacle: a
+ * member that may be too old, or the name of a storage backend that does not support the level.
  */
 export type MemberBelow = (level: number) => LaggingMember | string | null
 
@@ -33,11 +33,11 @@ export interface ExecutorHost {
    */
   clockMs(): number | null
   /**
-   * The time since the cluster's last outage ended, in ms, or 0 during an outage. Key expiry pauses after an outage, so
-   * that clients can renew their keys.
+   * The time since the cluster's last outage ended, in ms, or 0 during an outage. Clients cannot renew their keys
+   * during an outage, so the executor allows a grace period before it expires keys again.
    */
   servedMs(): number
-  /** Checks whether all members support a feature level. The executor calls this before it allows a new feature. */
+  /** Finds a member that may not support a feature level. Called before a new feature is allowed. */
   readonly memberBelow: MemberBelow
   /**
    * Whether the caller presented a member's admin secret. That secret is kept in the member's data directory and grants
@@ -45,16 +45,18 @@ export interface ExecutorHost {
    */
   isLocalAdmin?(caller: Caller): boolean
   /**
-   * Whether the leader can serve a forwarded read without a heartbeat round to confirm its leadership. Default: false.
+   * Whether the leader can skip the heartbeat round for a read that a follower forwarded. Default: false.
    *
-   * The follower sends its promised ballot (`backing`) with the read. If that ballot is no higher than the leader's,
-   * the follower has not voted for a newer leader. If the two nodes also form a majority, no newer leader can have been
-   * elected before the read.
+   * The round would prove that a majority still follows this leader. A forwarded read proves the same for its sender,
+   * unless `backing` shows that the sender has promised a higher ballot. In a three-node cluster, the sender and the
+   * leader are already a majority.
    */
   isBackedBy?(backing: Backing): boolean
   /**
-   * Whether storage is slow. If so, a read waits only for the pending batches whose writes it saw, instead of for all
-   * of them. Default: false.
+   * Whether storage is slow. Default: false.
+   *
+   * A read normally waits for all pending writes, because that improves batching. On slow storage, it waits only for
+   * the writes that it saw.
    */
   isStorageSlow?(): boolean
   /**
@@ -84,7 +86,7 @@ export interface ExecutionContext extends Pick<AccessRules, 'isLocalAdmin'>, Red
   isBackedBy(backing: Backing): boolean
   isStorageSlow(): boolean
   answer(respond: Respond, response: Response): void
-  /** Responds to a read immediately. The caller must already have confirmed that this node is still the leader. */
+  /** Responds to a read immediately. This is safe only if the node's leadership is already confirmed for that read. */
   answerRead(respond: Respond, response: Response): void
   /** Returns the timestamp for the decree being built. The result is at least `lastMs`. */
   timeMs(lastMs: number): number

@@ -22,8 +22,8 @@ export { type Storage, StoreError } from '../store/index.ts'
 export type { Log } from './node.ts'
 
 /**
- * Where a node keeps its data: a directory path, a custom `Storage`, or null for memory. In-memory data survives when
- * the node stops or crashes.
+ * Where a node keeps its data: a directory path, a custom `Storage`, or null for memory. The node runs inside this
+ * process, so even in-memory data survives a stop or a simulated crash.
  */
 export type DataLocation = string | Storage | null
 
@@ -113,8 +113,8 @@ export class LocalNode {
   }
 
   /**
-   * Whether the node has caught up after the clock was advanced to `timeMs`. It must have applied all earlier decrees
-   * and deleted all expired keys.
+   * Whether the node has caught up to `timeMs` and deleted every key that expired by then. The in-process cluster polls
+   * this after it moves its clock forward.
    */
   hasSettled(timeMs: number): boolean {
     return this.#run?.hasSettled(timeMs) ?? false
@@ -215,8 +215,8 @@ export class LocalNode {
   }
 
   /**
-   * Marks the node as not running and records `why` as the reason. Returns the current `Run`, which the caller must
-   * shut down, or null if the node was not running.
+   * Marks the node as stopped, with `why` as the reason. Returns the running instance for the caller to shut down, or
+   * null if there is none.
    */
   #detachRun(why: string): Run | null {
     const run = this.#run

@@ -9,7 +9,7 @@ export const SAMPLE_MS = 250
  * states, such as elections, handoffs, and a node's stale view just after its process resumes.
  */
 const SAMPLES_MIN = 4
-/** A member counts as unreachable after this long without a response. Members are pinged twice a second. */
+/** Members are pinged twice a second, and count as unreachable after this many ms without a response. */
 const SILENT_MS_MAX = 1_000
 /**
  * A node counts as lagging once it is this many slots behind. The threshold is high because even healthy nodes fall a

@@ -21,8 +21,8 @@ export interface ChunkRead {
 }
 
 /**
- * The maximum number of rows scanned for one chunk. If few rows have changed, filling a chunk could take a scan of the
- * whole store. Rather than keep the peer waiting that long, we send a partial or empty chunk.
+ * The maximum number of rows scanned for one chunk. A peer that is nearly up to date needs few rows, so we could scan
+ * the whole store without filling a chunk. Rather than keep the peer waiting, we send a partial or empty one.
  */
 export const CHUNK_ROWS_SEEN_MAX = 20_000
 
@@ -44,7 +44,8 @@ export function* readChunk(
 ): Pausable<ChunkRead> {
   const chunk: WireChunk = { format: 0, revision: 0, timeMs: 0, entries: [], sessions: [] }
   const done = (cursor: string): ChunkRead => {
-    // Read the revision and timestamp last, so that they are at least as recent as every row in the chunk.
+    // Writes continue while we scan. Read the revision and timestamp last, so that no row in the chunk is newer than
+    // they are.
     const { revision, timeMs } = state
     const format = formatFor(chunk.entries.map(({ key, row }) => [key, row ?? {}]))
     return { chunk: WireChunk.encode({ ...chunk, format, revision, timeMs }).finish(), cursor }

@@ -32,8 +32,7 @@ describe('an overloaded cluster', () => {
           clearInterval(growth)
           await crowd.end()
         }
-        // The overload must not affect the single caller on a separate connection. This throws if any of its calls
-        // failed.
+        // The light client has its own connection, so all its writes must have succeeded despite the overload.
         await single
         expect(await db.get('small')).toBe(alone - 1)
         const { answered, doubtful } = crowd

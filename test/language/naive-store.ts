@@ -97,8 +97,8 @@ export class NaiveStore {
 }
 
 /**
- * Returns the revision at which the entry was created. The result may be undefined, because older releases did not
- * record creation revisions.
+ * Returns the revision at which the entry was created. Older releases did not record it, so for their entries it is
+ * known only if the entry was never updated.
  */
 function createdOf({ created, version, revision }: ViewEntry): number | undefined {
   return created ?? (version === 0 ? revision : undefined)

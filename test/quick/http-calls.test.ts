@@ -12,8 +12,8 @@ const FRAME = Buffer.from(
 )
 
 /**
- * Opens the in-process stream over which the HTTP thread sends requests to its node. `line` is the thread's end, and
- * `call` is the node's end. The returned arrays record what the thread receives.
+ * Opens an in-process stream between the HTTP front end (`line`) and its node (`call`). The returned arrays record what
+ * the front end receives.
  */
 function open() {
   const greetings: Greeting[] = []

@@ -17,7 +17,7 @@ const STORAGE_KEY = 'decree-draft'
 export const program = signal(sessionStorage.getItem(STORAGE_KEY) ?? '')
 export const entered = signal<ParameterInputs>({})
 
-/** The draft as it was when last opened or run. Only later edits count as unsaved work. */
+/** The draft as it was when the user last opened or ran a program. We compare against it to detect unsaved edits. */
 let baseline = { text: '', entered: entered.peek() }
 
 /** Whether the program text is unsaved: it has been edited and is not in the history. */
@@ -31,9 +31,9 @@ askBeforeClosing(() => isUnsaved(program.value) || entered.value !== baseline.en
 const analysis = signal<{ readonly text: string; readonly outcome: Outcome<Explanation> } | undefined>(undefined)
 
 /**
- * The result of the latest analysis:
- * - `text` is the program that was analysed. The user may have edited it since.
- * - `mistake` is the program's compile or runtime error, if any.
+ * What the editor knows about the last program that it analysed:
+ * - `text` is that program. The user may have edited it since.
+ * - `mistake` is its compile error, or else the error from its last run, if any.
  * - `explanation` is undefined if the program is empty or does not compile.
  */
 export const examined = computed(() => {

@@ -8,8 +8,8 @@ import { afterPrefix, characterFrom, fitsKey, type Span } from './spans.ts'
 // A single etcd range can therefore cover several separate ranges of stored keys, called spans. This module finds them.
 
 /**
- * Returns the spans of stored keys that sort at or after `prefix + bound` in byte order. Only keys that start with
- * `prefix` are included. There are up to two spans for each byte of the bound.
+ * Finds the keys under `prefix` that etcd would sort at or after `prefix + bound`. Returns them as spans, up to two for
+ * each byte of `bound`.
  */
 export function spansFrom(prefix: string, bound: Buffer): readonly Span[] {
   /** The span boundaries. Even indexes hold start keys, and odd indexes hold end keys. */
@@ -23,8 +23,8 @@ export function spansFrom(prefix: string, bound: Buffer): readonly Span[] {
   }
 
   /**
-   * Decides which of the keys that start with `head` belong in the result. These keys match the bound so far, and
-   * `rest` is the part of the bound that is still to be compared.
+   * Marks the spans among the keys that start with `head`. Such a key is included if the bytes after `head` sort at or
+   * after `rest`.
    */
   const visit = (head: string, rest: Buffer): void => {
     if (!fitsKey(head)) return
@@ -41,14 +41,13 @@ export function spansFrom(prefix: string, bound: Buffer): readonly Span[] {
     }
 
     mark(head + escapeOf(0), false)
-    // If `byte` is plain ASCII, it has no escaped form. The remaining escapes stand for 0x80 to 0xFF, so their keys all
-    // sort after the bound.
+    // Apart from NUL, only the bytes 0x80 to 0xFF are ever escaped. They are all greater than an ASCII `byte`, so
+    // include them all.
     if (byte > 0 && byte < 0x80) return mark(head + escapeOf(0x80), true)
-    // Next come the keys that have `byte` in escaped form. Such a key cannot match a whole valid character of the
-    // bound, so ignore everything after that character.
+    // A key may also contain `byte` as an escape, so visit those keys too.
     //
-    // For example, take the bound "éx" (C3 A9 78). An escaped C3 is never followed by A9, because that pair would be
-    // stored as a plain "é". So the comparison never reaches the "x".
+    // If `rest` starts with a valid character, that character alone decides the order. Take "éx" (C3 A9 78): a key with
+    // an escaped C3 cannot continue with A9, because the pair would have been stored as "é". So we can drop the "x".
     visit(head + escapeOf(byte), rest.subarray(1, length || rest.length))
     if (byte < 0xff) mark(head + escapeOf(byte + 1), true)
   }
@@ -59,8 +58,8 @@ export function spansFrom(prefix: string, bound: Buffer): readonly Span[] {
 }
 
 /**
- * Finds where `bytes` would sort among the plain (unescaped) characters, and returns the next character. After the last
- * plain character comes the first escape. `bytes` must start with a byte that needs escaping, such as NUL.
+ * Returns the smallest unescaped character whose UTF-8 encoding sorts after `bytes`. If there is none, returns the
+ * first escape character. `bytes` must start with a byte that needs escaping, such as NUL.
  */
 function firstCharacterAfter(bytes: Buffer): string {
   let [low, high] = [1, FIRST_ESCAPE]

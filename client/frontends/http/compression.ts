@@ -3,9 +3,10 @@ import type { FastifyRequest } from 'fastify'
 const GZIP_MAGIC = 0x1f8b
 
 /**
- * Disables compression if the response body already looks compressed, meaning that it starts with a gzip or zlib header
- * (RFC 1952, RFC 1950). `@fastify/compress` would send such a body unchanged but still set `Content-Encoding`. The
- * client would then try to decompress the body instead of using the bytes as they are.
+ * Disables compression for a body that starts with a gzip or zlib header (RFC 1952, RFC 1950).
+ *
+ * Suppose that a stored value is a gzip file. `@fastify/compress` would send it unchanged, but still set
+ * `Content-Encoding`. The client would then unzip it and get different bytes from those that were stored.
  */
 export function exemptIfAmbiguous(request: FastifyRequest, body: Buffer): void {
   if (body.length < 2) return

@@ -35,7 +35,10 @@ import {
 
 const READ = 'get $key; return [version $key, revision $key];'
 
-/** The write programs, by name. Do not change the names: retries are recognized by them (see `HttpProgram.name`). */
+/**
+ * The write programs, by name. Do not rename them: the name is part of how the cluster recognizes a retried request
+ * (see `HttpProgram.name`).
+ */
 const WRITES = {
   put: buildWritePrograms('put $key $value;'),
   /** Kept separate from `put`, so that plain writes still work on servers without `ttl` support. */
@@ -45,7 +48,7 @@ const WRITES = {
 
 /**
  * Builds two programs for a write statement: `checked` tests the request's precondition first, and `plain` does not.
- * The shorter `plain` program is faster, because every node that handles a request copies the program text.
+ * `plain` exists for speed. Every node that handles a request copies the program text, so shorter text costs less.
  */
 function buildWritePrograms(statement: string): { readonly checked: string; readonly plain: string } {
   return { checked: `${CHECK} ${statement} return at > 0;`, plain: `at = revision $key; ${statement} return at > 0;` }
@@ -88,9 +91,9 @@ function runWrite(
 ): Promise<ProgramResult> {
   const { headers } = request
   const { checked, plain } = WRITES[name]
-  // A request with an idempotency key must use `checked`, even if it has no precondition. It may be retried through a
-  // node on another Decree version, and the cluster recognizes a retry only if the parameters match. So all versions
-  // send the same parameters, with null for a missing precondition.
+  // A request with an idempotency key may be retried through a node that runs another Decree version. The cluster
+  // recognizes the retry only if both nodes send the same parameters. So every version sends the precondition
+  // parameters for such a request, even if they are all null.
   const isPlain = (headers['if-match'] ?? headers['if-none-match'] ?? headers['idempotency-key']) === undefined
   const program = isPlain
     ? { name, text: plain, parameters }

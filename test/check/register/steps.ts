@@ -22,7 +22,10 @@ export type Step =
   /** A compare-and-set. `took` is true if it succeeded, false if it failed, and undefined if its result is unknown. */
   | { readonly type: 'swap'; readonly from: State; readonly to: State; readonly took: boolean | undefined }
 
-/** A register and its accesses, in invocation order. Rejected and aborted operations are left out of `accesses`. */
+/**
+ * One key and the operations that used it. `accesses` lists them in the order they began, and omits those that were
+ * rejected or aborted.
+ */
 export interface Register {
   readonly key: string
   readonly accesses: Access[]
@@ -132,8 +135,8 @@ class Builder {
         return { type: 'write', value: this.#number(op[2]) }
       case 'cas': {
         const [from, to] = op[2]
-        // The success flag, `op[3]`, is optional in a history and defaults to true. It is meaningful only if the client
-        // saw the result.
+        // `op[3]` records whether the compare-and-set succeeded, and may be omitted if it did. If the client never saw
+        // the result, we cannot know.
         const took = sees ? (op[3] ?? true) : undefined
         return { type: 'swap', from: this.#number(from), to: this.#number(to), took }
       }

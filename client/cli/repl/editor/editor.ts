@@ -114,8 +114,8 @@ export class Editor implements Reader {
   }
 
   /**
-   * Handles Enter: returns the input if it is complete, and otherwise starts a new line. With `isForced`, the program
-   * is sent without the usual terminating empty line.
+   * Handles Enter: returns the input if it is complete, and otherwise starts a new line. An empty line normally ends a
+   * program. `isForced` submits the program without one.
    */
   async #enter(isForced: boolean): Promise<ReplInput | undefined> {
     const { text } = this.#draft
@@ -125,8 +125,8 @@ export class Editor implements Reader {
     if (text.trim() === '') this.#finish()
     else if (line.trim() === '.edit' || command?.name === '.edit') await this.#edit(command ? '' : above)
     else if (command?.rest && (command.name === '.explain' || findUnclosedConstruct(command.rest))) {
-      // The argument may span several lines, e.g. a program after `.explain`. Pass all of them to the command, or the
-      // extra lines would run as new input.
+      // A command such as `.explain` can take a multi-line program. Pass it the whole text. Otherwise the remaining
+      // lines would run as a separate program.
       this.#finish()
       return { command: parseReplCommand(text) ?? command }
     } else if (command !== undefined) {
