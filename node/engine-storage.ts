@@ -39,8 +39,8 @@ export function storageOf(
       store.write(writes).then(durable, (error: unknown) => owner.fail('the disk failed', error))
       const { failure } = store
       if (failure === null) return
-      // Throw to abort the engine's current step. Otherwise a leader would run further programs on data that lacks the
-      // failed writes, and clients would receive wrong results.
+      // The writes were lost, so throw to stop the engine immediately. Otherwise a leader would run its next programs
+      // on stale data and return wrong results.
       owner.fail('the disk failed', failure)
       throw failure
     },

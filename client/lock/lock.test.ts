@@ -258,7 +258,7 @@ describe("a lock's signal", () => {
     const gate = new Gate(db)
     const held = await withClockRunning(lock(gate, name, { ttlMs }))
     await until(() => gate.texts.length === 2)
-    // The renewal was sent at most 1 ms ago, so the lock has almost its full TTL left. Block further renewals.
+    // Block further renewals. The last one was sent at most 1 ms ago, so the signal should fire about `ttlMs` from now.
     gate.isCut = true
     const { signal } = held
     let reason: unknown

@@ -7,7 +7,7 @@ import type { Connection } from '../session/connection.ts'
 import { type Feed, openFeed } from './feed.ts'
 import { BatchAssembler, type WholeBatch } from './parts.ts'
 
-/** The most data that `snapshotEntries` will collect, in estimated bytes. It takes about four times as much memory. */
+/** The size limit for a snapshot's entries, in estimated bytes. Actual memory use is about four times higher. */
 const BYTES_MAX = Math.min(256 * 2 ** 20, Math.floor(getHeapStatistics().heap_size_limit / 8))
 /** A snapshot times out if no entry arrives for this many ms. */
 const SILENT_MS_MAX = 30_000
@@ -25,8 +25,8 @@ export async function snapshotEntries(
   const answer = await request({ text: '', parameters: [] })
   if (answer.$case !== 'committed') throw unexpectedResponse('an empty program')
   const feed = openFeed(session)
-  // The watch may be served by a lagging node. We ran an empty program above to learn the cluster's current revision,
-  // so retry until the snapshot has reached it.
+  // A lagging node may serve a stale snapshot. Retry until we get one that is at least as recent as the empty program
+  // above.
   for (;;) {
     const { revision, changes } = await firstBatch(feed, prefix)
     if (revision < answer.value.revision) continue

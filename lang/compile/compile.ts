@@ -103,8 +103,8 @@ function compileReturnOrAbort({ type, value, at }: EndStatement, scope: Scope): 
 /**
  * Compiles an assignment, with a safeguard for programs that use `delete scan`.
  *
- * If `id` is null, `p = "tenant/" + id` yields `"tenant/"`, and deleting that prefix would delete every tenant. So we
- * track which variables were built from a null (see `NullJoins`).
+ * If `id` is null, `p = "tenant/" + id` yields `"tenant/"`, and deleting that prefix would delete every tenant. The
+ * assignment therefore flags `p`, so that `delete scan` can reject it (see `NullJoins`).
  */
 function compileTrackedAssignment(assignment: Assignment, scope: Scope): (frame: Frame) => void {
   const assign = compileAssignment(assignment, scope)
@@ -135,7 +135,7 @@ function compilePut(put: Put, scope: Scope): Perform {
   }
 }
 
-/** Compiles the `ttl` clause of a `put`. `ttl` is the clause's operand, or null if the clause is omitted. */
+/** Compiles the optional `ttl` clause of a `put`. */
 function compileLifetime(ttl: Expression | null, scope: Scope): (frame: Frame) => Lifetime {
   if (ttl === null) return () => null
   if (isKeep(ttl) && !scope.variables.has('keep')) return () => 'keep'

@@ -10,9 +10,8 @@ export function failureOf(match: MatchResult): { readonly offset: number; readon
   const expected = new Set(failed.getRightmostFailures().map(String))
   const offset = failed.getRightmostFailurePosition()
   if (expected.has('not a wordPart')) {
-    // The parser (Ohm) matched a keyword at the start of a longer word, such as `bool` in `boolean`, and failed
-    // mid-word. To learn what it expected at the start of the word, replace the keyword's last letter with `_` and
-    // parse again.
+    // The parser mistook the start of a word for a keyword, e.g. `bool` in `boolean`, and failed mid-word. We want the
+    // error at the start of the word. So hide the keyword (`boo_ean`) and parse again.
     const masked = `${failed.input.slice(0, offset - 1)}_${failed.input.slice(offset)}`
     return failureOf(failed.matcher.grammar.match(masked, failed.startExpr.factors[0].ruleName))
   }
@@ -53,9 +52,10 @@ interface FailedMatch {
 }
 
 /**
- * Token groups that let a message say "expected an expression" instead of listing every token that can start one. Each
- * entry is `[name, rule, text]`, largest group first. The tokens are derived from the grammar: `text` is deliberately
- * invalid, and the group consists of the tokens that the parser expects when it fails to match `text` against `rule`.
+ * Token groups that let a message say "expected an expression" instead of listing every token that can start one.
+ *
+ * To find a group's tokens, we provoke a syntax error and see what the parser expected. Each entry is `[group name,
+ * grammar rule, invalid input]`. Larger groups come first.
  */
 const GROUPS = [
   ['an expression', 'Expression', ''],
@@ -65,7 +65,8 @@ const GROUPS = [
   ['a type', 'Type', ''],
   ['a statement', 'Statement', ''],
   ['an operator', 'Coalesce', 'null ;'],
-  // `a < b < c` is invalid, so fewer operators can follow a comparison. That smaller set needs its own entry.
+  // Comparisons cannot be chained (`a < b < c`). The parser therefore expects fewer operators after a comparison, and
+  // the group above would not match.
   ['an operator', 'Coalesce', 'null < null ;'],
 ] as const
 

@@ -19,8 +19,8 @@ export function checkParameters(given: ReadonlyMap<string, Value>, facts: Facts)
   let checked = given
   for (const [name, value] of given) {
     bytes += valueBytes(value, limits.parametersBytesMax - bytes)
-    // Check the size before copying. A value that contains the same list many times takes little memory, but its copy
-    // could be enormous.
+    // Check the size first, because `canonicalValue` may make a deep copy. A small value with many references to one
+    // list could expand enormously.
     if (bytes > limits.parametersBytesMax) throw tooLarge(bytes, name)
     const canonical = canonicalValue(value, name, 0)
     if (!Object.is(canonical, value)) checked = new Map(checked).set(name, canonical)

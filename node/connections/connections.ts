@@ -15,7 +15,10 @@ import { detectProtocol } from './opening.ts'
 import { type ListenerTlsOptions, SecureListener, type Serve } from './secure-listener.ts'
 import { TaskQueue } from './task-queue.ts'
 
-/** How often the server sends any keepalives that are due, and closes TLS connections that it no longer trusts. */
+/**
+ * How often the server sends any keepalives that are due, and closes connections whose certificates are no longer
+ * trusted.
+ */
 const ACTIVITY_CHECK_MS = 500
 
 /**
@@ -165,8 +168,8 @@ function watchSession(session: ServerHttp2Session, tcpSocket: Socket, open: Set<
 }
 
 /**
- * Returns a grpc-js interceptor that lets `route` decide whether and when each call is served. grpc-js starts a handler
- * only once the call's metadata is delivered, so the interceptor holds the metadata back until the call may proceed.
+ * Returns an interceptor that applies `route` to the calls that grpc-js serves. To delay a call, it holds back the
+ * request headers (metadata), because grpc-js does not start the handler without them.
  */
 function routingInterceptor(tcpSockets: ReadonlyMap<string, Socket>, limits: Limits): ServerInterceptor {
   return ({ path }, call) => {

@@ -9,8 +9,8 @@ import { requestLatestDecree } from './sync.ts'
 import { compareBallots, type NodeId } from './types.ts'
 
 /**
- * For how many heartbeat rounds the leader remembers which slot was the latest chosen. When a follower acknowledges a
- * round, its lag is measured against that slot.
+ * The number of heartbeat rounds that the leader remembers. For each round, it records its latest chosen slot at the
+ * start. It uses that slot to compute a follower's lag when the acknowledgement arrives.
  */
 const ROUND_HISTORY_MAX = 128
 
@@ -31,8 +31,8 @@ export function beginRound(step: Step, phase: Leading): void {
 }
 
 /**
- * Sends the configuration to followers that may have an old one. A follower that was offline when we joined would
- * otherwise not even know our address.
+ * Sends the configuration to followers whose copy may be out of date. For example, a follower may have been offline
+ * when this node joined the cluster. It would not even know the address to reply to.
  */
 function updateOutdatedMembers(step: Step, phase: Leading): void {
   const { config } = step.state

@@ -25,7 +25,7 @@ const CALLS_MIN = 10
  * trip to the leader plus the leader's round trip to a majority.
  */
 export class Placement {
-  /** For each node, the round-trip time between the caller and that node, summed over all recent calls. */
+  /** For each node, the total round-trip time of the recent calls if they had all been sent to that node. */
   #sums = new Map<NodeId, number>()
   #calls = 0
   #candidate: NodeId | null = null
@@ -72,8 +72,8 @@ export class Placement {
   }
 
   /**
-   * Discards the statistics. Call this on followers: they do not hear from the leader's clients, so their numbers would
-   * be skewed.
+   * Discards the statistics. Call this while the node is a follower. Clients report their latencies to the leader, so a
+   * follower's numbers would be skewed.
    */
   reset(): void {
     this.#sums.clear()

@@ -2,8 +2,8 @@ import { isOfKind } from '../codec/session-name.ts'
 import type { Request, Respond } from '../exec/index.ts'
 
 /**
- * Slots are delayed only if the leader's round trip to a majority takes at least this many ms. On a faster network,
- * slots are so short that a caller loses little by missing one.
+ * The leader pauses between slots only if its round trip to a majority takes at least this many ms. On a faster
+ * network, a request that misses one slot does not wait long for the next.
  */
 const DISTANCE_MS_MIN = 5
 /** Maximum number of callers that are remembered. The caller with the oldest response is forgotten first. */
@@ -15,19 +15,19 @@ const CALLERS_MAX = 1_024
 const GAIN = 1 / 8
 const SPREAD_GAIN = 1 / 4
 /**
- * The leader expects a caller's next request within `gapMs` of the last response, plus a safety margin. The margin is
- * this many times the mean deviation, `spreadMs`.
+ * A caller may take longer than usual to send its next request. The leader allows a margin of this many mean deviations
+ * above the caller's average.
  */
 const MARGIN_DEVIATIONS = 2
 /**
- * The minimum safety margin that is added to a caller's `gapMs`. Without a minimum, a caller with very regular timing
- * would get almost no margin.
+ * The minimum margin for a late request. A very regular caller has almost no deviation, so it would otherwise get
+ * almost no margin.
  */
 const MARGIN_MS_MIN = 0.5
 
 /**
- * Timing statistics for a client session. A session is tracked once one of its requests has had to wait for a slot to
- * be chosen.
+ * Tracks how soon a client session sends its next request after a response. Only responses sent at the end of a slot
+ * count.
  */
 interface Caller {
   /** Time of the last response; null if the caller has sent a request since. */
@@ -37,10 +37,10 @@ interface Caller {
   /** Mean deviation from `gapMs`. */
   spreadMs: number
   /**
-   * The caller has acknowledged all responses below this sequence number.
+   * The caller already has the responses to all requests numbered below this.
    *
-   * This can include responses that the leader has not sent yet. A follower that forwarded a request can find the
-   * result in the chosen decree and respond to the caller directly.
+   * It may have them before the leader responds. A follower that forwards a request can answer it directly from the
+   * chosen decree.
    */
   settledBelow: number
 }
@@ -51,10 +51,10 @@ interface Caller {
  * A caller often sends its next request as soon as it gets a response. If the leader began the next slot right after
  * responding, that request would just miss it. Slots do not overlap, so the request would wait almost a whole slot.
  *
- * The leader therefore learns how quickly each caller comes back, and may pause for up to half a slot. A pause helps
- * the returning callers but delays the others, so the leader picks the one that minimizes the expected total wait.
+ * The leader therefore learns how quickly each caller comes back, and may pause for up to half a slot. Pausing delays
+ * the requests that are already queued, so the leader picks the duration that minimizes the expected total wait.
  *
- * Timing is off if the nodes are close to each other. All methods take monotonic times in ms.
+ * The leader never pauses if the nodes are close to each other. All methods take monotonic times in ms.
  */
 export class SlotTiming {
   readonly #callers = new Map<string, Caller>()
@@ -93,8 +93,8 @@ export class SlotTiming {
    */
   trackRequest(request: Pick<Request, 'session' | 'number' | 'acked'>, respond: Respond, nowMs: () => number): Respond {
     const { session, number, acked } = request
-    // Track only sessions opened by the client library. Any other session consists of a single request, so there is no
-    // next request to wait for.
+    // Only the client library reuses a session. Other sessions end after one request, so there is no next request to
+    // predict.
     const isCaller = isOfKind('client', session)
     if (isCaller) this.#recordRequest(session, acked, nowMs())
     const slots = this.#slots
@@ -116,8 +116,8 @@ export class SlotTiming {
   }
 
   /**
-   * Records that the slot is chosen, and calls `answer` to send its responses. The next slot may wait for these callers
-   * to send their next requests. It does not wait for callers that a busy leader answers after `answer` has returned.
+   * Records that the slot is chosen, and calls `answer` to send its responses. Only responses sent during that call are
+   * timed. If a busy leader defers a response, the next slot will not wait for that caller.
    */
   onSlotChosen(nowMs: number, answer: () => void): void {
     this.#endedAtMs = nowMs
@@ -159,8 +159,8 @@ export class SlotTiming {
 
   #recordResponse(session: string, number: number, nowMs: number): void {
     const caller = this.#callers.get(session) ?? { answeredAtMs: null, gapMs: null, spreadMs: 0, settledBelow: 0 }
-    // A follower that forwarded the request may answer it before we do. If the caller's next request is already here,
-    // do not wait for another one.
+    // The caller may already have got this response from a follower and sent its next request. In that case, there is
+    // nothing left to wait for.
     if (number < caller.settledBelow) return
     caller.answeredAtMs = nowMs
     // Reinserting the caller moves it to the end of the eviction order.

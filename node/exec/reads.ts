@@ -14,16 +14,14 @@ interface WaitingRead {
 }
 
 /**
- * Holds back the responses to reads and rejected requests until they are safe to send. These responses are not recorded
- * in a decree, so each must wait for two conditions:
+ * Holds back the responses to reads and rejected requests until they are safe to send. These responses do not go
+ * through Paxos, so we must rule out two dangers:
  *
- * - All the state that the read saw is chosen in this ballot.
- * - A majority has confirmed this node's leadership. A heartbeat round or a chosen slot provides that confirmation, but
- *   the round or proposal must have started after the read arrived.
+ * - The read may have seen writes that could still be lost. It waits until they are chosen in this leader's ballot.
+ * - Another node may have become the leader. The read waits until a majority acknowledges a heartbeat or proposal that
+ *   was sent after the read arrived.
  *
- * Reads wait in arrival order in one of two queues, depending on whether they need a pending batch to be chosen. Only
- * the front of each queue has to be checked: confirming a read also confirms all earlier reads, and a read never waits
- * for an older batch than the read ahead of it.
+ * Within each of the two queues, reads become ready in arrival order. So we only need to check the front.
  */
 export class WaitingReads {
   /** Reads that must wait for a pending batch (layer) to be chosen. */
@@ -36,7 +34,7 @@ export class WaitingReads {
   #bytes = 0
   /** Leadership has been confirmed for all reads with a sequence number below this one. */
   #confirmed = 0
-  /** The heartbeat rounds started so far will confirm all reads with a sequence number below this one. */
+  /** The number of reads that had arrived when the latest heartbeat round started. */
   #started = 0
   /** Heartbeat rounds in progress, oldest first, each with the number of reads that had arrived when it started. */
   #rounds: { readonly round: number; readonly arrived: number }[] = []
@@ -98,7 +96,10 @@ export class WaitingReads {
     return this.#lastIndependent > Math.max(this.#confirmed, this.#started)
   }
 
-  /** Whether some read arrived too late to be confirmed by the heartbeat rounds or the batch already in flight. */
+  /**
+   * Whether a waiting read needs a new heartbeat round or proposal to confirm our leadership. Those already in flight
+   * do not count for reads that arrived later.
+   */
   needsConfirmation(flight: Layer | null): boolean {
     return this.size > 0 && this.#arrived > Math.max(this.#confirmed, this.#started, flight?.readsBefore ?? 0)
   }

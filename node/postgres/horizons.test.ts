@@ -11,8 +11,7 @@ const row = (ended: number, next: number, running: readonly number[] = []) => ({
 
 test('a transaction is known to have seen only what had finished two samples before it began', () => {
   const horizons = new Horizons()
-  // Simulate transactions that run one at a time. In each sample, transaction `ended` is still running, and `next` has
-  // not begun.
+  // Take three samples: one while transaction 1 is running, one during transaction 2, and one during transaction 3.
   for (const [ended, next] of [
     [1, 2],
     [2, 3],
@@ -30,8 +29,8 @@ test('a transaction is known to have seen only what had finished two samples bef
   expect(seenBy(3)).toEqual({ ended: REVISIONS_PER_TRANSACTION - 1, unseen: unseen(3) })
   expect(seenBy(10)).toMatchObject({ ended: 2 * REVISIONS_PER_TRANSACTION - 1 })
   expect(horizons.highest).toBe(4 * REVISIONS_PER_TRANSACTION - 1)
-  // The last revision of a transaction's block is special: only reads report it. A read reports a revision only after
-  // all earlier transactions have finished, so this client has missed nothing up to that point.
+  // Each transaction reserves a block of revisions. A client can get the last revision of a block only from a read, so
+  // it must have seen every change up to that revision.
   expect(horizons.knownAt(2 * REVISIONS_PER_TRANSACTION - 1)).toEqual({
     ended: 2 * REVISIONS_PER_TRANSACTION - 1,
     unseen: [allFrom(2 * REVISIONS_PER_TRANSACTION)],
@@ -48,8 +47,8 @@ test("another application's long transaction does not hold back the horizon", ()
   const before = horizons.from(row(foreign - 1, next, [foreign, own]), horizons.floor)
   const ownRange = [own, own + REVISIONS_PER_TRANSACTION - 1]
   expect(before.unseen).toEqual([[foreign, foreign + REVISIONS_PER_TRANSACTION - 1], ownRange, allFrom(next)])
-  // `add` returns true because transactions are still running. The real caller would then ask the database for the
-  // oldest one that uses this store, and pass it to `raiseFloor`.
+  // `add` returns true to signal that a running transaction is holding back the horizon. React as `sampleHorizon` does:
+  // skip ahead to our own oldest running transaction.
   expect(horizons.add(before)).toBe(true)
   horizons.raiseFloor(own)
   const after = horizons.from(row(foreign - 1, next, [foreign, own]), horizons.floor)

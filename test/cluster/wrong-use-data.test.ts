@@ -49,9 +49,7 @@ describe('a data directory', () => {
   const REMEDY =
     'restore a backup, or if there are other members, list them in --node-ips and start the node with --join'
 
-  /**
-   * A clean shutdown leaves a digest of the data file in `compacted.tmp`. Without it, the node appears to have crashed.
-   */
+  /** Makes the node appear to have crashed, by deleting the data file digest that a clean shutdown leaves behind. */
   const simulateCrash = () => rmSync(join(data, 'compacted.tmp'), { recursive: true })
 
   /** Modifies a killed node's data file, and checks that the server rejects the file without changing it. */

@@ -27,8 +27,8 @@ export interface History {
  * Stores one copy of each distinct `History`.
  *
  * A node remembers only its latest vote, but its earlier votes still count toward choosing a decree. Each explored
- * state therefore includes a history of all votes. Once a decree is chosen, it no longer matters who voted for it, so
- * comparisons between histories ignore its voters.
+ * state therefore includes a history of all votes. Two histories count as equal if they differ only in who voted for a
+ * decree that is already chosen.
  */
 export class Histories {
   readonly #all: History[] = []

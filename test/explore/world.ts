@@ -36,13 +36,13 @@ interface Inbox {
 const EMPTY: Inbox = { letters: [], hash: { high: 0, low: 0 } }
 
 /**
- * A delivery that the explorer made without recording an action, because the message only triggers a response. See
- * `World.inboxes`.
+ * A message delivery that is not a separate step in the search. If a message only triggers a response, the explorer
+ * delivers it as part of the current step (see `World.inboxes`).
  */
 export interface ImplicitDelivery {
   readonly node: number
   readonly letter: number
-  /** The ids of the node's responses. A response may still be waiting for a disk write before it can be sent. */
+  /** The ids of the node's responses to this message, including any that are still waiting for a disk write. */
   readonly sent: readonly number[]
 }
 
@@ -93,9 +93,7 @@ export class Worlds {
   /**
    * Returns the cluster state after `action`. Throws a `Violation` if the step violates an invariant.
    *
-   * The step also delivers every message whose only effect is to trigger a response.
-   *
-   * @param answers if not null, collects those extra deliveries
+   * @param answers if not null, collects the messages that were delivered automatically (see `ImplicitDelivery`)
    */
   after(world: World, action: Action, transition: Transition, answers: ImplicitDelivery[] | null = null): World {
     if (transition.violation !== null) throw new Violation(transition.violation)
@@ -114,11 +112,10 @@ export class Worlds {
   }
 
   /**
-   * Adds the `sent` messages to the inboxes, and delivers every message whose only effect is to trigger a response.
-   * Returns the new inboxes, with the responses added and obsolete messages removed.
+   * Posts the `sent` messages, and then delivers every message whose only effect is to trigger a response. Returns the
+   * new inboxes, without obsolete messages.
    *
-   * If a response must wait for a disk write, it is queued in the responding node's state. In that case, `nodes` is
-   * updated in place.
+   * May modify `nodes`, because a node sometimes has to queue its response until a disk write finishes.
    */
   #deliverImmediateAnswers(
     before: World,
@@ -182,8 +179,8 @@ export class Worlds {
     let best: Hash | null = null
     for (const renaming of this.#symmetry.renamings(spent)) {
       const { high: historyHigh, low: historyLow } = history.hashes[renaming] as Hash
-      // Do not hash the set of former candidates. Each ballot names its candidate, so the set adds no information. We
-      // track it only so that `Symmetry` can find interchangeable nodes.
+      // Leave out `stood`, the set of nodes that have run for leader. It exists only for `Symmetry`, and the ballots
+      // already show who ran.
       const rest = pack({ ...spent, stood: 0 })
       let high = (historyHigh + mix(rest)) | 0
       let low = (historyLow + mix(~rest)) | 0

@@ -70,8 +70,8 @@ async function medianLatencies(isForwarding: boolean, text = INCREMENT): Promise
   const regions = [...machines].sort((a, b) => Number(b.leads) - Number(a.leads))
   const nameOf = (region: number) => regions[region]?.name ?? ''
   for (const [one, other, ms] of ROUND_TRIPS_MS) network.setLinkDelay(nameOf(one), nameOf(other), ms / 2)
-  // Nodes estimate a round-trip time from the lowest recent sample, so they notice the new link delays only after the
-  // older samples have expired. Wait until then.
+  // Nodes use the lowest recent sample as their round-trip estimate. We have just slowed the links down, so wait for
+  // the old, fast samples to expire.
   await schedule.run(schedule.now + 5_000)
 
   const waits = regions.map((beside): readonly number[] => {
@@ -128,8 +128,8 @@ describe('latency across three regions with one caller in each', () => {
     const [first = 0, second = 0, third = 0] = await medianLatencies(true)
     expect(first).toBeLessThan(21.8 + 2)
     expect(second).toBeLessThan(21.8 + 2)
-    // Allow one round trip (169 ms) plus one slot (21.8 ms). The leader proposes one slot at a time, so the request may
-    // have to wait for the previous slot to be chosen.
+    // The round trip to the leader takes 169 ms. The leader proposes one slot at a time, so the request may wait
+    // another 21.8 ms for the previous slot to be chosen.
     expect(third).toBeLessThan(169 + 21.8)
   })
 })

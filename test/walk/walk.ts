@@ -60,7 +60,7 @@ export interface Witnesses {
   handoffs: number
   crashes: number
   readsConfirmed: number
-  /** The number of times that a follower learned that a decree was chosen by counting the votes itself. */
+  /** How often a follower counted the votes itself and found that a decree was chosen. */
   learned: number
   membersAdded: number
   membersRemoved: number
@@ -115,8 +115,8 @@ export class Walk {
     /** Probability that a decree deletes a key. */
     deletes: number
     /**
-     * The probability that a heartbeat is altered to say that all tombstones may be dropped. The protocol must be safe
-     * no matter how early a node drops them.
+     * The probability of making a follower drop its tombstones early. The leader's heartbeat says which tombstones may
+     * go, and we alter it to allow all of them. The protocol must stay safe regardless.
      */
     eager: number
     /** The probability that a membership change is requested. */
@@ -466,8 +466,8 @@ export class Walk {
   }
 
   /**
-   * Cancels any pending membership change, as an operator would. A change can be stuck forever, because the leader
-   * refuses to complete it if that could cost the cluster its majority.
+   * Cancels any pending membership change, as an operator would. The leader waits for a majority of the new
+   * configuration to respond. If too many of those nodes are gone, it would wait forever.
    */
   #cancelChange(): void {
     for (const node of this.#nodes) {

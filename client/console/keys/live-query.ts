@@ -4,8 +4,8 @@ import { signal } from '@preact/signals'
 const COOLDOWN_FACTOR = 10
 const COOLDOWN_MS_MIN = 500
 /**
- * When timing a query, we cap each request at this many ms. Otherwise a request that was stuck in an outage would make
- * the query look expensive, and cause a long pause before the next refresh.
+ * The longer a query takes, the longer we pause before refreshing it. Each request counts for at most this many ms, so
+ * that a request stuck in an outage does not cause a long pause.
  */
 const STEP_MS_MAX = 50
 

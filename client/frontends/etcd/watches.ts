@@ -46,8 +46,8 @@ class WatchStream {
   /**
    * Handles the requests in order until the client disconnects.
    *
-   * We also close the stream once the client has finished sending and all its watches are cancelled. Patroni, an etcd
-   * client, does not notice when we cancel its watch. It would keep using a stale cache until the stream closed.
+   * Patroni, an etcd client, does not notice when we cancel its watch. It keeps using a stale cache until the stream
+   * closes. So we close the stream ourselves once a client has finished sending and all its watches are cancelled.
    */
   async serve(requests: AsyncIterable<WatchRequest>): Promise<void> {
     const { signal } = this.#call
@@ -88,8 +88,8 @@ class WatchStream {
    */
   async #create(request: WatchCreateRequest): Promise<void> {
     const { signal, token } = this.#call
-    // This node may lag behind the leader, so ask the cluster for the current revision. Otherwise the watch could
-    // report changes that the client has already seen.
+    // By default, a watch starts from the current revision. Ask the cluster for it, because this node may be lagging.
+    // Starting too early would report changes that the client has already seen.
     const now = await this.#watches.currentRevision(signal)
     const problem = this.#problemOf(request)
     if (problem !== null) return this.#outbox.add(rejection(now, problem))
@@ -114,8 +114,9 @@ class WatchStream {
   }
 
   /**
-   * Responds to a progress request. The response claims that every watch on the stream is at the node's current
-   * revision, so we wait until that is true. A watch may still be catching up, or may start at a future revision.
+   * Responds to a progress request with the node's current revision. One response covers all watches on the stream, so
+   * we wait until they are all at that revision. A watch can be behind (still catching up) or ahead (set to start at a
+   * future revision).
    */
   #reportProgress(): void {
     if (this.#call.signal.aborted) return

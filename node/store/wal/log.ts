@@ -1,6 +1,6 @@
 /**
  * A write-ahead log, which holds a store's writes as a sequence of records. Nothing may depend on a write until its
- * record is durable. The writes reach the tables later; until then, a restart recovers them from the log.
+ * record is durable. The store updates its main tables later. If it crashes first, it recovers the writes from the log.
  */
 export interface WriteAheadLog {
   /**
@@ -22,9 +22,10 @@ export interface WriteAheadLog {
 }
 
 /**
- * A position in a log, between two frames. A frame is a group of records that were written together. The position is
- * saved in the tables, so that replay can begin there after a restart. Only the log implementation interprets the
- * fields, and it may leave `segment` and `offset` constant.
+ * A position in a log. The store saves one with its data to mark where replay should begin after a restart.
+ *
+ * Records are written in groups called frames, and a position always lies between two frames. The fields are opaque to
+ * the store, and a log implementation need not use `segment` or `offset`.
  */
 export interface LogPosition {
   readonly segment: number

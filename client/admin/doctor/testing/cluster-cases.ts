@@ -34,8 +34,8 @@ export const CLUSTER_CASES = {
       nodes: [A],
     },
     {
-      // Node A responds because it has no data and therefore requires no token. B and C reject the request but are
-      // running, so the finding must not suggest starting them.
+      // B and C are running but deny us access, so the finding must not suggest starting them. A lets us in, because a
+      // node without data requires no token.
       servers: healthy({ [A]: EMPTY, [B]: REFUSED, [C]: REFUSED }),
       says: [
         `${A} is running without data`,
