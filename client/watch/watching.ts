@@ -67,10 +67,7 @@ export class Watching implements Subscriber {
     })
   }
 
-  /**
-   * Stops the watch and drops its buffered batches. If `error` is given, one call to `next` rejects with it. All other
-   * calls resolve with undefined.
-   */
+  /** Stops the watch and drops its buffered batches. If `error` is given, `next` reports it once. */
   end(error?: DecreeError): void {
     if (this.#hasEnded) return
     this.#hasEnded = true
@@ -91,8 +88,8 @@ export class Watching implements Subscriber {
 
   readonly #deliver: Delivery = (nowMs) => {
     this.#isDeliveryDue = false
-    // When many watches share a subscription, the application has to process every batch many times. So let a shared
-    // watch catch up by merging its queued batches. An unshared watch gets the batches as the server sent them.
+    // If 100 watches share a subscription, the application processes each batch 100 times and can fall behind. So a
+    // shared watch may catch up by merging its queued batches into one.
     const batch = this.backlog.take(nowMs, this.isShared)
     if (batch === undefined) return 0
     this.#deliveredRevision = batch.revision

@@ -95,7 +95,7 @@ export function compileBool(expression: Expression, scope: Scope, role: string):
   }
 }
 
-/** Suggests a fix for a condition that is not a bool. The author probably wanted to test whether a value exists. */
+/** Suggests a fix for a condition that is not a bool, e.g. writing `x != null` instead of `x`. */
 function adviceOnBool(value: Value, role: string): string {
   if (role.endsWith('||')) {
     const other = typeof value === 'string' ? '+ to join strings' : 'compare it, as in x != null'
@@ -140,9 +140,11 @@ function localSlot(at: number, { variables, locals }: Scope): number {
 
 function compileComparison(comparison: Comparison, scope: Scope): Evaluate {
   const { left, right } = comparison
-  // Outside modules, `null == ""` is true. So if the key is missing, a caller can pass the check `get "code" == $code`
-  // by sending an empty string. We warn about such a match at run time, but only if a parameter may be involved.
-  // Comparing a stored value with a literal `null` or `""` is just the usual test for a missing key.
+  // The check `get "code" == $code` has a trap: if the key is missing, an empty `$code` passes. That is because `null
+  // == ""` is true, except in modules. We warn when this happens at run time.
+  //
+  // Only comparisons that may involve a parameter get the warning, since `get "code" == ""` is a normal way to test for
+  // a missing key.
   const isComputed = ({ type }: Expression) => type !== 'literal' && type !== 'constant'
   const hasParameter = left.type === 'parameter' || right.type === 'parameter'
   const comparesInput = hasParameter || (scope.parameters.size > 0 && isComputed(left) && isComputed(right))
@@ -160,8 +162,8 @@ function compileBorrowed(expression: Expression, scope: Scope): Evaluate {
 }
 
 /**
- * Compiles a variable read. After `y = x`, updating `x` in place would also change `y`. Set `isShared` for such a read,
- * so that the next update copies the value first.
+ * Compiles a variable read. Set `isShared` if the value may be kept elsewhere, as in `y = x`. The next update of `x`
+ * then works on a copy, so that `y` does not change.
  */
 function compileVariable({ name, at }: Variable, scope: Scope, isShared: boolean): Evaluate {
   const slot = scope.locals.has(at) ? localSlot(at, scope) : slotOf(name, scope)
@@ -204,8 +206,8 @@ function compileCall({ name, args, at }: CallExpression, scope: Scope): Evaluate
 }
 
 /**
- * Built-in functions that inspect their arguments without retaining them. A list or map can still be updated in place
- * after it is passed to one of these functions. This matters because loops often call them on the collection being
- * built.
+ * Built-in functions that keep no reference to their arguments. Passing a list or map to any other function forces its
+ * next update to make a copy. Without this exemption, a loop that calls `len(x)` and appends to `x` would copy `x` on
+ * every iteration.
  */
 const INSPECTING_FUNCTIONS: ReadonlySet<string> = new Set(['len', 'contains'])

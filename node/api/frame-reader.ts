@@ -43,10 +43,11 @@ export class FrameReader {
   #next = 0
 
   /**
-   * The leader queues requests by session, so a frame without a session uses `lane` as a stand-in name.
+   * The leader queues requests by session name. If the frame has no session, its requests are queued under the name in
+   * `lane`.
    *
-   * Throws an Error if the frame is malformed or has more than `clientFrameRequestsMax` requests. The requests
-   * themselves are validated later, when they are decoded.
+   * Throws an Error if the frame is malformed or has more than `clientFrameRequestsMax` requests. Individual requests
+   * are not validated until they are decoded.
    */
   constructor(frame: Buffer, lane: string, caller: Caller | undefined, nowMs: number) {
     const reader = readerOf(frame)
@@ -115,8 +116,7 @@ export class FrameReader {
     const session = this.#session
     const kind = this.#kind(head)
     if (kind.type !== 'open') {
-      // Looking up an earlier request's outcome requires a session. So does a program that writes, but we cannot check
-      // that until the program is compiled.
+      // Writes need a session too, but we do not know whether a program writes until it is compiled.
       if (session === 0 && kind.type === 'outcome') {
         throw protocolViolation(`Request ${head.number} has no session; open one first.`)
       }

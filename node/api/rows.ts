@@ -14,8 +14,8 @@ import { writeEntry } from '../store/index.ts'
 /**
  * Answers a range query from this node's local data.
  *
- * This node may be behind, so it first asks the leader for the current revision. `confirm` does that by running an
- * empty program there. The node reads the range once it has caught up to that revision.
+ * The local data may be stale. So we first call `confirm`, which runs an empty program on the leader to learn the
+ * current revision. We read the range once this node has caught up to that revision.
  */
 export function serveRows(
   history: History,
@@ -36,8 +36,8 @@ export function serveRows(
   }
   const finish = (result: Page | Failure): void => {
     if ('code' in result) return respond(result)
-    // The token may have been revoked while we waited for the result. Check it again, or the caller could see data that
-    // was written after the revocation.
+    // Check the token again, since it may have been revoked while we waited. The client must not see data written after
+    // the revocation.
     ifAllowed((guard) => {
       const { revision } = history.window
       const response = { type: 'committed', revision, reads: new Map(), value: null, complete: true } as const
@@ -46,8 +46,8 @@ export function serveRows(
   }
   const read = (revisionMin: number): void =>
     ifAllowed(() => history.read({ query, revisionMin, deadlineMs, respond: finish }))
-  // The data at a past revision never changes, so we can serve it without asking the leader. With access tokens we must
-  // still ask, because only the leader knows whether a token has just been revoked.
+  // A past revision never changes, so we can serve it without asking the leader. This shortcut is unsafe with access
+  // tokens: only the leader knows whether a token has just been revoked.
   const isMerged = query.revision > 0 && query.revision <= history.window.revision
   if (query.local || (isMerged && holderNow() === UNRESTRICTED_HOLDER)) return read(0)
   confirm((response, encoded) => {

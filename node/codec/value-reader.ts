@@ -22,10 +22,10 @@ export class BeyondLimit extends Error {
 }
 
 /**
- * Decodes `decree.v1.Value` messages. It accepts every encoding that the generated decoder accepts, but stops as soon
- * as a value exceeds one of the language's limits. The limits cover nesting depth, element count and the combined
- * decoded size of all values (see `decodedBytes`). Without these checks, a small frame could expand into millions of
- * empty lists.
+ * Decodes `decree.v1.Value` messages within the language's limits.
+ *
+ * A small frame could expand into millions of empty lists. So we check the nesting depth, element count and total size
+ * (see `decodedBytes`) as we decode. Within those limits, we accept every encoding that the generated decoder accepts.
  */
 export class ValueReader {
   readonly #reader: WireReader

@@ -2,17 +2,20 @@ import type { Socket } from 'node:net'
 import { LIMITS } from '../shared/limits.ts'
 
 /**
- * How long to keep an excess connection open, in ms. This gives the client time to make a call and receive the
- * rejection.
+ * A connection over the limit stays open for this many ms, so that the client can make a call and learn why it was
+ * rejected.
  */
 const REJECTION_GRACE_MS = 1_000
 
-/** The node reports being full only once, until more than this fraction of its connection capacity is free again. */
+/**
+ * After reporting that it is full, the node must free more than this fraction of its connections before it can report
+ * again.
+ */
 const REARM_FREE_FRACTION = 0.1
 
 /**
- * Limits the number of client connections. Connections from peers are always served. A peer cannot be distinguished
- * from a client until it makes its first call, so a few connections over the limit are accepted provisionally.
+ * Limits the number of client connections. Peers are exempt, but we only recognize a peer when it makes its first call.
+ * So we briefly keep a few connections over the limit, in case they come from peers.
  */
 export class Admission {
   readonly #clientsMax: number
@@ -22,8 +25,8 @@ export class Admission {
   #isFull = false
 
   /**
-   * `onFull` is called for the first connection that exceeds `clientsMax`. It is not called again until the number of
-   * clients has dropped (see `REARM_FREE_FRACTION`).
+   * `onFull` is called when a connection exceeds `clientsMax`. Repeated calls are suppressed while the node stays
+   * nearly full (see `REARM_FREE_FRACTION`).
    */
   constructor(clientsMax: number, onFull: () => void) {
     this.#clientsMax = clientsMax
@@ -38,9 +41,8 @@ export class Admission {
   }
 
   /**
-   * Registers a new connection, which counts as a client until it closes. Once the limit is reached, a few excess
-   * connections are kept open so that they can receive an error. Any further connection is closed immediately, and this
-   * method returns false.
+   * Registers a new connection, or closes it and returns false if there is no room. A connection just over the limit
+   * stays open long enough to receive an error (see `isRefused`).
    */
   admit(socket: Socket): boolean {
     if (this.#clients.size < this.#clientsMax) {

@@ -7,11 +7,11 @@ export interface NamedCall {
   readonly name: string
   readonly module: string
   /**
-   * Whether the client has declared the call read-only. All other calls have their results recorded, so that a retry
-   * does not run the program twice.
+   * Whether the client has declared the call read-only. If not, we record the result so that a retry does not run the
+   * program again.
    *
-   * We cannot decide this from the program's code. A program might write on the first attempt, and be replaced by a
-   * read-only version before the retry.
+   * We cannot rely on the program's code instead, because it may be redeployed between attempts. A retry could find a
+   * read-only version even though the first attempt wrote data.
    */
   readonly isReadOnly: boolean
   /** Whether the client said if the call is read-only or may write. Old clients say neither. */

@@ -64,8 +64,8 @@ export class Preparation {
   }
 
   /**
-   * Finishes preparing a request that has waited in the executor's queue. Returns null if the request was rejected or
-   * must wait for the parser.
+   * A request may be queued before its program is compiled. This method does the remaining preparation when the request
+   * leaves the queue. Returns null if the request was rejected or must wait for the parser.
    */
   resume(waiting: WaitingWork, nowMs: number): Work | null {
     const { request, respond, program, named, parsed } = waiting
@@ -81,10 +81,10 @@ export class Preparation {
   }
 
   /**
-   * Handles the result of a parse job, and returns the requests that can now proceed. `outcome` is null if the parser
-   * died.
+   * Handles the result of a parse job. `outcome` is null if the parser died.
    *
-   * The returned requests still count towards the `WaitingRoom` limits.
+   * Returns the requests that were waiting for the job. They move on to the executor's queue, so they keep their places
+   * in the `WaitingRoom`.
    */
   parsed(outcome: ParseOutcome | null): readonly WaitingWork[] {
     const { job, text, waiting } = this.#parked.end()
@@ -136,8 +136,8 @@ export class Preparation {
 }
 
 /**
- * Adds the compiler's warnings (`notes`) to the response on its way to the client. The stored result does not include
- * them.
+ * Wraps `work.respond` to add the compiler's warnings to the response. The warnings are not part of the result that is
+ * stored for retries.
  */
 function withNotes(work: Work): Work {
   const { respond, program } = work

@@ -23,8 +23,8 @@ export class PastState {
   readonly #undone = new Map<string, PatchEntry | undefined>()
   readonly #undoneKeys = new SortedKeys([])
   /**
-   * Whether each owner key was in the middle of being deleted at `revision`. (Deleting all the keys that it owns can
-   * take several transactions.) An owner is listed only if its deletion has started or finished since then.
+   * Deleting a key that owns other keys can take several transactions. This map records whether such a deletion was in
+   * progress at `revision`. For keys not listed here, the answer is the same as in the current store.
    */
   readonly #wasMarked = new Map<string, boolean>()
 
@@ -44,8 +44,9 @@ export class PastState {
   }
 
   /**
-   * Undoes up to `changesMax` more changes, and returns true if none remain. The history window must be up to date with
-   * the store (`HistoryWindow.isCurrent`).
+   * Catches up with the changes made since `revision`, so that this view can hide them. Processes at most `changesMax`
+   * changes, and returns true if none remain. The history must be up to date with the store
+   * (`HistoryWindow.isCurrent`).
    */
   catchUp(changesMax: number): boolean {
     let left = changesMax
@@ -66,11 +67,11 @@ export class PastState {
   }
 
   /**
-   * Scans `range`, which must lie within this state's prefix. As with `ReadView.scan`, finish iterating in this event
-   * loop turn, before anything is written.
+   * Scans `range`, which must lie within this state's prefix. Finish iterating in this event loop turn, before anything
+   * is written.
    *
-   * An undefined entry means that the key did not exist at `revision`. With `keysOnly`, the other entries may be
-   * placeholders.
+   * A key may be yielded with an undefined entry if it did not exist at `revision`. With `keysOnly`, an entry shows
+   * only that its key existed, so do not use its contents.
    */
   scan(range: ScanRange, keysOnly: boolean): Iterable<Keyed<PatchEntry | undefined>> {
     const [prefix, from, to, isReverse] = range

@@ -30,8 +30,8 @@ export interface ConnectorOptions {
   /** Receives warnings for operators, as complete sentences. */
   readonly warn?: (warning: string) => void
   /**
-   * Overrides for tests: how many revision numbers each database transaction reserves, and which database engine to
-   * assume.
+   * For tests only. `revisions` overrides how many revisions each database transaction reserves. `engine` overrides the
+   * detected database engine.
    */
   readonly revisions?: number
   readonly engine?: Engine
@@ -49,8 +49,9 @@ const RETRY_DELAY_MS = 100
 /** The connection is dropped if the server takes longer than this to respond. */
 const QUERY_TIMEOUT_MS = 10_000
 /**
- * After the data moves to a new database server, other Decree processes may remember higher revisions than we do. To
- * stay clear of those, we advance the revision counter by an extra margin: this many transactions' worth of revisions.
+ * When the data moves to a new database server, we advance the revision counter past every revision that we know of.
+ * Other Decree processes may have seen higher ones, so we add this safety margin. It is measured in database
+ * transactions.
  */
 const COUNTER_MARGIN = 100_000
 /** The timeout in ms for the extra connection that `#isShared` opens to test a connection pooler. */
@@ -182,9 +183,9 @@ export class Connector {
   }
 
   /**
-   * Advances the revision counter so that no revision is used twice. Data copied from another database server can
-   * contain revisions that this server has not reached yet. If the caller has come across such a revision, it passes it
-   * as `seen`.
+   * Data copied from another database server can contain revisions that this server has not issued yet. This method
+   * advances the revision counter past them, so that none is used twice. If you know of such a revision, pass it as
+   * `seen`.
    */
   async raise(connection: Connection, seen = 0): Promise<void> {
     const { behind, raise, continueAbove } = connection.statements
@@ -236,8 +237,8 @@ export class Connector {
    * Such a pooler is unusable, because the client would lose its settings and prepared statements.
    */
   async #isShared(client: Client): Promise<boolean> {
-    // Some poolers stop sharing a connection once its client changes a session setting, which makes them safe to use.
-    // Change a setting first, so that they pass the test.
+    // Some poolers dedicate a connection to a client as soon as it changes a session setting. Those are safe to use, so
+    // change a setting before we check for sharing.
     await client.query(`SET application_name = 'decree'`)
     const other = this.#newClient(POOLER_MS_MAX, POOLER_MS_MAX)
     const processOf = async (one: Client) => (await one.query('SELECT pg_backend_pid() AS pid')).rows[0]?.pid
@@ -246,7 +247,8 @@ export class Connector {
       await other.connect()
       return (await processOf(other)) === own
     } catch (error) {
-      // The second client got no connection. A pooler that shares connections would have lent it our idle one.
+      // If the pooler shared connections, it would have lent our idle connection to `other`. But `other` got no
+      // connection, so ours is not shared.
       if (sqlStateOf(error) === null) return false
       throw error
     } finally {
@@ -270,8 +272,8 @@ export class Connector {
       try {
         for (const text of statements.create) await connection.run({ text, query_timeout: SCHEMA_CHANGE_MS_MAX })
       } catch (error) {
-        // Retry on any error except a permission error. Some database engines cannot make concurrent table creations
-        // wait for each other, and report the conflict with many different errors.
+        // Another process may be creating the tables too. Some database engines report that race with many different
+        // errors, so retry everything except a permission error.
         if (sqlStateOf(error) === INSUFFICIENT_PRIVILEGE || tries === CREATE_ATTEMPTS_MAX) throw error
         await pause(Math.random() * CREATE_RETRY_DELAY_MS_MAX)
       }

@@ -4,10 +4,7 @@ import { FetchedView, type FetchSet, NotFetched } from './fetched-view.ts'
 
 const entryOf = (revision: number) => ({ slot: 1, revision, version: 0, value: 'v' })
 
-/**
- * Calls `use`. If it reads something that `view` has not fetched, returns a description of what to fetch. Otherwise,
- * returns null.
- */
+/** Runs `use` and returns what `view` would have to fetch for it to succeed, or null if nothing is missing. */
 function missingDataOf(view: FetchedView, use: () => unknown): FetchSet | null {
   try {
     use()

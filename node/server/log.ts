@@ -59,10 +59,10 @@ export function formatLogLine({ err, ...line }: Record<string, unknown>): string
   const fields = Object.entries(line)
     .filter(([name]) => !HIDDEN_FIELDS.has(name))
     .map(([name, value]) => `${name}=${formatValue(value)}`)
-  // pino turns errors into objects with these fields, but `err` may also be a thrown value that is not an Error.
+  // `err` is usually an Error that pino has serialized, but JavaScript can throw any value.
   const { message, code, stack } = Object(err) as { readonly [field: string]: unknown }
   const reason = err === undefined ? '' : `: ${message || code || formatValue(err)}`
-  // The stack trace repeats the error message, which may contain untrusted text, so escape the message there too.
+  // The error message may contain untrusted text, so we must also escape its copy in the stack trace.
   const trace = stack === undefined ? '' : `\n${String(stack).replace(String(message), escapeControlCharacters)}`
   return `${[escapeControlCharacters(`${String(line.msg ?? '')}${reason}`), ...fields].join('  ')}${trace}`
 }

@@ -13,30 +13,31 @@ interface Tables {
 }
 
 /**
- * Row-level access to the entries and sessions, used to compare them with another node's and to detect damage. A row is
- * identified by its snapshot cursor (see `positionOf`). All functions are synchronous and reflect every write made so
- * far.
+ * Direct access to the stored entries and sessions, for comparing nodes and detecting damage. All functions are
+ * synchronous and see every write made so far. Rows are identified by cursors, which encode a table and a key (see
+ * `positionOf`).
  */
 export type MergedRows = ReturnType<typeof mergedRows>
 
 /**
- * Creates a `MergedRows`. The store applies writes lazily, so the `tables` callback must bring the tables up to date
- * before it returns them.
+ * Creates a `MergedRows`. The store applies writes lazily, so `tables()` must apply any pending writes before it
+ * returns.
  */
 export function mergedRows(tables: () => Tables, observe: (observer: MergeObserver) => void) {
   return {
     /** Registers the observer that is notified of merges. There can be only one observer. */
     observe,
     /**
-     * Compares the local rows with a chunk of another node's full snapshot. The chunk covers the rows after the cursor
-     * `behind`, up to and including the cursor `through`. Returns null if the chunk's format is unknown.
+     * Compares the local rows with a chunk of another node's full snapshot. The chunk spans the cursors from `behind`
+     * (exclusive) to `through` (inclusive). Returns null if the chunk's format is unknown.
      */
     compare: (chunk: Uint8Array, behind: string, through: string): ComparisonResult | null =>
       compareRows(tables(), chunk, behind, through),
     /**
-     * Yields the entries and tombstones under `prefix` in key order, each as an encoded `EntryRow`. Keys lower than
-     * `from` are skipped. Consume the scan in one turn of the event loop, before anything is written. If you stop
-     * early, call the iterator's `return`, as a `for` loop does.
+     * Yields the entries and tombstones under `prefix` in key order, starting at `from`. Each is an encoded `EntryRow`.
+     *
+     * Finish iterating in this event loop turn, before anything is written. If you stop early, close the iterator with
+     * `return()`. A `for` loop does that automatically.
      */
     entries: (prefix: string, from: string): Iterable<Keyed<Uint8Array>> => tables().entries.encodedRows(prefix, from),
     /** The entry or tombstone of a key, encoded as in `entries`. */
@@ -50,8 +51,8 @@ export function mergedRows(tables: () => Tables, observe: (observer: MergeObserv
       return tables().entries.expiries.hasOwners
     },
     /**
-     * Whether an owner key, such as a lease, is being deleted. The owner stays marked for deletion until all of its
-     * owned keys are gone.
+     * Deleting a key that owns other keys, such as a lease, can take several transactions. True while any such deletion
+     * is in progress.
      */
     get hasMarkedOwner(): boolean {
       const [marked] = tables().entries.expiring(MARKED_MS)

@@ -14,8 +14,8 @@ const JOURNAL_BYTES_MAX = 2 * 2 ** 20
 /**
  * Holds a node's accepted decree and its recent chosen decrees, and stores them in the `journal` table.
  *
- * Chosen decrees are keyed by slot, in big-endian form so that they sort in order. The accepted decree cannot be keyed
- * by slot, because a different decree may have been chosen for the same slot.
+ * Chosen decrees are keyed by slot, in big-endian form so that they sort in order. A node may accept one decree and
+ * then learn that another was chosen for the same slot. To keep both, we store the accepted decree under a special key.
  */
 export class RecentDecrees {
   #accepted: Accepted | null = null
@@ -78,13 +78,12 @@ export class RecentDecrees {
     this.#changed.set(slot, decree)
   }
 
-  /** Drops the chosen decrees up to slot `through`, except for the one in the accepted decree's slot. */
+  /** Drops the chosen decrees up to slot `through`. Skips the slot for which this node last accepted a decree. */
   forget(through: number): void {
     for (const slot of this.#chosen.splice(0, this.#position(through + 1))) {
       if (slot === this.#accepted?.slot) this.#chosen.unshift(slot)
       else if (this.#storedSizes.has(slot)) this.#changed.set(slot, null)
-      // The decree was never written to the table, so just cancel the pending write. This is the usual case, because
-      // most decrees are dropped before the next checkpoint.
+      // Most decrees are forgotten before a checkpoint writes them, so we only need to cancel the pending write.
       else this.#changed.delete(slot)
     }
   }
@@ -95,11 +94,10 @@ export class RecentDecrees {
   }
 
   /**
-   * Captures the rows that a checkpoint must write.
+   * Returns the rows that a checkpoint must write.
    *
-   * The checkpoint ends by writing the node's state record, which refers to the accepted decree. Commit the `accepted`
-   * row together with that record, or a crash could leave the two inconsistent. The chosen decrees in `changes` can
-   * safely be committed earlier.
+   * The accepted decree's row is returned separately, because the node's state record refers to it. Commit those two
+   * together, or a crash could leave them inconsistent. The other rows may be committed earlier.
    */
   freeze(): FrozenRows & { readonly accepted: RowChange } {
     const changed = this.#changed
@@ -115,8 +113,8 @@ export class RecentDecrees {
   }
 
   /**
-   * Keeps the table within `JOURNAL_BYTES_MAX` by evicting the oldest decrees. An evicted decree that has not been written
-   * yet is removed from `changed`. For one that is already in the table, a deletion is added to `changed`.
+   * Evicts the oldest decrees to keep the table within `JOURNAL_BYTES_MAX`. It does so by editing `changed`, the writes
+   * that the checkpoint is about to make.
    */
   #evictOldest(changed: Map<number, Decree | null>): void {
     const had = new Set(this.#storedSizes.keys())

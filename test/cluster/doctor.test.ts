@@ -12,8 +12,8 @@ import { leaderOf } from '../support/status.ts'
 import { waitFor } from '../support/wait.ts'
 
 /**
- * Server options with a long failure detection timeout. `doctor` compares disk sync times with this timeout, so a short
- * one could cause unexpected findings on a busy machine.
+ * `doctor` reports a slow disk if a sync takes nearly as long as the `--suspect` timeout. A long timeout prevents such
+ * reports on a busy test machine.
  */
 const LONG_SUSPECT_OPTIONS = ['--suspect', '2s', '--rotate', 'off']
 const VALUE = 'x'.repeat(500_000)

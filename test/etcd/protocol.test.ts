@@ -268,8 +268,8 @@ describe('Decree', () => {
 
   test('serves a queue with thousands of clients', async () => {
     const { db, etcdAddress } = decree
-    // The oldest key in the queue belongs to the winner of the election. Give that key a name that sorts into the
-    // middle of the queue, so that the server cannot find it by reading only the first or last page of keys.
+    // The oldest key wins the election, but the server reads keys in name order. Put the winner in the middle of that
+    // order, so that reading only the first or last page would miss it.
     await db.run('put "long/waiter-3" "leader";')
     const prefixes = [1, 2, 3, 4, 5].map((n) => `long/waiter-${n}`)
     for (const prefix of prefixes) {

@@ -70,7 +70,7 @@ export const nonMembers: Rule = (view) => {
   const known = [...members, ...(joining === undefined ? [] : [joining])]
   return view.servers.flatMap((server) => {
     const address = server.reached ? server.status.address : server.address
-    // Skip a member's address, even if the node at that address has lost its data. `missingNodes` reports that case.
+    // A member that has lost its data comes back with a new id. Leave that case to the `missingNodes` rule.
     if (known.some((member) => member.address === address)) return []
     if (server.reached && known.some(({ id }) => id === server.status.id)) return []
     const finding = { code: 'not-a-member', nodes: [address] } as const

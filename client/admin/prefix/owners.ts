@@ -56,7 +56,7 @@ export async function* pagesWithOwners(
     for await (const { entries } of expiryPages(request, prefix, say)) yield entries
     return
   }
-  // `scanPages` ignores the list of owners that our program returns, so intercept each response to pick it up.
+  // Each response also lists the entries' owners, but `scanPages` discards that list. Wrap `request` to capture it.
   let owners: readonly WireValue[] = []
   const notingOwners: Request = async (program) => {
     const answer = await request(program)

@@ -27,8 +27,8 @@ export interface ExportCommandOptions extends SharedOptions {
   /** The fields to export as separate columns. If undefined, one column holds the whole value. */
   readonly columns?: readonly string[]
   /**
-   * A spreadsheet would evaluate text such as `=A1` as a formula, so the export normally quotes it. This option turns
-   * that off, for software that does not expect the quotes.
+   * Exports text such as `=A1` as is. By default, we add literal quotation marks so that a spreadsheet does not run the
+   * text as a formula.
    */
   readonly plain?: boolean
 }

@@ -69,8 +69,10 @@ export function methodsOf(place: EtcdEndpoint, hasHistory: boolean): ReadonlyMap
 }
 
 /**
- * Serves a streaming RPC. Pass `leadership` to make the promise reject when the node loses its leader. The handler then
- * keeps running until the caller closes the RPC, which aborts `call.signal`.
+ * Serves a streaming RPC.
+ *
+ * An etcd client can ask for its stream to fail if the node loses its leader. Pass `leadership` in that case. Such a
+ * failure only rejects the returned promise, so you must still close the RPC to stop its handler.
  */
 export function converse(
   method: Method,

@@ -79,7 +79,7 @@ function createSharedPoller(sessions: SessionPool, token: string, access: Cluste
     }
     askedMs = performance.now()
     await poll.round()
-    // To the poller, a rejected token looks like an unreachable node. Check the token to find out which it is.
+    // A node that rejects our token also shows up as unreachable, so make sure that the token is still valid.
     if (poll.nodes.some(({ server }) => !server.reached)) await sessions.admission.check(token)
     latest = topJson(poll.nodes)
     return latest

@@ -1,10 +1,7 @@
 import { setImmediate as turn } from 'node:timers/promises'
 import { vi } from 'vitest'
 
-/**
- * Fakes the clocks and timers, including those of an in-process cluster. The cluster keeps delivering messages even
- * while the fake clock stands still.
- */
+/** Fakes the clocks and timers. An in-process cluster still delivers messages while time stands still. */
 export function fakeTime(): void {
   vi.useFakeTimers({
     toFake: ['setTimeout', 'clearTimeout', 'setInterval', 'clearInterval', 'performance', 'Date'],

@@ -43,8 +43,8 @@ const SETTINGS: Readonly<Record<string, keyof CoreOptions>> = {
 }
 
 /**
- * Creates the simulated cluster for a command such as `nodes 3` or `nodes 3 recent 2 rows 2`. `rows` is the number of
- * rows per snapshot chunk.
+ * Creates the simulated cluster for a command such as `nodes 3 recent 2 rows 2`. The node count is followed by optional
+ * settings. `rows` sets the number of rows per snapshot chunk, and `SETTINGS` lists the others.
  */
 function createWorld(command: string, rules: Rules): World {
   const [, size, settings = ''] = /^nodes (\d)((?: \w+ \d+)*)$/.exec(command) ?? []

@@ -168,7 +168,7 @@ function checkTableNames(root: Root, directory: string): void {
       `The data file in ${directory} is not Decree's: it holds ${names.slice(0, 3).join(', ')}.`,
     )
   }
-  // Tolerate missing tables in a new store: an interrupted first startup leaves only some of the tables, all empty.
+  // The first startup may have crashed before it created all the tables. Nothing was stored yet, so that is not damage.
   const isNew = !lost.includes('state') && root.openDB('state', BINARY).getCount() === 0
   if (lost.length > 0 && !isNew) {
     throw new StoreError('corrupt', `The data file in ${directory} is damaged: it lacks the table ${lost[0]}.`)

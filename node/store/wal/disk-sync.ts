@@ -6,15 +6,12 @@ import { later } from '../../../proto/util/timers.ts'
 export const SLOW_SYNC_MS = 2
 /** Number of consecutive slow syncs after which the disk counts as slow. */
 const SLOW_IN_A_ROW = 8
-/**
- * On a slow disk, syncs run in the background. After this many, we time one blocking sync to see whether the disk is
- * still slow. A fast background sync switches us back to blocking syncs right away.
- */
+/** A slow disk may recover. To find out, we time one blocking sync after this many background syncs. */
 const SYNCS_BETWEEN_MEASUREMENTS = 100
 /**
- * If the disk hangs during a background sync, the node would keep queuing records until it ran out of memory. So after
- * this many ms, we deliberately block the main thread on a second sync. The stall also lets the other nodes notice the
- * failure quickly.
+ * How long to wait for a background sync, in ms. If the disk hangs, the node would keep queuing records until it ran
+ * out of memory. So on timeout we sync again, this time blocking the main thread. The stall also helps the other nodes
+ * notice the failure quickly.
  */
 const BACKGROUND_SYNC_TIMEOUT_MS = 100
 /**
@@ -24,8 +21,8 @@ const BACKGROUND_SYNC_TIMEOUT_MS = 100
 const BLOCKING_SYNCS_AFTER_TIMEOUT = 1_000
 
 /**
- * A file that is opened twice, so that two concurrent syncs can use separate descriptors. The operating system reports
- * a disk error only once per descriptor, so with a shared descriptor one sync would miss the error.
+ * Two descriptors for the same file. A blocking sync may overlap a background sync that has timed out. Each needs its
+ * own descriptor, because the operating system reports a disk error only once per descriptor.
  */
 export interface SyncedFile {
   readonly descriptor: number
@@ -47,8 +44,8 @@ export class DiskSync {
   readonly #slowMs: number
   readonly #system: typeof SYSTEM
   /**
-   * The number of consecutive slow syncs. It doubles as a cooldown: a background timeout sets it to a negative number,
-   * and each blocking sync then counts it back toward zero.
+   * The number of consecutive slow syncs. After a background sync times out, we make this negative to avoid the thread
+   * pool for a while. Every sync then increments it until it reaches zero.
    */
   #slowInARow = 0
   #syncsUntilMeasurement = 0

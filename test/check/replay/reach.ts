@@ -66,7 +66,7 @@ const GAP = /^(?:\s|\/\/|\/\*)/
 
 const KEYED: ReadonlySet<string> = new Set(['get', 'put', 'delete', 'exists', 'version', 'revision', 'expires'])
 
-/** Operations that read from the store. Unlike with `get`, the response does not list what they read. */
+/** A response lists the values that a program read with `get`, but not what it read with these operations. */
 const UNREPORTED_READS: ReadonlySet<string> = new Set(['exists', 'version', 'revision', 'expires', 'scan'])
 
 const CONTROLS: Readonly<Record<string, string>> = { '\n': '\\n', '\r': '\\r', '\t': '\\t' }
