@@ -56,9 +56,8 @@ export async function bundle(directory) {
 }
 
 /**
- * Whether an import is left out of the bundle. Dependencies and peer dependencies are normally left out. However, a
- * peer dependency is bundled when a third-party package imports it, because peer dependencies are optional and might
- * not be installed.
+ * Whether an import is left out of the bundle. Our peer dependencies are optional and might not be installed. So if a
+ * third-party package needs one, we bundle it.
  * @param {string} id
  * @param {string | undefined} importer
  */
@@ -68,9 +67,8 @@ function isExternal(id, importer = '') {
 }
 
 /**
- * By default, the bundler would scatter the modules behind `import 'decree'` over dozens of chunks. This groups them
- * into three: the `require` shim, lang/, and the rest. lang/ is separate because the parser's worker thread needs
- * nothing else.
+ * Groups the library's modules into three chunks: the `require` shim, lang/, and the rest. Otherwise, `import 'decree'`
+ * would load dozens of chunks. lang/ is separate because the parser's worker thread needs nothing else.
  * @param {BuildOptions} options
  */
 async function libraryChunks(options) {
@@ -110,9 +108,11 @@ async function precompileGrammar(directory) {
 }
 
 /**
- * Rewrites `import.meta.url` to the URL that the module would have in dist/ without bundling, because modules use it to
- * find worker scripts and the console. The replacement depends on which chunk the module ends up in, so `transform`
- * inserts a placeholder and `renderChunk` fills it in.
+ * Modules use `import.meta.url` to find worker scripts and the console, but bundling changes that URL. This plugin
+ * restores the URL that each module would have in an unbundled dist/.
+ *
+ * The replacement is relative to the module's chunk, which is not known until `renderChunk`. So `transform` only
+ * inserts a placeholder.
  * @returns {Plugin}
  */
 function preserveModuleUrls() {

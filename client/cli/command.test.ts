@@ -386,7 +386,7 @@ describe('client status', () => {
     const told = { address: gone, slots: null, sinceMs: null, leftMs: null, ...delay }
     expect(nodes.map(({ held }) => held)).toContainEqual(expect.objectContaining({ entries: 100_000, delay: told }))
     expect(nodes.map(({ held }) => held)).toContain(null)
-    // The node also holds up the cleanup of expired sessions, so the message stays until those are gone too.
+    // The same node also delays the cleanup of expired sessions, so `status` reports it even with no tombstones left.
     Object.assign(leader.status!.held!, { tombstones: 0, expiredSessions: 1 })
     expect((await run(['status', '--server-ip', leader.address])).stdout).toMatch(/: 1 expired session is kept /)
     Object.assign(leader.status!.held!, { expiredSessions: 0 })

@@ -3,11 +3,10 @@ import { systemReason } from '../admin/words.ts'
 /**
  * Makes the process exit when a write to standard output fails.
  *
- * If the reader closed the pipe, as `… | head -1` does, the process exits silently, by default with status 0. A command
- * can set another status in advance if truncated output should count as a failure. Any other error, such as a full
- * disk, is reported on standard error with exit status 1.
+ * A closed pipe is normal, as in `… | head -1`, so we exit silently. A command can treat that as a failure by setting
+ * `process.exitCode` before it writes. For any other error, we print a message and exit with status 1.
  *
- * If a write to standard error fails, the message is lost but the command continues.
+ * Failed writes to standard error are ignored.
  */
 export function exitOnOutputError(): void {
   process.stdout.on('error', (error: NodeJS.ErrnoException) => {

@@ -121,12 +121,13 @@ export class Codec<T> {
    */
   async #changesOnEveryRoundTrip(full: string, value: T, read: T): Promise<boolean> {
     const encodedAgain = await encodeWithSchema(this.#schema, full, read)
-    // Allow a transform that has no further effect on the second round trip, such as trimming a string.
+    // A one-time change, such as trimming a string, is not drift.
     if (isDeepStrictEqual(await this.#readBack(full, encodedAgain), read)) return false
     // Allow a nondeterministic schema, such as one that inserts the current time.
     if (!isDeepStrictEqual(await this.#readBack(full, await encodeWithSchema(this.#schema, full, value)), read))
       return false
-    // Allow a schema that changes the value only when writing it, for example to increment a write counter.
+    // A schema may change the value on every write by design, e.g. to count writes. That is fine as long as a read
+    // returns exactly what was stored.
     return !isDeepStrictEqual(await this.#readBack(full, encodedAgain), asStored(encodedAgain))
   }
 
@@ -139,16 +140,15 @@ export class Codec<T> {
       )
       if (isDeepStrictEqual(known, replaced)) return encoded
       const merged = withUnknownFields(replaced, known, encoded)
-      // Keep the unknown fields only if they do not affect the decoded value. For example, a schema may migrate a
-      // legacy `title` field to `name` when it decodes. `title` then looks unknown, but keeping it would override the
-      // new `name` that the caller has just set.
+      // Keeping an unknown field can undo the write. Suppose that the schema migrates a legacy `title` field to `name`
+      // on read. If we kept `title`, it would override the new `name`. So check that the extra fields do not change
+      // what we read back.
       const readMerged = await this.#readBack(full, merged)
       if (isDeepStrictEqual(readMerged, read)) return merged
       // Decoded values may contain functions, which compare by identity. So try comparing the encoded forms too.
       return isDeepStrictEqual(await encodeWithSchema(this.#schema, full, readMerged), encoded) ? merged : encoded
     } catch (error) {
-      // The unknown fields cannot be kept, because the old value or the merged value does not match the schema. Store
-      // only the new value.
+      // The schema rejected either the old value or our merge of old and new. Give up on keeping the old fields.
       if (error instanceof DecreeError) return encoded
       throw error
     }

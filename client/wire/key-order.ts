@@ -35,8 +35,8 @@ export class PairSorter {
   readonly #starts: number[] = []
   count = 0
   /**
-   * Set when the sort compares two equal keys. No duplicate can slip through, because any sort has to compare the keys
-   * that end up next to each other.
+   * Set when the sort compares two equal keys. This catches every duplicate: equal keys end up adjacent, and a sort
+   * cannot avoid comparing adjacent keys.
    */
   #hasDuplicate = false
 
@@ -50,8 +50,8 @@ export class PairSorter {
   }
 
   /**
-   * Sorts the key-value pairs of the map that was just written, and stops tracking them. For `first`, pass the value of
-   * `this.count` from before the map was written. Returns false if there is a duplicate key.
+   * Sorts the pairs of the map that was just written, and pops them off the stack. Save `count` before writing the map,
+   * and pass it as `first`. Returns false if there is a duplicate key.
    */
   sortFrom(first: number): boolean {
     if (this.count - first > 1) {

@@ -63,8 +63,9 @@ export class Ownership {
   }
 
   /**
-   * Whether `owner` owns any key outside `prefixes`. It may own very many keys, so the search seeks past each prefix
-   * instead of reading through it. `onSeek` lets the caller charge for each seek.
+   * Whether `owner` owns any key outside `prefixes`. There may be too many keys to read them all. So when a key matches
+   * a prefix, we skip the rest of that prefix by starting a new scan. `onSeek` is called for each scan, so that its
+   * cost can be charged to the program.
    */
   hasKeyOutside(owner: string, prefixes: readonly string[], onSeek: () => void): boolean {
     const prefixOf = (key: string) => prefixes.find((prefix) => key.startsWith(prefix))

@@ -10,8 +10,8 @@ const KEYS = 40
 const OPTIONS = { checkpointRows: 7, sliceRows: 2, checkpointsOnClose: false }
 
 /**
- * A reference model of the store. The content of each write depends only on its sequence number, so the expected state
- * can be recomputed at any point.
+ * A reference model of the store. The nth write always has the same content, so the number of writes is enough to
+ * compute the expected state.
  */
 export class StoreModel {
   /** The number of writes that the store has reported as durable. */

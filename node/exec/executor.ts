@@ -76,10 +76,7 @@ export class Executor {
   readonly #time = new DecreeTime()
   readonly #loads = new ProgramLoads()
 
-  /**
-   * `view` is the merged state of this node's store. `programs` is the compiler, which defaults to a new
-   * `ProgramCache`.
-   */
+  /** `view` reads this node's store. `programs` is the compiler, which defaults to a new `ProgramCache`. */
   constructor(view: ReadView, host: ExecutorHost, options: Partial<ExecutorOptions> = {}, programs?: Programs) {
     this.#view = view
     this.#host = host
@@ -140,7 +137,7 @@ export class Executor {
     return this.#time.aheadMs(clockMs, nowMs)
   }
 
-  /** Sets the reason for rejecting writes that need more storage. Set it to null to accept such writes again. */
+  /** While this is non-null, writes that need more storage are rejected with `why` as the reason. */
   set shortage(why: string | null) {
     this.#context.shortage = why
   }
@@ -206,10 +203,11 @@ export class Executor {
   }
 
   /**
-   * Processes queued work for as long as the time budget allows, and then renews the budget. Call this at the end of
-   * each event loop turn in which requests were submitted or `wantsTurn` is true. `nowMs` is the monotonic time.
+   * Processes queued work until the time budget is spent. Call this at the end of each event loop turn in which
+   * requests were submitted or `wantsTurn` is true. `nowMs` is the monotonic time.
    *
-   * Returns false if the turn overran its budget (see `isTurnLong`). The executor then sits out the next turn.
+   * Normally this renews the budget. After an overrun (see `isTurnLong`), it returns false and leaves no budget for the
+   * next turn.
    */
   turn(nowMs: number): boolean {
     this.#nowMs = Math.max(this.#nowMs, nowMs)
@@ -234,7 +232,7 @@ export class Executor {
     return term !== null && (term.hasAnswers || (this.#queue.length > 0 && this.#hasCapacity(term)))
   }
 
-  /** The number of responses that are waiting for the next event loop turn. Their transactions are already chosen. */
+  /** The number of responses that are safe to send, but did not fit into this turn's time budget. */
   get unsentAnswers(): number {
     return this.#term?.certain.length ?? 0
   }
@@ -251,8 +249,8 @@ export class Executor {
 
   /** Called when this node becomes a candidate. Requests wait until the election is decided. */
   candidate(): void {
-    // The consensus core still calls a new leader a candidate until it is established. A leader must keep its term and
-    // its pending requests, so only a follower changes mode.
+    // We may already be leading: the consensus core reports an election winner as a candidate until it may respond to
+    // clients. Switching modes then would lose our term and its pending requests.
     if (this.#mode.type === 'follower') this.#mode = { type: 'candidate' }
   }
 
@@ -296,8 +294,10 @@ export class Executor {
    * Seals the batch being built. Returns null if it is empty or another batch is in flight. The host must propose the
    * batch immediately and call `proposed`. Decree timestamps never go backwards, even if the wall clock does.
    *
-   * Set `isNeeded` to get a batch even if it is empty, e.g. to advance a membership change. Set `isLearnedByAll` if the
-   * votes will go to all members, not just to the leader.
+   * Set `isNeeded` to get a batch even if it is empty, e.g. to advance a membership change.
+   *
+   * Set `isLearnedByAll` if every member will receive the votes. A follower may then report the commit before we know
+   * of it, so our reads must wait for the batch.
    */
   takeBatch(isNeeded = false, isLearnedByAll = false): Batch | null {
     const term = this.#term
@@ -311,8 +311,8 @@ export class Executor {
   }
 
   /**
-   * Called when the sealed batch has been proposed for `slot`. Executing more requests here would delay the `accept`
-   * message, so we leave them for the next call to `turn`.
+   * Called when the sealed batch has been proposed for `slot`. We could start on the next batch now, but that would
+   * delay the `accept` message. So queued requests wait for the next call to `turn`.
    */
   proposed(slot: number): void {
     const term = this.#term
@@ -325,16 +325,16 @@ export class Executor {
   }
 
   /**
-   * Called when `slot` is chosen in this ballot. Responds to the requests in that slot, and to the reads that were
-   * waiting for it.
+   * Called when this leader's proposal for `slot` is chosen. Responds to the requests in that slot, and to the reads
+   * that were waiting for it.
    */
   chosen(slot: number): void {
     const term = this.#term
     if (term === null || slot <= term.chosenSlot) return
     const { flight } = term.layers
     if (flight?.slot !== slot) throw new Error(`slot ${slot} was chosen while ${flight?.slot ?? 'none'} is in flight`)
-    // Until its term is established, a new leader proposes only the decree that it inherited from an earlier leader.
-    // That decree has just been chosen, so the leader may start sending responses.
+    // A new leader holds back all responses until the decree that it inherited is chosen. It proposes nothing else in
+    // the meantime, so this must be that decree.
     if (!term.established) return this.established()
     term.choose()
     this.#drain(term)
@@ -361,8 +361,8 @@ export class Executor {
   }
 
   /**
-   * Called when a round of heartbeats starts. The round covers all reads received so far: if a majority acknowledges
-   * it, we know that this node was still the leader when those reads arrived.
+   * Called when a round of heartbeats starts. Before we answer a read, we need proof that we were still the leader when
+   * it arrived. If a majority acknowledges this round, we have that proof for all reads received so far.
    */
   roundStarted(round: number): void {
     this.#term?.reads.roundStarted(round)
@@ -397,8 +397,8 @@ export class Executor {
     const timeMs = this.#timeMs(term.layers.building.timeMs)
     this.#expiry.findIdle(this.#view, timeMs, this.#options)
     const isRestoring = term.restore !== null && isRestoreInProgress(term.restore)
-    // After an outage, pause expiry so that clients have time to renew their keys. But if we are partway through
-    // deleting a key and the keys that it owns, finish the job: it is too late to renew those.
+    // Clients cannot renew their keys during an outage, so we pause expiry for a while afterwards. A half-deleted owner
+    // key can no longer be renewed, so its deletion continues.
     const isRenewing = this.#host.servedMs() < this.#options.renewalMs
     const dueMs = isRenewing ? (term.layers.markedOwners.size > 0 ? MARKED_MS : null) : timeMs
     term.keyExpiry.findExpired(this.#view, isRestoring ? null : dueMs)
@@ -463,16 +463,17 @@ export class Executor {
   }
 
   /**
-   * Merges chosen decrees into the store until this turn's time budget is spent. Returns true if none remain. A scan
-   * must finish the merge before it can start, so a backlog would block the event loop.
+   * The store merges chosen decrees lazily. A program that scans keys forces it to merge the whole backlog, which could
+   * block the event loop. So we merge ahead of time, as far as this turn's budget allows. Returns true if no backlog
+   * remains.
    */
   #mergeWithinBudget(): boolean {
     return this.#view.mergePending?.(this.#budget) ?? true
   }
 
   /**
-   * Tries to execute a request. If it must be retried later, returns the queue to put it in; the attempt has had no
-   * effect. Returns null if the request was executed or handed to the parser.
+   * Tries to execute a request. If the request cannot run yet, it has no effect and we return the queue where it should
+   * wait. Returns null if it was executed or handed to the parser.
    */
   #execute(term: Term, work: Work): WorkQueue | null {
     try {
@@ -488,10 +489,7 @@ export class Executor {
     }
   }
 
-  /**
-   * Sends the responses that consensus has confirmed, then executes queued requests. Stops as soon as the time budget
-   * is spent.
-   */
+  /** Sends the responses that are ready, then executes queued requests. Stops when the time budget is spent. */
   #drain(term: Term): void {
     // A response callback may re-enter this method. In that case, leave the work to the outer call.
     if (this.#isDraining) return
@@ -506,8 +504,8 @@ export class Executor {
         const waitsIn = work === null ? null : this.#execute(term, work)
         if (work !== null && waitsIn !== null) {
           const again = { ...work, bytes: waiting.bytes, parsed: null }
-          // If the batch was full, the request keeps its place in line. Otherwise it read too much in one attempt or
-          // touched a key that is being deleted, so let other requests go first.
+          // A request that did not fit into the batch keeps its place in line. An interrupted request goes to the back,
+          // so that it does not hold up the others.
           if (term.full) waitsIn.putBack(again)
           else this.#requeue(again, waitsIn)
         }

@@ -52,8 +52,8 @@ test('sessions share the parser round-robin, so one with many shapes cannot star
   expect(typesOf([expired])).toEqual([['timeout']])
   const parsed: (string | undefined)[] = []
   for (; cluster.jobs.length > 0; cluster.parsed()) parsed.push(...shapesOf(cluster))
-  // `one` found the parser idle, and after that the sessions take turns. Both `s1` and `r2` need `three`, so it is
-  // parsed for whichever reaches it first.
+  // The parser starts on shape `one` immediately, then takes one shape from each session in turn. Two sessions need
+  // shape `three`, but it is parsed only once.
   expect(parsed).toEqual(['one', 'five', 'eight', 'seven', 'two', 'three', 'four', 'six'])
 })
 

@@ -13,8 +13,8 @@ export interface ServerState {
    */
   isLost: boolean
   /**
-   * After a move to another server, the revision counter may be behind revisions that clients have already seen. True
-   * once `Connector.raise` has advanced the counter past them.
+   * Whether `Connector.raise` has brought this server's revision counter up to date. If the data came from another
+   * server, the counter may start out below revisions that clients have already seen.
    */
   isRaised: boolean
 }
@@ -37,8 +37,8 @@ const CLOSE_MS_MAX = 1_000
  */
 const IDLE_MS_MAX = 2_000
 /**
- * A connection is not reused if it has received nothing for this many ms. Keep-alive queries run more often than that,
- * so such a long silence suggests that this process was suspended.
+ * After this many ms of silence, a connection may be dead and is not reused. Keep-alive queries normally prevent such a
+ * gap, but they stop while this process is suspended.
  */
 const SILENT_MS_MAX = 5_000
 /** The timeout for BEGIN, in ms. It can be short, because BEGIN takes no locks and reads no data. */
@@ -95,16 +95,13 @@ export function wrapClient(
     statements,
     acceptsWrites,
     run,
-    /**
-     * Whether the connection can be reused. False if the connection may be broken, or if the address may now point to
-     * another server.
-     */
+    /** Whether the connection can be reused. False if it may be broken, or if the database may have failed over. */
     get isUsable(): boolean {
       return !server.isLost && performance.now() - lastResponseMs < SILENT_MS_MAX
     },
     /**
-     * Checks that a result row came from the right database. Throws if its `store` column holds another store's id.
-     * Also throws if the server has become read-only (`reading`), because the data may have moved elsewhere.
+     * Checks a result row to make sure that we are still talking to the right database. Throws if the store's id has
+     * changed. Also throws if the server has become read-only, which can indicate a failover.
      */
     check: ({ store, reading }: Row = {}): void => {
       if (reading === true && acceptsWrites) {

@@ -18,8 +18,8 @@ export function sha256(text: string): string {
 /**
  * Checks `--node-ips` against the membership stored in the data directory. `self` is this node's stored member record.
  *
- * Throws an Error if the data appears to belong to another cluster. Otherwise the stored membership wins, and unknown
- * addresses cause only a warning.
+ * Throws an Error if the data appears to belong to another cluster. Otherwise, we warn about any unknown addresses and
+ * use the stored membership.
  */
 export function checkMembership(
   { members }: Config,

@@ -16,8 +16,8 @@ const history = fc.array(fc.dictionary(fc.constantFrom(...KEYS), fc.boolean(), {
 })
 
 /**
- * Generates an event that occurs between two decrees. `go on` and `crash` first start a checkpoint and let it run for
- * `turns` turns of the event loop, so they may catch it half done.
+ * Generates an event that occurs between two decrees. Two of the events test unfinished checkpoints. They start a
+ * checkpoint, wait for `turns` event loop turns, and then either continue (`go on`) or crash.
  */
 const event = fc.oneof(
   fc.record({ type: fc.constantFrom('look', 'collect', 'checkpoint') }),

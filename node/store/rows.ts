@@ -23,8 +23,8 @@ export interface Entry {
    */
   readonly expiresMs?: number
   /**
-   * The revision at which the key was created. For version 0, it equals `revision` and may be omitted. For later
-   * versions, it is absent only if it is unknown.
+   * The revision at which the key was created, if known. It may be omitted until the key is first overwritten, because
+   * until then it equals `revision`.
    */
   readonly created?: number
   /** The owning key, if any. Deleting the owner also deletes this key. */

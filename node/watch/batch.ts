@@ -33,15 +33,12 @@ export class EncodedBatches {
   /** The encoded batches, each prefixed with its length. */
   readonly #encoded: Uint8Array
   /**
-   * Caches the latest result of `encodeFor`. All clients assign watch ids in the same sequence, so different clients
-   * often need exactly the same bytes.
+   * The last response that we encoded, and the watch ids that it was for. All clients number their watches the same
+   * way, so the next client can often reuse it.
    */
   #latest: { readonly ids: string; readonly encoded: Uint8Array } | null = null
 
-  /**
-   * Encodes the batches into a new buffer. The changes are copied, because holding a reference to a change would keep
-   * its entire decree in memory.
-   */
+  /** Copies the batches into a new buffer. Keeping the original changes would pin their entire decrees in memory. */
   constructor(batches: readonly Batch[]) {
     this.count = batches.length
     this.revision = batches.at(-1)?.revision ?? 0

@@ -41,8 +41,8 @@ export class WireReader extends BinaryReader {
   }
 
   /**
-   * Skips an unknown field in a message that ends at `end`. Newer versions of Decree may legitimately send a few
-   * unknown fields, but this method throws after 10,000 of them.
+   * Skips an unknown field in a message that ends at `end`. A newer version of Decree may send a few unknown fields.
+   * More than 10,000 is implausible, so we throw rather than spend more time on the input.
    */
   skipUnknownField(tag: number, end: number): void {
     this.#unknownFields += 1
@@ -118,6 +118,9 @@ const LENGTH_DELIMITED = 2
 const FIXED_32 = 5
 
 const UNKNOWN_FIELDS_MAX = 10_000
-/** Limits the fast varint decoder to seven bytes, which always fit in a safe integer. The seventh has weight 128^6. */
+/**
+ * 128^6, the place value of a varint's seventh byte. The fast decoder stops there, because a longer varint might not
+ * fit in a safe integer.
+ */
 const WEIGHT_MAX = 2 ** 42
 const SHORT_BYTES_MAX = 12

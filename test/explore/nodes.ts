@@ -30,8 +30,8 @@ export interface NodeState {
   /** For each message, how the node reacts to it; see `Nodes.reactionTo`. */
   readonly heeds: (Reaction | undefined)[]
   /**
-   * A node's state includes the kinds of action that the search bounds still allow. So when the last permitted election
-   * starts, for example, every node moves to a variant of its state. This map caches those variants.
+   * Caches copies of this state that differ only in their `AllowedActions`. For example, once the search has used up
+   * its elections, each node switches to a copy in which no election may start.
    */
   readonly withAhead: Map<string, NodeState>
   /** The state's hash under each permutation of the node names, computed on demand. */
@@ -58,8 +58,8 @@ export interface Transition {
   /** Whether the node's state is unchanged. */
   readonly isPure: boolean
   /**
-   * A node may hold messages back until a disk write completes. If the event's only state change was to queue such
-   * messages, these are their ids. Otherwise null.
+   * The ids of the messages that the node queued to send after a pending disk write. Null unless queuing them was the
+   * event's only change to the node's state.
    */
   readonly gain: readonly number[] | null
 }
@@ -75,7 +75,7 @@ export class Nodes {
   readonly #all: NodeState[] = []
   readonly #byText = new Map<string, NodeState>()
   transitions = 0
-  /** Called when the search reaches a node state, `twin`, and treats it as a duplicate of the known `state`. */
+  /** Called when the search discards `twin` as a duplicate of the known `state`. */
   onFold: ((state: NodeState, twin: NodeModel) => void) | null = null
 
   constructor(bounds: Bounds, rules: Rules, letters: MessageTable) {
@@ -119,8 +119,7 @@ export class Nodes {
       local,
       text,
       canPropose: local.core.canPropose && phase.type === 'leading' && phase.chosen < this.#bounds.slots,
-      // Even a leader can start an election, by stepping down first. Only the leader of a single-node cluster never
-      // steps down.
+      // A leader can step down and start a new election, unless it is the only member.
       canStand: isMemberOf(state.config, state.id) && (phase.type !== 'leading' || majority(phase.ruling) > 1),
       isLeading: phase.type === 'leading',
       isLeader: local.core.role === 'leader',
@@ -141,8 +140,8 @@ export class Nodes {
   }
 
   /**
-   * Builds a separate `NodeState` for `twin`, which the explorer considers a duplicate of `state`. This lets `audit.ts`
-   * check that the two really behave the same. The result has its own transition caches and is not interned.
+   * The search discarded `twin` as a duplicate of `state`. This method builds a `NodeState` for it anyway, so that
+   * `audit.ts` can check that the two really behave alike. They share no cached transitions.
    */
   withTwin(state: NodeState, twin: NodeModel): NodeState {
     return { ...state, local: twin, byLetter: [], byKey: new Map(), heeds: [], withAhead: new Map() }
@@ -171,8 +170,8 @@ export class Nodes {
     if (known !== undefined) return known
     const message = this.#letters.at(letter)
     const transition = this.#run(state, { type: 'deliver', message })
-    // Ignore a heartbeat response if no read or membership change can depend on it. Its only effect would be to keep
-    // the leader from stepping down, and the explorer controls that directly.
+    // Heartbeat responses matter here only for reads and membership changes, so ignore them otherwise. They also keep a
+    // real leader from stepping down, but the explorer itself decides when a leader steps down.
     const isIrrelevant =
       !needsFollowerProgress(this.#bounds) &&
       message.body.type === 'heartbeatAck' &&
@@ -196,9 +195,9 @@ export class Nodes {
     const what = happening()
     const transition = this.#run(state, what)
     const { core, firstNonce } = transition.next.local
-    // On each tick, a new leader may send another request for missing decrees or snapshot chunks. To keep the search
-    // finite, ignore a tick whose request would exceed the limit. Other ticks must still run, so that the leader can
-    // proceed once it has the data.
+    // A new leader may ask its peers for missing data on every tick, which would make the search infinite. So after
+    // `bounds.questions` requests, we ignore any tick that asks again. We cannot ignore all ticks, because the leader
+    // needs one to proceed once the data arrives.
     const asks = core.state.nonce > state.local.core.state.nonce
     const isTooMuch = what.type === 'tick' && asks && core.state.nonce - firstNonce > this.#bounds.questions
     const allowed = isTooMuch && transition.violation === null ? asNoOp(state, transition) : transition

@@ -12,9 +12,8 @@ const PRECISION_MAX = 100
  * Parses a number from an import file. The result is a float if the text has a decimal point or an exponent, and an int
  * otherwise.
  *
- * Not every number fits. One that is out of range stays a string. One with too many digits is rounded, or stays a
- * string if `keepsDigits` is set. `onLoss` then receives a warning for the user, such as "has 1e999, which is beyond
- * the range of floats…".
+ * If the number cannot be stored exactly, `onLoss` receives a warning for the user. An out-of-range number is returned
+ * as a string. A float with too many digits is rounded, or returned as a string if `keepsDigits` is set.
  */
 export function readNumber(written: string, onLoss: (what: string) => void, keepsDigits = false): Input {
   if (!/[.eE]/.test(written)) {

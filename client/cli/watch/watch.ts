@@ -81,8 +81,8 @@ function changeText({ key, value, revision }: KeyChange): string {
 const OUTAGE_REPORT_DELAY_MS = 1_000
 
 /**
- * Warns the user when no node is serving the watch, even at startup, and reports when service resumes. `examine`
- * diagnoses the outage, and `say` prints a message.
+ * Warns the user when no node is serving the watch, and reports when service resumes. The wait for the first node
+ * counts as an outage too. `examine` diagnoses the cause.
  */
 export function createOutageReporter(examine: () => Promise<Health>, say: (sentence: string) => void) {
   let timer: NodeJS.Timeout | undefined
@@ -95,7 +95,7 @@ export function createOutageReporter(examine: () => Promise<Health>, say: (sente
   const report = async () => {
     const reported = timer
     const { isHealthy, summary } = await examine()
-    // The outage may have ended during the health check. If so, its timer has been cleared or replaced.
+    // Stay silent if this outage ended while we were waiting for `examine`.
     if (timer !== reported) return
     isReported = true
     say(`No node is sending changes${isHealthy ? '' : `: ${summary}`}. Waiting for one.`)

@@ -9,10 +9,7 @@ import { decodeChunk, text } from './disk.ts'
  */
 export class TranscriptFormatter {
   readonly #config: string
-  /**
-   * Maps the nonce of each sync or pre-vote request to a sequential number. Transcripts show these numbers because the
-   * nonces are random.
-   */
+  /** Sync and pre-vote requests carry random nonces. Transcripts show them as #1, #2 and so on, using this map. */
   readonly #requestNumbers = new Map<string, number>()
 
   /** @param config the default configuration, which is omitted from the output */

@@ -14,7 +14,7 @@ export interface TestLeader {
   readonly executor: Executor
   readonly view: ReadView
   wallClockMs: number
-  /** Set this to a feature level to simulate a member that is too old to support that level. */
+  /** Simulates a member on an old release, which supports only the feature levels below this number. */
   outdatedBelow: number
   /** The parser's pending jobs. */
   readonly jobs: ParseJob[]

@@ -2,7 +2,7 @@ import { ABSENT, type Access, apply, type State } from './steps.ts'
 
 export type SearchResult =
   | { readonly type: 'linearizable' }
-  /** No valid order exists. The attempt that got furthest had to apply `stuck` next, but could not. */
+  /** No valid order exists. `stuck` is the access that blocked the search at its furthest point. */
   | { readonly type: 'impossible'; readonly stuck: Access; readonly state: State }
   /** The search reached its step limit without a result. */
   | { readonly type: 'exhausted' }
@@ -32,8 +32,8 @@ class Linearization {
   readonly #accesses: readonly Access[]
   readonly #knownCount: number
   /**
-   * A circular linked list of the accesses that have a known outcome and have not been applied yet, in invocation
-   * order. The last index is the list's head.
+   * The known-outcome accesses that remain to be applied, in invocation order. The two arrays form a circular doubly
+   * linked list, with an extra element at the end as its sentinel.
    */
   readonly #next: Int32Array
   readonly #previous: Int32Array
@@ -147,8 +147,8 @@ class Linearization {
   }
 
   /**
-   * Returns the accesses with an unknown outcome that can be applied next and would change the register's value. If
-   * several unconditional writes store the same value, only one of them is returned.
+   * Returns the unknown-outcome accesses that can be applied next and would change the register's value. Unconditional
+   * writes of the same value are interchangeable, so we try only one of them.
    */
   #unknownChoices(urgent: Access | undefined): number[] {
     const choices: number[] = []
@@ -197,8 +197,8 @@ class Linearization {
   /**
    * Marks the current search state as visited, and returns whether this is the first visit.
    *
-   * Listing every applied access would make the memoization key long. Accesses are applied roughly in invocation order,
-   * so we list the few that were skipped instead.
+   * Accesses are applied roughly in order, so a count and a list of gaps make a short key for the state. In effect, we
+   * record "the first 100 accesses, except 97".
    */
   #isNew(): boolean {
     let name = `${this.#state}/${this.#left}/`
