@@ -169,5 +169,5 @@ function FREE(): void {}
 
 /** Up to this length, looping over code units is as fast as the native string comparison. */
 const SHORT_UNITS = 64
-/** Matches code units from U+D800 upwards. The test is cheap for Latin-1 strings, which V8 rejects without a scan. */
+/** Matches code units from U+D800 upwards. V8 knows that a Latin-1 string cannot match, so it does not scan one. */
 const HIGH_CODE_UNIT = /[\ud800-\uffff]/

@@ -8,9 +8,10 @@ import { Deadline } from './deadline.ts'
 type Send = (program: Program, mayWrite: boolean, options: CallOptions) => Promise<ProgramResult>
 
 /**
- * Calls stored programs. Reads are faster than writes, because the cluster does not record them. But the client cannot
- * see whether a stored program writes, so it first tries the call as a read. If the server replies that the program can
- * write, the client resends the call as a write and remembers that for next time.
+ * Calls stored programs.
+ *
+ * The client does not know whether a stored program writes. Read-only requests are faster, so we try one first. If the
+ * server rejects it, we resend the call as a write and remember that for next time.
  */
 export class StoredCalls {
   readonly #send: Send

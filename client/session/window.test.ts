@@ -28,8 +28,8 @@ function simulateOverload(window: Window): void {
 }
 
 /**
- * Creates a window that has seen so many rejections that it admits only a few calls. The window's response time
- * estimate is `answerMs`.
+ * Creates a `Window` that overload has shrunk to only a few calls in flight. It expects each response to take
+ * `answerMs`.
  */
 function createThrottledWindow(answerMs: number): Window {
   const window = new Window()

@@ -24,8 +24,8 @@ const REMOVALS_MAX = 8
 const LEARNER_TIMEOUT_FACTOR = 200
 
 /**
- * Returns a configuration that starts the given membership change, or cancels the pending one if `change` is null. The
- * member list is unchanged.
+ * Returns a configuration that records `change` as pending, or cancels the pending change if `change` is null. Members
+ * are added or removed later, by `nextConfig`.
  */
 export function withChange(config: Config, change: MemberChange | null): Config {
   const { change: _, ...rest } = config
@@ -58,9 +58,9 @@ function withoutRemoved(config: Config, { add, remove, timeMs }: MemberChange): 
 /**
  * Returns the configuration that the decree for `slot` should introduce, or null if there is nothing to change yet.
  *
- * Members are added or removed one at a time, so that any majority before the change overlaps any majority after it.
- * The change waits until a majority of the new configuration has caught up. Otherwise, after several consecutive
- * changes, an old slot could be missing from every node in a majority.
+ * We add or remove one member at a time, so that the old and new majorities always overlap. We also wait for a majority
+ * of the new configuration to catch up. Otherwise, a series of changes could produce a majority in which no node has
+ * some old decree.
  */
 export function nextConfig(step: Step, phase: Leading, slot: number): Config | null {
   const { ruling, requested } = phase
@@ -126,16 +126,18 @@ function knownComplete({ state }: Step, phase: Leading, id: NodeId): number {
   const follower = phase.followers.get(id)
   if (follower === undefined) return -1
   const { complete, votedFrom, votedTo } = follower
-  // Under load, the follower's last progress report (`complete`) is stale. Its votes are more recent, and a vote for
-  // slot n proves that it has applied slot n - 1. For example, votes for 11 to 15 cover slots 10 to 14. We can count
-  // those only if they leave no gap, i.e. if `complete` is at least 9.
+  // Under load, the follower's reported progress (`complete`) is stale, so use its votes too. A vote for slot n proves
+  // that it has applied slot n - 1.
+  //
+  // For example, votes for 11 to 15 prove slots 10 to 14. If it has reported 9, it now has everything up to 14. If it
+  // has reported only 8, slot 9 may still be missing.
   return complete >= votedFrom - 2 ? Math.max(complete, votedTo - 1) : complete
 }
 
 /** Whether the leader must propose a decree to advance a membership change, even with no client requests waiting. */
 export function wantsDecree(step: Step, phase: Leading): boolean {
-  // Propose one more decree after each change, so that a removed member can shut down. Until a slot has been chosen
-  // under the new configuration, an election may still need that member's promise.
+  // An election may still need a removed member until a slot has been chosen under the new configuration. The member
+  // cannot shut down before then, so propose an extra decree after each change.
   return step.state.settledVersion < phase.ruling.version || nextConfig(step, phase, phase.chosen + 1) !== null
 }
 
@@ -154,8 +156,8 @@ export function learnConfig(step: Step, config: Config): void {
 }
 
 /**
- * Updates the leader's follower list. The latest configuration may not be in effect yet, so the list covers both that
- * one and the current one (`phase.ruling`).
+ * Updates the leader's follower list. A newly chosen configuration may not be in effect yet, so we track the nodes of
+ * both the old and the new one.
  */
 export function updateFollowers({ state }: Step, phase: Leading): void {
   const needed = new Set([...membersAndLearner(phase.ruling), ...membersAndLearner(state.config)].map(({ id }) => id))

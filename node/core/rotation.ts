@@ -23,7 +23,7 @@ const ROTATION_PAUSE_FACTOR = 10
  * requested successor may be on a high-latency link, so it gets more time than a successor in a periodic rotation.
  */
 const REQUESTED_HANDOFF_TIMEOUT_FACTOR = 3
-/** A member counts as unresponsive once its silence exceeds the heartbeat interval by more than this many ticks. */
+/** A member counts as responsive if we have heard from it within one heartbeat interval plus this many ticks. */
 const LATE_TICKS = 2
 
 /**

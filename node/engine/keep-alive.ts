@@ -5,12 +5,13 @@ import { TICK_MS } from '../shared/tick.ts'
 const LATE_TICKS = 2
 
 /**
- * Keeps followers from mistaking a busy leader for a failed one. Heartbeats are driven by ticks, and a node gets at
- * most two ticks per turn of the event loop and none while a program runs. When heartbeats are overdue, this class
- * resends the previous ones.
+ * Keeps followers from mistaking a busy leader for a failed one.
  *
- * That is safe: the network may duplicate messages anyway, and an old round number confirms no new reads. A leader that
- * is frozen, or hangs anywhere but in a program, still falls silent and is replaced.
+ * Heartbeats are sent on ticks, but a long program or a busy event loop delays the ticks. We bridge the gap by
+ * resending the previous heartbeats. This is safe, because the network could have duplicated them anyway. In
+ * particular, replies to an old heartbeat cannot confirm our leadership for a new read.
+ *
+ * A leader that freezes, or hangs outside a program, resends nothing and is replaced as usual.
  */
 export class KeepAlive {
   readonly #overdueMs: number

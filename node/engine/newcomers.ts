@@ -16,8 +16,8 @@ interface Cluster {
 }
 
 /**
- * Responds to nodes that are not in the cluster yet, and admits those that want to join. This class also contacts the
- * members on behalf of the local node, to announce a new address or to repeat a join request.
+ * Handles joining the cluster. It answers other nodes that want to join, and admits them if this node leads. It also
+ * sends this node's own request when the node has changed address or must retry its join.
  */
 export class Newcomers {
   readonly #options: EngineOptions
@@ -85,9 +85,9 @@ export class Newcomers {
     if (phase?.type !== 'leading') return null
     const occupiesAddress = (member: Member): boolean => member.address === address && member.id !== id
     const occupant = phase.ruling.members.find(occupiesAddress)
-    // If the sender has a member's address but another id, the member has probably lost its disk and needs replacing.
-    // But the request could also be a stale one from a node that used to have this address. So ignore it while the
-    // member is still responding.
+    // A new id at a member's address usually means that the member has lost its disk and must be replaced. But if the
+    // member is still responding, this may be a delayed request from an earlier node at that address. Ignore the
+    // request in that case.
     for (const member of membersAndLearner(phase.ruling).filter(occupiesAddress)) {
       if (core?.reachesMajorityOf({ ...phase.ruling, members: [member] })) return null
     }
@@ -97,8 +97,8 @@ export class Newcomers {
   }
 
   /**
-   * Whether this node may reply to `address`. We reply even to non-members, since they may just be misconfigured. But
-   * we limit their number, so that nobody can make this node contact arbitrarily many addresses.
+   * Whether this node may reply to `address`. An unknown sender may just be misconfigured, so it deserves a reply. But
+   * we answer at most `FOREIGN_MAX` unknown addresses, so that nobody can make us contact arbitrarily many hosts.
    */
   #mayAnswer(address: string): boolean {
     if (this.#options.addresses.includes(address) || this.#addresses.at(address).length > 0) return true

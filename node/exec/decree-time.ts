@@ -19,8 +19,8 @@ export class DecreeTime {
   #sinceMs = 0
 
   /**
-   * Records the timestamp of a decree. Every node calls this, since any node may become the next leader. `nowMs` is the
-   * monotonic time.
+   * Records the timestamp of a decree. Followers call this too, so that a new leader can continue from the same time.
+   * `nowMs` is the local monotonic time.
    */
   observe(timeMs: number, nowMs: number): void {
     if (timeMs <= this.#lastMs) return
@@ -30,7 +30,7 @@ export class DecreeTime {
 
   /**
    * Advances decree time and returns it.
-   * @param lastMs A timestamp that is already in use. The result is never earlier.
+   * @param lastMs A lower bound for the result, so that time never goes backwards.
    * @param clockMs The time on the members' clocks, or null if it is not known yet.
    * @param nowMs The local monotonic time.
    */

@@ -5,13 +5,15 @@ import type { Layer, Layers } from './layers.ts'
 import { recordResult } from './sessions.ts'
 
 /**
- * The progress of a restore, which must survive a leader change. Request results already do, so each restore gets its
- * own session and saves its progress there as if it were a result.
+ * The progress of a restore.
+ *
+ * A new leader must be able to continue the restore. The cluster already replicates the request results of every
+ * session, so we create a session for the restore and store the progress as one of its results.
  */
 export interface Restore extends RestoreProgress {
   /** The restore's session. Its id is a revision, so the latest restore has the highest id. */
   readonly session: string
-  /** How many times the progress has been saved. This serves as the request number in the session. */
+  /** Counts the saves so far. A session stores results by request number, so each save uses this as its number. */
   readonly step: number
 }
 
@@ -43,10 +45,10 @@ export function latestRestore({ view, flight }: Pick<Layers, 'view' | 'flight'>)
 }
 
 /**
- * Saves a restore's progress in the batch being built.
+ * Saves a restore's progress in the batch being built. `before` is the previous record, or null for a new restore.
  *
- * To start a new restore, advance `building.revision` and pass null for `before`. The fresh revision serves as a unique
- * id for the restore's session.
+ * A new restore uses `building.revision` as its session id. The id must be unique, so the caller must advance the
+ * revision first.
  */
 export function recordRestore(building: Layer, before: Restore | null, progress: RestoreProgress): Restore {
   const session = before?.session ?? sessionName('restore', building.revision)

@@ -11,8 +11,10 @@ import { type Pausable, type Row, type Rows, type Snapshot, type Table, type Tab
 export type StoreSnapshot = ReturnType<typeof takeSnapshot>
 
 /**
- * Takes a snapshot of the tables. The `read` callback runs long reads in steps, so that they do not block the event
- * loop. `released` is called when the snapshot is released.
+ * Takes a snapshot of the tables.
+ *
+ * @param read Runs a long read, pausing it regularly so that it does not block the event loop.
+ * @param released Called when the snapshot is released.
  */
 export function takeSnapshot(
   tables: Tables,
@@ -41,8 +43,8 @@ export function takeSnapshot(
       /** Number of entries. */
       count,
       /**
-       * Whether the store has ever held expiring keys, access tokens, `created` or `owner` fields, and modules,
-       * respectively.
+       * These flags record which features the store has ever used: expiring keys (`expires`), access tokens
+       * (`isSecured`), the `created` and `owner` fields (`isTracked`), and modules (`hasModules`).
        */
       expires,
       isSecured,
@@ -79,8 +81,8 @@ export function takeSnapshot(
      * Throws an Error if the store is closed, or if the snapshot contains changes made after `state().slot`.
      */
     *entries(): Iterable<readonly Row[]> {
-      // A node that stopped while catching up from a peer may hold changes newer than `slot`, so check every row. A
-      // deletion leaves only a tombstone, so check the tombstones too, even though we do not return them.
+      // If the node stopped while catching up from a peer, it may hold changes newer than `slot`. We must throw in that
+      // case. A newer deletion shows up only as a tombstone, so scan the tombstones too.
       const { slot } = state()
       for (const _ of upTo(slot, 'deletedEntries')) yield []
       yield* upTo(slot, 'entries')

@@ -10,8 +10,8 @@ export interface WatchOptions {
   /** Maximum number of decrees kept. */
   readonly decreesMax: number
   /**
-   * How many ticks the node keeps caching decrees after the last watch closes. Infinity means always, even before the
-   * first watch opens.
+   * The node stops caching decrees once it has had no watches for this many ticks. With Infinity, it caches from
+   * startup and never stops.
    */
   readonly quietTicksMax: number
   /**
@@ -25,22 +25,16 @@ export interface WatchOptions {
   readonly lagRevisions: number
   /** Memory limit for the changes buffered for lagging watches, in bytes. See `MergedBatches`. */
   readonly mergedBytesMax: number
-  /** Long-running work for watches is split into steps of this many rows. A step takes about a millisecond. */
+  /** How many rows a watch processes before it yields to other work. This many rows take about a millisecond. */
   readonly rowsAtOnce: number
   /**
    * A watch receives every change while it is at most this many slots behind. Further behind, it receives only the
    * latest state of each key.
    */
   readonly nearSlots: number
-  /**
-   * Nothing more is added to a response once it reaches this many bytes. If one transaction's changes exceed this size,
-   * they are sent in parts.
-   */
+  /** The size at which a response is considered full, in bytes. A larger transaction is sent in parts. */
   readonly responseBytes: number
-  /**
-   * The approximate limit on the bytes that a stream has sent but its client has not yet read. At this limit, the
-   * stream's watches are paused, so they fall behind.
-   */
+  /** If a client reads too slowly, we pause the watches on its stream. This happens at about this many unread bytes. */
   readonly unreadBytesMax: number
 }
 

@@ -17,8 +17,8 @@ const OTHER_GRPC =
   "does not speak this client's version of the protocol: The server does not implement the method /decree.v1.Store/Session"
 
 /**
- * The expected errors for each kind of non-Decree server. Running a program fails with `code` and the message
- * `ofPrograms`, and `client status` prints `ofStatus`.
+ * The errors that the client should report for each kind of non-Decree server. `code` and `ofPrograms` are the error
+ * code and message for running a program. `ofStatus` is the message for `client status`.
  */
 const FOREIGN_SERVERS: readonly (readonly [ForeignServerKind, code: string, ofPrograms: string, ofStatus: string])[] = [
   ['http', 'unreachable', NOT_A_NODE, 'the server is not a Decree node'],

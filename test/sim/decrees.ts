@@ -60,16 +60,16 @@ export class Decrees {
   /** The expiry time of each expiring key. */
   readonly #expiries = new Map<string, number>()
   /**
-   * The expiry times of the `owners` workload's keys that own other keys. These are kept apart from `#expiries`,
-   * because a program may legitimately delete them early.
+   * The expiry time of each owner key in the `owners` workload. Unlike the keys in `#expiries`, these keys may be
+   * deleted before they expire.
    */
   readonly #ownerExpiries = new Map<string, number>()
   /** Maps each owned key to its owner. */
   readonly #owned = new Map<string, string>()
   readonly #acked = new Map<string, number>()
   /**
-   * Requests that may or may not have been executed. The client has stopped waiting for them, and no decree contains
-   * their results. They may still have run, because a batch omits any result that the client no longer needs.
+   * Requests whose outcome we cannot determine. Once a client gives up on a request, the leader may leave its result
+   * out of the decree. A missing result then does not prove that the request never ran.
    */
   readonly #indeterminate = new Set<string>()
   /** For each session, the time of the last decree that changed it. */
@@ -121,9 +121,9 @@ export class Decrees {
   /**
    * Call this when a node forwards a request.
    *
-   * A read must normally see every revision that clients received before it reached the leader. But with
-   * `request.backing`, the follower vouches for the leader at the time of forwarding. The read then only has to be
-   * current as of that time, so record the revision now. See rule E in docs/internals/protocol.md.
+   * A follower may attach its promised ballot (`backing`) to a read, and the leader can count that as confirmation that
+   * it still leads. This confirmation dates from the moment of forwarding. So the read only has to see the revisions
+   * that clients had received by then. See rule E in docs/internals/protocol.md.
    */
   forwarded(request: Request): void {
     if (request.backing !== undefined) this.#answeredWhenForwarded.set(request, this.#answeredRevision)
@@ -193,8 +193,8 @@ export class Decrees {
   }
 
   /**
-   * Checks the times that programs got from `now()` and stored. Each must lie between the previous decree's timestamp
-   * and this decree's.
+   * Some workloads store the result of `now()`. Checks that each stored time lies between the timestamps of the
+   * previous decree and this one.
    */
   #checkClock(slot: number, { timeMs, entries }: Patch): void {
     for (const [key, { value }] of entries) {
@@ -238,8 +238,8 @@ export class Decrees {
   }
 
   /**
-   * Deleting a key that owns many others can take several decrees. Checks that nothing writes to the key in the
-   * meantime.
+   * Checks that nothing writes to an owner key while it is being deleted. The deletion can span several decrees if the
+   * key owns many others.
    */
   #checkOwnerDeletion(slot: number, { timeMs, entries }: Patch): void {
     for (const [key, { value, expiresMs }] of entries) {
@@ -270,7 +270,7 @@ export class Decrees {
     this.#written.set(key, written)
   }
 
-  /** Records an entry restored from a backup. It keeps its original revision, so the usual checks do not apply. */
+  /** Records an entry restored from a backup. It keeps its old revision, so it would fail the checks in `#addEntry`. */
   #addRestored(slot: number, key: string, { revision, version }: PatchEntry): void {
     this.#versions.set(key, version)
     this.#written.set(key, [{ slot, revision, isDelete: false }])
@@ -286,8 +286,8 @@ export class Decrees {
         if (this.#results.has(request)) fail(`request ${request} was executed twice, the second time in slot ${slot}`)
         this.#results.set(request, decodeResult(result))
       }
-      // `acked` can skip over requests that the client gave up on. Decrees omit the results of those requests, so we
-      // cannot know whether they ran.
+      // The client has finished with every request below `acked`. If we never saw a result for one, the client gave up
+      // on it, and it may or may not have run.
       for (let number = this.#acked.get(session) ?? 1; number < acked; number += 1) {
         if (!this.#results.has(`${session}/${number}`)) this.#indeterminate.add(`${session}/${number}`)
       }

@@ -5,15 +5,18 @@ import type { Machine } from './machine.ts'
 import { isMember, leaderOf } from './member-faults.ts'
 import type { World } from './world.ts'
 
-/**
- * The retry interval for a membership change. Retries are needed because a pending change is lost when leadership
- * passes to another node.
- */
+/** How often to repeat a membership request. The request can be lost if the leader changes. */
 const RETRY_INTERVAL_MS = 250
-/** How long members stay down. In this time, an idle session can expire and its tombstone can be dropped. */
+/**
+ * How long members stay down. They must miss both a deletion and the dropping of its tombstone. Idle sessions expire in
+ * this time, which provides the deletion.
+ */
 const ABSENCE_MS = 3_000
 
-/** Restarts a member and immediately makes it the leader. The handoff often arrives before the member's first tick. */
+/**
+ * Restarts a member and immediately makes it the leader, often before its first tick. A past bug made such a leader
+ * propose a decree without a timestamp.
+ */
 export const HANDOFF_TO_RESTARTED: Fault = {
   name: 'handoff to a restarted member',
   strike: (world, random) => {
@@ -29,12 +32,13 @@ export const HANDOFF_TO_RESTARTED: Fault = {
 }
 
 /**
- * Makes stale members try to catch up from each other. They stay down until the others have deleted rows and dropped
- * the tombstones.
+ * Makes two stale members try to catch up from each other.
  *
- * A node that is far behind fetches from the first member after the leader in id order, other than itself. So if A
- * leads a cluster of A to E, we stop B and C: B will ask C, and C will ask B. C restarts either together with B, or
- * after B has received a whole snapshot.
+ * Suppose that A leads a cluster of A to E. We keep B and C down until the rest of the cluster has deleted rows and
+ * dropped the tombstones. A stale node asks its first peer after the leader in id order, so B will ask C, and C will
+ * ask B.
+ *
+ * Sometimes both restart together. Otherwise C restarts later, when B has itself caught up from a whole snapshot.
  */
 export const MINORITY_ABSENT: Fault = {
   name: 'long absence of a minority',
@@ -47,8 +51,8 @@ export const MINORITY_ABSENT: Fault = {
     const [first] = absent
     if (first === undefined) return false
     for (const machine of absent) {
-      // Stop gracefully, so that the node checkpoints its rows to disk. Otherwise, deleting those rows later would
-      // leave no tombstones on this node.
+      // We want this node to create tombstones when it catches up, but it does so only for rows that are on disk. Stop
+      // it gracefully, so that it checkpoints its rows first.
       machine.stop(100)
       machine.mayStart = false
     }

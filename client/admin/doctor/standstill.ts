@@ -126,8 +126,8 @@ const EXPLAIN: Readonly<Record<Standstill, (view: View) => FindingDraft>> = {
       nodes: up,
       observed: `Only ${up.length} of ${countText(members.length, 'member')} ${up.length === 1 ? 'is' : 'are'} running.`,
     } as const
-    // A node that loses its data also loses its identity. It still responds at the member's address, but no longer as
-    // that member.
+    // Find the members that have lost their data. Such a node still responds at its address, but no longer has the
+    // member's id.
     const lost = members.filter(
       (member) => !up.includes(member.address) && nodeOf(view.servers, member)?.reached !== false,
     )

@@ -130,8 +130,9 @@ export async function copyEntries(
   const backup = { head: state, trailer: { entries: state.entries, sha256: hash.digest('hex') }, read }
   const targetAheadMs = (await to.timeAheadMs?.()) ?? 0
   await restoreBackup(backup, to.write, onProgress, targetAheadMs)
-  // If a cluster's clock is ahead of real time, the offset is subtracted from every expiry time that is read. The offset
-  // shrinks as real time catches up, so the verification may see slightly different expiry times.
+  // A cluster's clock may be ahead of real time, so we correct the expiry times that we read from it. The correction
+  // shrinks as real time catches up. Two reads of the same key can therefore differ, and verification must allow for
+  // that.
   return { ...state, driftMsMax: Math.max(sourceAheadMs, targetAheadMs) }
 }
 
@@ -160,7 +161,7 @@ export async function verifyCopy(
     if (isCopied(a, b, from, copied)) continue
     const nowMs = Date.now()
     const hasExpired = [a, b].some((entry) => entry !== undefined && entry.expiresMs > 0 && entry.expiresMs <= nowMs)
-    // A key is deleted when its owner expires. If an owned key is missing from one store, assume that this is why.
+    // An owned key may be missing from one store simply because its owner has expired, so that is not an error.
     const hasGone = (a === undefined || b === undefined) && (a ?? b)?.owner !== ''
     // A target entry with a higher revision than the copied snapshot was written after the copy.
     const isNew = b !== undefined && b.revision > copied.revision
@@ -179,8 +180,8 @@ function isCopied(
   from: DataSource,
   { revision, driftMsMax = 0 }: CopiedSnapshot,
 ): boolean {
-  // Access tokens cannot be compared, because the target keeps its own or stores the source's at a new revision. Count
-  // them as copied unless they have since changed in the source.
+  // The token entries can differ even after a correct copy. The target may have kept its own tokens, or stored the
+  // copied ones at a new revision. So only check that the source's tokens have not changed since the snapshot.
   if (TOKEN_KEYS.has((entry ?? copy)?.key ?? '')) return (entry?.revision ?? 0) <= revision
   return (
     entry !== undefined &&

@@ -7,9 +7,10 @@ import {
 import type { Input } from '../../value.ts'
 import { LEASE_KEY_PREFIX, leaseKey } from './keys.ts'
 
-// An etcd transaction runs as a Decree program. These are the program's symbols for the comparison operators.
+// The symbol for each of etcd's comparison operators, as passed to the program that runs the transaction.
 //
-// Like etcd, we accept invalid comparisons: an unknown operator is always true, and an unknown field equals anything.
+// Like etcd, we do not reject invalid comparisons. If the operator is unknown, the comparison succeeds. If the field is
+// unknown, the two sides count as equal.
 
 const OPERATORS: { readonly [sign: number]: string } = {
   [Sign.EQUAL]: '=',
@@ -59,8 +60,8 @@ export function encodeComparison(comparison: Compare): { readonly [name: string]
 }
 
 /**
- * Encodes a lease id as a string that sorts like the signed number. In hexadecimal, negative ids would sort last. We
- * therefore prefix the other ids with "p", which sorts after every hex digit.
+ * Encodes a lease id as a string that sorts in numeric order. Plain hex would put negative ids last, e.g. -1 is
+ * "ff…ff". So non-negative ids get the prefix "p", which sorts after every hex digit.
  */
 function leaseText(id: bigint): string {
   return (id < 0n ? '' : 'p') + leaseKey(id).slice(LEASE_KEY_PREFIX.length)

@@ -156,8 +156,8 @@ async function findHead(call: EtcdCall, queue: string) {
     const { header, found, since } = await search(call, FIRST, { queue }, noLeader)
     const [first] = found
     if (first === undefined || header.revision === since) return { header, first }
-    // The queue may have changed between pages, so the search may have missed keys that were added meanwhile. Those
-    // cannot be ahead of a key that predates the search. So `first` is the head if it is that old and still exists.
+    // The store changed while we were paging, so we may have missed new keys. But new keys join the back of the queue.
+    // If `first` existed before the search and still exists, it must be the head.
     const { value } = await run(call, CREATED, { key: textOf(first.key) })
     if (first.createRevision <= since && intOf(value.value) === first.createRevision) return { header, first }
   }
@@ -194,8 +194,8 @@ function waitForChange(call: EtcdCall, prefix: string, revision: bigint): Promis
 }
 
 /**
- * Reports each update to the election leader's key until that key is deleted. If the watch ends or is reset, we could
- * miss the deletion, so return and let the caller look up the leader again.
+ * Reports each update to the election leader's key until that key is deleted. Also returns if the watch ends or is
+ * reset, because we might have missed the deletion. The caller must then look up the leader again.
  */
 function followLeader(call: EtcdCall, leader: KeyValue, since: bigint, report: Send<KeyValue>): Promise<void> {
   const key = textOf(leader.key)

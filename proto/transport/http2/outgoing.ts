@@ -26,8 +26,8 @@ export type OutgoingCall = Pick<Stream, 'write' | 'cancel'> & { end(): void }
 /** Ping the server after it has been silent for this long, in ms. */
 const PING_MS = 1_000
 /**
- * The server disconnects silent clients, so we must ping it even while it is sending us data. The connection is checked
- * twice a second, so this amounts to one ping every 10 seconds.
+ * The server disconnects clients that send nothing, even if they are busy receiving. So we also ping every 10 seconds,
+ * which is 20 of the half-second connection checks.
  */
 const CHECKS_PER_PING = 20
 
@@ -94,8 +94,9 @@ export class OutgoingConnection {
   /**
    * Calls the method at `path`. Messages are queued until the connection is ready.
    *
-   * Behind a proxy, only the bytes received on this call prove that the node is alive. `proxiedBytes` counts them. It
-   * returns undefined if the connection is direct or not ready yet.
+   * Behind a proxy, traffic on the connection does not prove that the node is alive, because it may come from the proxy
+   * or another node. So `proxiedBytes` counts the bytes received on this call alone. It returns undefined if the
+   * connection is direct or not ready yet.
    */
   call(path: string, events: CallEvents): OutgoingCall & { proxiedBytes(): number | undefined } {
     let how: Status | undefined

@@ -1,7 +1,4 @@
-/**
- * A typical JSON document of an application. Writes change only the field `n`, which serves as an id for matching reads
- * with writes (see `Keys`).
- */
+/** A typical JSON document. Writes change only `n`, so that field identifies which write a reader saw (see `Keys`). */
 export type Document = { readonly n: number; readonly rows: readonly Row[] }
 
 type Row = { readonly id: number; readonly name: string; readonly price: number; readonly ok: boolean }
