@@ -265,8 +265,8 @@ const PATH_SHOWN_MAX = 60
  * Checks at compile time that values of type `T` can be stored. Each unsupported part of `T`, such as a function,
  * becomes `never`. Object properties may be undefined, because encoding omits them.
  *
- * Functions take this type because a plain `Input` parameter would reject objects typed with an `interface`. An
- * interface can be extended elsewhere, so TypeScript cannot be sure that all its properties fit.
+ * Functions cannot simply take an `Input`. TypeScript would reject objects typed with an `interface`, because an
+ * interface has no implicit index signature.
  */
 export type Storable<T> = T extends Input
   ? T

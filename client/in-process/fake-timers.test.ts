@@ -14,7 +14,7 @@ test('an in-process store works with fake timers', async () => {
 
 test('an in-process cluster works with fake timers, including failover', async () => {
   const cluster = await startCluster({ rotateMs: 0 })
-  // The client library's retry delays use the fake timers even with an in-process cluster, so keep advancing them.
+  // The client waits on a timer before each retry, so it would hang unless we keep the fake clock moving.
   const passing = keepAdvancingTimers()
   await (await cluster.connect()).put('k', 1)
   const first = await cluster.leader()

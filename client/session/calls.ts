@@ -14,8 +14,8 @@ interface Chunk {
 /**
  * Tracks all unsettled calls.
  *
- * While a call holds a sequence number, the cluster must retain the results of all later requests. So a call that is
- * waiting to be sent has no number, unless a server may already have executed it.
+ * The cluster can discard results only below our lowest unsettled sequence number. A call that is waiting to be sent
+ * would hold this up, so it has no number. The exception is a retry that a server may already have executed.
  *
  * Calls mostly settle in order, so we keep them in arrays indexed by number. A `Map` would rehash every few hundred
  * calls, and its discarded tables would keep settled calls alive through minor garbage collections.

@@ -39,8 +39,7 @@ export async function readOwners(request: Request, keys: readonly string[]): Pro
     if (!(error instanceof DecreeError)) throw error
     if (error.code === 'unknown_name' || error.code === 'syntax_error') return []
     if (error.code !== 'limit_exceeded' || keys.length === 1) throw error
-    // Split the keys in half and retry. Looking up an owner costs more if the key's value is large, so a batch can
-    // exceed the cost limit.
+    // `entry` also reads the value, so keys with large values can exceed the cost limit. Retry in two halves.
     const half = Math.ceil(keys.length / 2)
     return [...(await readOwners(request, keys.slice(0, half))), ...(await readOwners(request, keys.slice(half)))]
   }

@@ -34,20 +34,21 @@ export class Frame implements CallContext {
   readonly scanEntriesMax: number
   readonly writes = new Map<string, Written>()
   /**
-   * Tracks strings that were concatenated with null, so that `delete scan` can reject them. `"tenant/" + null` is just
-   * `"tenant/"`, which would delete every tenant. Undefined if the program has no `delete scan`.
+   * `"tenant/" + id` is just `"tenant/"` if `id` is null, so a `delete scan` of that prefix would wipe out every
+   * tenant. We track strings that were concatenated with null, so that `delete scan` can reject them. Undefined if the
+   * program has no `delete scan`.
    */
   readonly nullJoins: NullJoins | undefined
   /**
-   * Deleting a key also deletes the keys that it owns, but they may be too many for one transaction. Such an owner goes
-   * into this set, and later transactions finish the job. Undefined if this transaction must delete everything itself.
+   * Deleted owners that had too many keys to delete in one transaction. Later transactions delete the remaining keys.
+   * Undefined if this transaction must delete everything itself.
    */
   readonly deferred: Set<string> | undefined
   /** Counts the keys that cascading deletes have reached so far. */
   ownedDeleted = 0
   /**
-   * Caches the latest type check of each argument at each call site. If a loop passes the same list or map repeatedly,
-   * that value is checked only once.
+   * A loop may pass the same list or map to a call many times. To type-check it only once, each call site remembers the
+   * last value of each argument.
    */
   checkedArguments: Map<object, { readonly value: Value; readonly checked: Value }> | undefined = undefined
   /** The cost so far. */
@@ -181,10 +182,10 @@ export class Frame implements CallContext {
   }
 
   /**
-   * Returns a key's value and metadata, without any unset or unknown properties.
+   * Returns a key's value and metadata as a map. Missing metadata is left out, e.g. `expires` for a key with no TTL.
    *
-   * The program may not be allowed to read the key's owner. Omitting the owner would suggest that the key never
-   * expires, so we show `HIDDEN_OWNER` instead.
+   * If the program has no read access to the key's owner, we show `HIDDEN_OWNER` in its place. Leaving the owner out
+   * would wrongly suggest that the key never expires.
    */
   entry(key: string, at: number): Value {
     const entry = this.#entry(key, at)
@@ -227,8 +228,8 @@ export class Frame implements CallContext {
   /**
    * Adds a key to the read set and charges for one `get`.
    *
-   * The language guarantees that `get "k"` and `get $key` appear in the read set, even from a branch that never ran.
-   * This method adds those keys after the program finishes.
+   * Some keys are known before the program runs, as in `get "k"` or `get $key`. The language guarantees that these keys
+   * are in the read set even if the `get` is never reached, so they are added after the run.
    */
   addToReadSet(key: string): void {
     if (this.#keys.get(key)?.isRead === true) return
@@ -266,8 +267,8 @@ export class Frame implements CallContext {
   }
 
   /**
-   * Throws a TokenError unless the program may write all of `owner`'s keys. The program can only attach keys that it
-   * may write, so a successful check holds for the rest of the run.
+   * Throws a TokenError unless the program may write all of `owner`'s keys. One check per owner is enough, because the
+   * program needs write access to any key that it attaches later.
    */
   #checkOwnedWritable(owner: string, guard: Guard, at: number): void {
     this.#writableOwners ??= new Set()
@@ -322,8 +323,8 @@ export class Frame implements CallContext {
         if (isBeyondMax)
           throw new TokenError('limit_exceeded', `the deleted keys own more than ${this.#ownedMax} keys`, at)
       } else if (isBeyondMax || count > CASCADE_KEYS_PER_OWNER_MAX || this.ownedDeleted > CASCADE_KEYS_TOTAL_MAX) {
-        // There are too many keys, so let later transactions delete the rest. The exception is an owner that this
-        // transaction created. Its keys exist only in our pending writes, so we must drop them here.
+        // The owner has too many keys, so leave the rest to later transactions. We cannot do that if this transaction
+        // created the owner. Such an owner never reaches the store, so all of its keys must be deleted now.
         if (this.#lookUp(owner).before !== undefined) return void this.deferred.add(owner)
       }
       this.#write(key, null, at, null)
@@ -443,8 +444,8 @@ export class Frame implements CallContext {
   }
 
   /**
-   * Passes a scanned key to `take`, or returns false if the key is deleted. Skipping a deleted key takes time too, so
-   * we charge for it either way.
+   * Passes a scanned key to `take`, or returns false if the key is deleted. We charge for deleted keys too, because
+   * skipping them takes time.
    */
   #visitKey(key: string, entry: ViewEntry | undefined, take: ScanVisitor, isOwn = true): boolean {
     this.#spendOnScan(costs.entry)
@@ -473,7 +474,7 @@ export class Frame implements CallContext {
   }
 }
 
-/** When a cascading delete is split across transactions, the first one stops at these limits. See `Frame.deferred`. */
+/** A transaction deletes this many owned keys itself, and leaves the rest to later ones. See `Frame.deferred`. */
 const CASCADE_KEYS_PER_OWNER_MAX = 100
 const CASCADE_KEYS_TOTAL_MAX = 1_000
 

@@ -9,8 +9,8 @@ type State = Core['state']
 type Options = Pick<EngineOptions, 'merged' | 'view' | 'restored' | 'watches' | 'retention' | 'history'>
 
 /**
- * Serves this node's watchers and history readers. Also tracks whether other nodes have such clients, and which
- * tombstones the cluster must retain for them.
+ * Serves watches and reads of past revisions on this node. Also decides how long to keep tombstones, which clients on
+ * any node may need for these features.
  */
 export class Watching {
   readonly watches: Watches
@@ -65,8 +65,8 @@ export class Watching {
   }
 
   /**
-   * Returns the number of stored tombstones. Counting would block until the store has merged all pending decrees, so
-   * reuse the previous count while there are any.
+   * Returns the number of stored tombstones. Counting would block while the store is merging decrees, so we return the
+   * previous count during a merge.
    */
   #countTombstones(): number {
     if (this.#view.isMerging !== true) this.#tombstones = this.#view.held.tombstones
@@ -86,12 +86,12 @@ export class Watching {
     const { history } = this
     if (history === undefined) return
     const { window } = history
-    // The history of recent changes must have no gaps. A node can skip slots, e.g. when a new leader catches up from a
-    // snapshot. In that case, close the history window and start over.
+    // The history must have no gaps, so start it afresh if this node has skipped slots. That happens, for example, when
+    // a new leader catches up from a snapshot.
     if (this.#view.isMerging !== true && window.slot < (this.#state()?.marks.complete ?? 0)) window.close()
     if (!window.isOpen) {
-      // The history must start from the exact state at slot `complete`. A snapshot may already have delivered newer
-      // rows, which the slot numbers do not reveal. Those rows do raise the store's revision, so compare that too.
+      // The history must start from the exact state at slot `complete`. But a node that is partway through a snapshot
+      // can hold newer rows before its slot numbers advance. Compare the store's revision to detect this.
       const { complete, shown, body, isKnown } = this.#merged()
       const revision = body === null ? 0 : revisionOf(body)
       if (isKnown && shown === complete && revision === this.#view.revision) history.open(complete, revision)
@@ -121,7 +121,7 @@ function* mergedDecrees(writes: readonly Write[]): Iterable<{ readonly slot: num
   for (const write of writes) if (write.type === 'merge') yield { slot: write.slot, body: write.decree.body }
 }
 
-/** How long a member's report that it has watchers stays valid: three seconds. Members report twice a second. */
+/** Twice a second, each member reports whether it has watchers. A report expires after three seconds. */
 const REPORT_EXPIRY_TICKS = 300
 
 /** Tracks whether any other node has watchers. */
@@ -154,16 +154,16 @@ export class ContactMonitor {
   /** The latest heartbeat round that a majority confirmed while this node was the leader. */
   #confirmed = 0
   /**
-   * The slot that this node is trying to reach, which was the latest known chosen slot at tick `at`. Reaching it sets a
-   * new target, so an old target means that the node is lagging. Null while the node is cut off.
+   * To measure lag, we note the latest chosen slot and the current tick (`at`), and see how long this node takes to
+   * reach that slot. Then we pick a new target. Null while the node is cut off.
    */
   #target: { readonly slot: number; readonly at: number } | null = null
 
   /**
    * Returns the reason why this node cannot serve watchers, or null if it can. Call this on every tick.
    *
-   * `isComplete` says whether the node knows which revision it has caught up to. Until it does, it counts as making no
-   * progress.
+   * Watchers need to know the revision of the slot that this node has reached. Pass false for `isComplete` while that
+   * revision is unknown, so that the slot does not count as reached yet.
    */
   tick({ state }: Core, isComplete: boolean): string | null {
     const { tick, phase, marks, knownChosen } = state
@@ -176,8 +176,8 @@ export class ContactMonitor {
       this.#target = null
       return 'This node has lost contact with the other nodes.'
     }
-    // The node may have missed many slots while it was cut off. Start with a target that is already overdue, so that
-    // the node serves no watchers until it has caught up.
+    // The node may have missed many slots while it was cut off. Backdate the first target, so that the node counts as
+    // lagging until it has caught up.
     this.#target ??= { slot: knownChosen, at: Number.NEGATIVE_INFINITY }
     if (isComplete && marks.complete >= this.#target.slot) this.#target = { slot: knownChosen, at: tick }
     return tick - this.#target.at > LAG_TICKS_MAX ? 'This node is catching up with the other nodes.' : null

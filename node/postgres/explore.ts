@@ -3,9 +3,8 @@ import type { Program, ProgramView, RunOptions, Value } from '../../lang/index.t
 import type { Layers } from '../exec/index.ts'
 
 /**
- * Dry-runs a program to find out what to fetch from the database. Fetching keys on demand would cost one round trip
- * each. Instead, the dry run pretends that unfetched keys do not exist. Each miss is recorded, so that the keys can
- * then be fetched together.
+ * Dry-runs a program to find out which keys it needs, so that we can fetch them together instead of one per round trip.
+ * When the program reads an unfetched key, the miss is recorded and the key appears not to exist.
  */
 export function explore(
   program: Program,
@@ -33,12 +32,15 @@ export function explore(
   try {
     program.run(view, parameters, options)
   } catch {
-    // Ignore the error, because the program may have failed only for lack of the unfetched entries. A genuine error
-    // will recur in the real run.
+    // The program may have failed only because we pretended that some keys do not exist. A genuine error will recur in
+    // the real run.
   }
 }
 
-/** Generates random ids for programs. A retried program gets the same ids, so that it accesses the same keys. */
+/**
+ * Generates random ids for programs. A program may build keys from these ids, so a retry gets the same ids again.
+ * Otherwise each retry would need keys that we have not fetched.
+ */
 export class RepeatableIds {
   readonly #ids = new WeakMap<object, string[]>()
   #current: string[] = []

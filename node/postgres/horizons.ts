@@ -41,8 +41,8 @@ export class Horizons {
   #since = 0
 
   /**
-   * None of this store's unfinished transactions has a revision below the floor. Anything older that is still running
-   * belongs to another application. It may stay open for hours, so we do not wait for it.
+   * Any transaction that is still running below this revision belongs to another application. Such a transaction may
+   * stay open for hours, so we do not wait for it.
    */
   get floor(): number {
     return this.#floor
@@ -59,18 +59,18 @@ export class Horizons {
   }
 
   /**
-   * The earliest revision from which a client can resume following changes. Normally 0.
+   * The earliest revision from which a client can resume watching. Normally 0.
    *
-   * Revisions are derived from transaction ids. If the data moves to a database server with lower ids, new changes can
-   * get lower revisions than old ones. A client that resumed from an old revision would miss them.
+   * Revisions are derived from transaction ids, so they can go backwards if the data moves to another database server.
+   * A client that resumed from its old revision would then miss new changes.
    */
   get since(): number {
     return this.#since
   }
 
   /**
-   * Forces clients at any revision seen so far to reload the full state. Call this if the database server's revisions
-   * have gone backwards (see `since`).
+   * Call this if revisions have gone backwards (see `since`). Clients can then no longer resume from any revision seen
+   * so far, and must reload the full state.
    */
   invalidateRevisions(): void {
     this.#since = this.#highest + 1
@@ -79,8 +79,8 @@ export class Horizons {
   /**
    * Builds a `Horizon` from the result row of `Statements.horizon`.
    *
-   * Pass the value that `this.floor` had before the statement was sent. The floor may since have moved past a
-   * transaction that was still running in the snapshot, and we would wrongly count that transaction as finished.
+   * `floor` must be the value of `this.floor` from before the query was sent. Transactions below the floor count as
+   * finished, so a newer floor could hide one that was still running during the query.
    */
   from(row: Row | undefined, floor: number): Horizon {
     const running = Array.isArray(row?.running) ? row.running.map(Number) : []
@@ -108,18 +108,19 @@ export class Horizons {
     this.#floor = Math.max(this.#floor, floor)
   }
 
-  /** Returns which changes a client at `revision` has seen, or null if our horizons do not reach back that far. */
+  /** Works out which changes a client at `revision` has seen. Returns null if our samples do not go back that far. */
   knownAt(revision: number): SeenChanges | null {
     const first = revision - (revision % REVISIONS_PER_TRANSACTION)
-    // Each transaction reserves a block of revisions, and only reads report the last revision of a block. A client that
-    // got its revision from a read has seen every change up to it.
+    // If the client got `revision` from a read, it has seen every change up to that revision. If it came from a write,
+    // earlier transactions may still have been running, and we must look up which ones.
     //
-    // A write is different: transactions with lower revisions may still have been running, so it may have missed their
-    // changes. Look up which ones had finished when the write began.
+    // The revision itself shows which case applies. Each transaction reserves a block of revisions. Reads report the
+    // last revision of a block, and writes never do.
     if (revision === first + REVISIONS_PER_TRANSACTION - 1) return { ended: revision, unseen: [allFrom(revision + 1)] }
     const index = this.#horizons.findLastIndex(({ unassigned }) => unassigned <= first)
-    // A transaction takes its snapshot just before it gets its revisions. The horizon at `index` may therefore be newer
-    // than that snapshot, so use the previous one.
+    // We need a sample from before the write took its snapshot, or we could count changes that the write never saw. The
+    // sample at `index` may be too late, because a write takes its snapshot just before it gets its revisions. So go
+    // back one more.
     const seen = this.#horizons[index - 1]
     if (seen === undefined) return null
     const earlier = seen.unseen.map(([from, to]): Range => [from, Math.min(to, first - 1)])
@@ -134,7 +135,7 @@ export async function sampleHorizon(connection: Connection, horizons: Horizons):
   const [row] = await connection.run(horizon)
   connection.check(row)
   const isWaiting = horizons.add(horizons.from(row, horizons.floor))
-  // A long-running transaction is holding back the horizon. If it belongs to another application, we can move past it.
-  // Finding out takes an extra query, so we ask only in this rare case.
+  // Some transaction has been open for a while, and `ended` cannot advance past it. We may ignore it if it belongs to
+  // another application. Finding that out takes an extra query, so we do not ask on every sample.
   if (isWaiting) horizons.raiseFloor(Number((await connection.run(floor))[0]?.floor))
 }

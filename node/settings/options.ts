@@ -86,8 +86,8 @@ type CamelCase<Name extends string> = Name extends `${infer Word}-${infer Rest}`
   : Name
 
 /**
- * The only setting that has no option. It lets a parent process stop the server, but an application can stop an
- * embedded server directly.
+ * This setting is left out of `SettingOptions`. It lets a parent process stop the server, which is unnecessary when the
+ * server runs inside the application.
  */
 const COMMAND_ONLY_SETTING = 'exit-with-stdin' satisfies SettingName
 

@@ -30,9 +30,9 @@ export async function startFreshNode(): Promise<FreshNode> {
     throw new Error(why, { cause: error })
   }
   const server = new Server(SERVER_OPTIONS)
-  // Listen first, so that the node can advertise its real address. The client would mistake any other address for a
-  // second node, and resend slow requests there. Those attempts would never be answered, so even a definite failure
-  // would be reported as `unknown`.
+  // Listen first, so that the node can advertise its real address. A placeholder would look like a second node, and the
+  // client would retry slow requests there. With a retry unanswered, the client would have to report even a definite
+  // failure as `unknown`.
   const address = await listen(server)
   const store = await openMemoryStore()
   const { peers } = await connectPeers(createMemoryNetwork(), address)
@@ -40,7 +40,7 @@ export async function startFreshNode(): Promise<FreshNode> {
   const node = await Node.start({ ...options, history: {} })
   const served = serveClients(server, node)
   const session = await connectSession(address)
-  // Force the session to open now, before any test counts revisions, because opening a session consumes a revision.
+  // Opening a session consumes a revision. Do it now with a dummy write, so that it does not happen during a test.
   await session.execute(encodeProgram('if false { put "k" 1; }'), true)
   return {
     session,

@@ -50,8 +50,8 @@ export function randomModule(choices: Choices, styled: boolean, size: number, ex
 }
 
 /**
- * Builds `if false { helper(…); }`. The production interpreter validates a helper's literals only if something calls
- * the helper, so `main` gets one of these dummy calls for each helper.
+ * Builds `if false { helper(…); }`. The production interpreter does not validate the literals of an unused helper, but
+ * the naive interpreter does. A dummy call from `main` makes the two agree.
  */
 function callThatNeverRuns({ name, parameters }: Declaration): Statement {
   const never = { type: 'constant', value: false, at: 0 } as const

@@ -71,9 +71,9 @@ function bothWays(a: Machine, b: Machine): [string, string][] {
 /**
  * Crashes the leader while a member is catching up after a long downtime.
  *
- * We first cut off some followers, so that they fall behind while the returning member votes on new decrees. After the
- * crash, the member must finish catching up from those followers. This is the hard case: they have missed the latest
- * decrees, and have already dropped tombstones that the member needs.
+ * The member must then finish catching up from the surviving followers, and we make that as hard as possible. We cut
+ * them off before the crash, so they miss decrees that the member has voted for. They have also dropped old tombstones
+ * that the member still needs.
  */
 export const LEADER_CRASH_DURING_CATCH_UP: Fault = {
   name: 'leader lost to a returned member',
@@ -87,8 +87,8 @@ export const LEADER_CRASH_DURING_CATCH_UP: Fault = {
       const leader = machines.find(({ leads, isPaused }) => leads && !isPaused)
       if (leader === undefined) return
       const running = machines.filter((machine) => machine.isRunning && machine !== leader && machine !== returned)
-      // Leave the leader just enough followers that it needs the returning member's vote for a majority. The leader and
-      // these followers will crash. Cut off the others until then.
+      // The nodes in `lost` will crash: the leader, plus enough followers to be one vote short of a majority. Cut them
+      // off from the other followers, so that the missing vote must come from the returning member.
       const lost = [leader, ...running.splice(0, Math.ceil((running.length + 2) / 2) - 2)]
       for (const late of running) {
         late.pause()
@@ -155,8 +155,8 @@ export const FAULTS: readonly Fault[] = [
     },
   },
   {
-    // The outage lasts long enough for every node to notice the lack of a leader, and for keys to expire. It is
-    // injected only once, because a cluster that is always down makes no progress.
+    // Crashes the whole cluster, for long enough that keys expire and every node notices the outage. This happens at
+    // most once per run, so that the cluster has time to make progress.
     name: 'outage',
     strike: (world, random) => {
       if (!world.isSetUp || world.hasHadOutage) return false
@@ -293,9 +293,9 @@ export const FAULTS: readonly Fault[] = [
     },
   },
   {
-    // Tries to provoke a stale read. The leader is paused until it has been replaced. When it resumes, client reads
-    // reach it before the news of its successor does. With five nodes, one follower gets the same treatment, so it
-    // still acknowledges the old leader.
+    // Tries to provoke a stale read. We pause the leader until it has been replaced, and let client reads reach it
+    // before it hears of its successor. With five nodes, we also pause one follower, which then still acknowledges the
+    // old leader.
     name: 'leader hears late',
     strike: (world, random) => {
       const leader = world.machines.find(({ leads, isPaused }) => leads && !isPaused)
@@ -308,7 +308,7 @@ export const FAULTS: readonly Fault[] = [
       }
       clog(lateMs)
       world.schedule.after(random.between(1, 12), () => {
-        // Extend the network delay, so that news of the leader change arrives only after the paused nodes resume.
+        // Hold back messages from the other nodes until after the pause, so that client reads arrive first.
         clog(lateMs + 100)
         for (const one of late) one.pause()
       })
@@ -369,8 +369,8 @@ export const FAULTS: readonly Fault[] = [
     },
   },
   {
-    // A second server process takes over the disk, while the first keeps running without disk access. Each process can
-    // reach half of the other nodes.
+    // Runs two processes as the same node. The new process takes over the disk, and the old one keeps running without
+    // it. Each can reach half of the other nodes.
     name: 'disk taken over',
     strike: (world, random) => {
       const { machines, network, schedule } = world
@@ -395,8 +395,8 @@ export const FAULTS: readonly Fault[] = [
     }),
   },
   {
-    // Makes the clock jump back and forth. A jump can happen in the middle of a batch: either between two transactions,
-    // or just before the batch is sent.
+    // Makes the clock jump back and forth every few milliseconds, so that it can jump while the leader is building a
+    // batch of transactions.
     name: 'clock trembles',
     strike: onVictim((machine, world, random) => {
       let times = 50 + random.below(300)
@@ -415,8 +415,7 @@ export const FAULTS: readonly Fault[] = [
     }),
   },
   {
-    // Makes the leader hand off to a random member, as if that member were in a better location. The member may be
-    // down, partitioned or far behind.
+    // Makes the leader hand off to a random member, even one that is down, partitioned or far behind.
     name: 'handed to one member',
     strike: (world, random) => {
       const leader = world.machines.find(({ leads, isPaused }) => leads && !isPaused)

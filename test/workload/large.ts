@@ -48,8 +48,8 @@ const STATEMENTS = ['= 1 + 2;', '= 1; if 1 < 2 { x = 3; }', '= [1, 2, 3][0];', '
 /** Generates a large program. Programs with the same `shape` differ only in `literal`. */
 function largeText(shape: number, literal: number): string {
   const statement = (n: number) => STATEMENTS[(shape >> (n % 3)) % 2 ? n % 4 : (n + shape) % 3]
-  // Make every statement different, so that the program goes to the parser thread. Identical statements are parsed only
-  // once, so a repetitive program would be cheap enough to parse on the main thread.
+  // The program must be expensive enough to go to the parser thread. Repeated statements are parsed only once, so use a
+  // different variable in each.
   const padding = Array.from({ length: 60 }, (_, n) => `x${n} ${statement(n)}`)
   return `${padding.join(' ')} ${INCREMENT} x = ${literal};`
 }

@@ -13,10 +13,7 @@ import { bytesOf, LEASE_KEY_PREFIX, leaseId, leaseKey } from './keys.ts'
 
 /** Shorter TTLs are raised to this minimum. etcd does the same, so that a lease can outlast a leader election. */
 const SECONDS_MIN = 2n
-/**
- * The longest TTL that etcd accepts. We accept it too, but a lease that is never renewed expires after ten years at
- * most (`TTL_MS_MAX`).
- */
+/** The longest TTL that etcd accepts. We accept it too, but internally cap the TTL at ten years (`TTL_MS_MAX`). */
 const SECONDS_MAX = 9_000_000_000n
 
 const GRANT = `if exists $lease { abort null; } put $lease $seconds ttl min($seconds * 1000, ${TTL_MS_MAX});`
@@ -37,8 +34,8 @@ const READ_LEASE_WITH_KEYS = leaseQuery('owned($lease)')
 const READ_LEASE_PAGE = leaseQuery('owned($lease, $after, $limit)')
 
 /**
- * The page size for listing leases. An older leader does not raise its limits for etcd requests, so a page must be
- * small enough for an ordinary program to read.
+ * The page size for listing leases. A leader that runs an older release applies the ordinary program limits to etcd
+ * requests, so a page must fit within those.
  */
 const LEASES_PER_PAGE = 2_000
 const KEYS_PER_PAGE = 16_384
@@ -99,8 +96,8 @@ export const leases = {
 } satisfies ServiceHandlers<typeof LeaseDefinition>
 
 /**
- * Returns a lease's remaining time as etcd would report it. `leftMs` is the time until the lease's key expires. If we
- * shortened a very long lease to `TTL_MS_MAX`, the difference is added back.
+ * Returns a lease's remaining time as etcd would report it. `leftMs` is the time until the lease's key expires. The
+ * key's TTL is capped at `TTL_MS_MAX`, so we add back whatever the cap cut off.
  */
 function secondsLeft(leftMs: bigint, grantedSeconds: bigint): bigint {
   const cutOffMs = grantedSeconds * 1_000n - TTL_MS_MAX

@@ -66,7 +66,7 @@ export interface WatchSample {
   readonly batches: number
   readonly mergedBatches: number
   /**
-   * Records when the slowest watch reached each new revision, as a flat list of (revision, `clockMs` timestamp) pairs.
+   * Records when each new revision had reached every watch, as a flat list of (revision, `clockMs` timestamp) pairs.
    */
   readonly arrivals: Float64Array
   /** All watches have received everything up to this revision. */
@@ -117,7 +117,7 @@ export class Load {
     const { index, of } = this.#processIndex
     let next = index * KEYS_PER_BATCH
     await closedLoop(BATCH_CONCURRENCY, async () => {
-      // Check the deadline before claiming a batch of keys. A claimed batch is always written, so no gaps are left.
+      // Check the deadline before advancing `next`, because all of our keys below `next` are reported as written.
       if (next >= to || performance.now() >= deadlineMs) return false
       const first = next
       next += of * KEYS_PER_BATCH
@@ -234,8 +234,8 @@ export class Load {
   #recordSuccess(operation: Operation, number: number, answer: Answer): void {
     const { revision, read = UNREAD, second = UNREAD } = answer
     const transaction = this.#uniqueId(++this.#lastTransaction)
-    // The consistency check needs the order of the operations on each key, but some systems report no revisions. On
-    // those, each key has only one caller, so our own transaction counter provides the order.
+    // The consistency check orders each key's operations by revision. If the system reports no revisions, we use our
+    // own counter instead. That works because such systems are tested with one caller per key.
     const at = revision ?? transaction
     switch (operation.type) {
       case 'read':
