@@ -27,7 +27,7 @@ export function collectPackageModules(modules) {
 }
 
 /**
- * Writes to `file` the licence of each package that contains any of `modules`. Packages with the same licence text
+ * Finds the packages that `modules` belong to, and writes their licences to `file`. Packages with the same licence text
  * share one section.
  * @param {string} file
  * @param {readonly string[]} modules

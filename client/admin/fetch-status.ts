@@ -100,8 +100,8 @@ export function reportedAddresses({ cluster, members, change, process }: StatusR
 }
 
 /**
- * Deduplicates nodes that were reached at several addresses. Prefers the address that the node itself reports, unless
- * that address is unreachable from here.
+ * Keeps one status per node, since a node may be known by several addresses. Among the addresses that responded,
+ * prefers the one that the node advertises.
  */
 export function deduplicateNodes(servers: readonly ServerStatus[]): ServerStatus[] {
   const names = new Map<string, string>()
@@ -154,8 +154,8 @@ export function subjectOfStatus({ code, details, metadata }: ServiceError): stri
 
 function classifyStatusError(error: ServiceError): Pick<NoStatus, 'isRefusal' | 'isUnauthenticated' | 'isStopped'> {
   const { code, details } = error
-  // A rejected token does not always have a distinctive gRPC code. A node that is cut off from the cluster responds to
-  // an unknown token with UNAVAILABLE. So also check whether the error's metadata names the token as the cause.
+  // A node that is cut off from the cluster may have stale tokens, so it rejects an unknown token with UNAVAILABLE.
+  // Only the error's metadata then shows that the token was the problem.
   const isAboutAccess = code === codes.PERMISSION_DENIED || subjectOfStatus(error) === TOKEN_SUBJECT
   return {
     isRefusal: isAboutAccess || describeTlsError(details) !== undefined,

@@ -96,8 +96,8 @@ export async function changeMembers(
   let progressedAtMs = askedAtMs
   let before = ''
   /**
-   * The latest membership version in which we saw our change pending, or 0 if we have not seen it yet. If a newer
-   * version drops the change without applying it, someone has cancelled it.
+   * The last membership version that listed our change as pending, or 0 if none has yet. If the change is missing
+   * later, this distinguishes a cancellation from a lost request.
    */
   let seenVersion = 0
   for (;;) {

@@ -48,8 +48,8 @@ export async function encodeWithSchema<T>(schema: Schema<T>, key: string, value:
 }
 
 /**
- * Returns the schema's encoder, if any. In ArkType, the encoder is itself a schema, and merely reading `encode` can
- * throw. That happens if the type has no inverse or no codecs are loaded.
+ * Returns the schema's encoder, if any. ArkType throws on access to `encode` if it cannot provide an encoder, e.g.
+ * because the type's conversion is not reversible.
  */
 function encoderOf(schema: Schema): Schema['encode'] {
   try {

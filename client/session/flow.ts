@@ -5,8 +5,8 @@ import { failureOf, type SessionCall } from './call.ts'
 /** On overload, the concurrency limit is reduced to this fraction of the calls currently in flight. */
 const DECREASE_FACTOR = 0.7
 /**
- * How fast the concurrency limit recovers. A limit of n grows by about this much over n responses, which is one
- * "window".
+ * How fast the concurrency limit recovers. At a limit of 100, a "window" is 100 responses, and together they raise the
+ * limit by about this much.
  */
 const INCREASE_PER_WINDOW = 16
 const WINDOWS_UNTIL_RESET = 2
@@ -82,12 +82,12 @@ export class Flow {
 }
 
 /**
- * Whether the call is too close to its deadline to be sent, given the expected response time `answerMs`. A call that
- * times out unsent has no effect, but one that times out in flight has an unknown outcome.
+ * Whether the call is too close to its deadline to be sent, given the expected response time `answerMs`. If it timed
+ * out in flight, the application would not know whether it took effect.
  *
- * Two kinds of call are never too late:
+ * Two kinds of call are always worth sending:
  * - A call that may already have been executed. Its outcome is unknown anyway.
- * - A query for the outcome of an earlier call. Until it finishes, the cluster must retain the results of all later
+ * - A query for an earlier call's outcome. While that call is unresolved, the cluster cannot free the results of later
  *   calls.
  */
 export function isTooLate({ kind, uncertain, deadlineMs }: SessionCall, answerMs = 0): boolean {

@@ -20,8 +20,8 @@ type Result = NonNullable<WireResponse['result']>
  * Serves the LattiStore API (`client.KV`) for LattiStore's clients and test harness. Large requests are decoded through
  * `intake`, so they do not block the node.
  *
- * A retry must get the original response, so each request id gets a session that remembers it. Id 0 means that the
- * client sent no id, and never counts as a retry.
+ * Each request runs in a session named after its id, so a retry finds the original response there. A request without an
+ * id (0) always gets a new session.
  */
 export function serveLattiStore(server: Server, handler: ApiHandler, intake: Intake): void {
   const execute: handleUnaryCall<Buffer, WireResponse> = (call, send) => {

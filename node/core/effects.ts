@@ -5,8 +5,8 @@ import type { Accepted, Ballot, Config, Decree, Marks, NodeId, SyncMark } from '
 export type Event =
   | { readonly type: 'message'; readonly message: Message }
   /**
-   * One unit of time has passed. Tombstones from slots above `collectMax` must be kept, because clients still need
-   * them. By default there is no such limit.
+   * One unit of time has passed. If `collectMax` is set, tombstones from later slots must be kept, so that a
+   * reconnecting watcher can learn what was deleted.
    */
   | { readonly type: 'tick'; readonly collectMax?: number }
   /**
@@ -24,9 +24,8 @@ export type Event =
   /** The connection to this member is down, and an attempt to reconnect has failed. */
   | { readonly type: 'unreachable'; readonly node: NodeId }
   /**
-   * Requests a leadership transfer, because this node is about to stop or because `to` should lead instead. The
-   * transfer works like a periodic leader rotation. If `to` is set, only that member may take over, and only if it is
-   * responsive and caught up.
+   * Asks this node to hand off leadership, e.g. because it is about to stop. If `to` is set, only that member may take
+   * over, and it must be responsive and caught up.
    */
   | { readonly type: 'handoff'; readonly to?: NodeId }
   /**
@@ -40,20 +39,20 @@ export type Event =
 export type Write =
   | { readonly type: 'promised'; readonly ballot: Ballot }
   /**
-   * Records the decree that this node has accepted. A node keeps only one accepted decree, so the previous one is lost
-   * unless a `merge` write in this or an earlier batch applies it.
+   * Replaces this node's accepted decree. The node also adopts the decree's configuration, unless its own is newer.
    *
-   * The node also adopts the decree's configuration, unless its own is newer.
+   * The previous accepted decree is discarded. To keep its changes, `merge` it in the same write batch or an earlier
+   * one.
    */
   | ({ readonly type: 'accepted' } & Accepted)
   /**
    * Applies the decree chosen for `slot`, including any configuration change, and adds it to the recent decrees.
    * Decrees can be applied out of order, so for each key the write from the highest slot wins.
    *
-   * A late decree could resurrect a deleted key while the node is receiving a snapshot. Suppose that slot 5 wrote a key
-   * and slot 8 deleted it. A snapshot at slot 10 may have no trace of the key, so applying slot 5 would bring it back.
-   * A decree that the snapshot covers (`slot <= SyncMark.upTo`) therefore puts only keys that the snapshot transfer has
-   * not reached yet.
+   * During a snapshot transfer, a late decree could resurrect a deleted key. Suppose that slot 5 wrote a key and slot 8
+   * deleted it. A snapshot at slot 10 may have no tombstone for the key, so applying slot 5 would bring it back. For
+   * slots up to 10 (`SyncMark.upTo`), the store therefore ignores puts in the key range received so far. Other puts are
+   * harmless, because a later chunk will correct them.
    */
   | { readonly type: 'merge'; readonly slot: number; readonly decree: Decree }
   /** Records which slots this node has applied. Tombstones from slots up to `floor` may now be dropped. */
@@ -83,9 +82,9 @@ export type Write =
  * The rows that one chunk of a full snapshot covers, from `behind` (exclusive) to `through` (inclusive). Both are
  * cursors, and an empty `through` means the end of the store.
  *
- * The sender may have dropped its tombstones, so the receiver must infer deletions. Suppose that it has a row in this
- * range from slot `upTo` or earlier. If the chunk omits that row, the row was deleted. The receiver then writes its own
- * tombstone, because a store must have one for every deletion after slot `Marks.floor`.
+ * A snapshot may have no tombstones for old deletions, so the receiver has to infer them. The sender has seen every
+ * write up to slot `upTo`. If a row of that age is missing from the chunk, it must have been deleted. The receiver
+ * replaces its copy with a tombstone, because every deletion after slot `Marks.floor` must leave one.
  */
 export interface WholeRange {
   readonly behind: string
@@ -112,8 +111,8 @@ export type Notice =
   /** This node has changed its role, or its view of who the leader is. */
   | { readonly type: 'role'; readonly role: Role; readonly leader: NodeId | null }
   /**
-   * This node has won the election for `ballot` and has caught up. An earlier leader may have left one decree
-   * unfinished. If so, that decree is `reproposed`, and the node must get it chosen in this ballot.
+   * This node has won the election for `ballot` and has caught up. `reproposed` holds the decree that an earlier leader
+   * left unfinished, if any. This node must get it chosen first.
    *
    * Programs may now run against the store with `reproposed` applied on top, but **no response may be sent** before the
    * `established` notice.
@@ -128,7 +127,7 @@ export type Notice =
   | { readonly type: 'proposed'; readonly slot: number }
   /** The decree that this leader proposed for `slot` has been chosen in the current ballot. */
   | { readonly type: 'chosen'; readonly slot: number }
-  /** This follower has merged `slot`, after learning from a majority of votes that the slot is chosen. */
+  /** This follower saw a majority vote for the decree in `slot`, and has merged it. */
   | { readonly type: 'learned'; readonly slot: number }
   /**
    * A heartbeat round is starting. Once acknowledged, it confirms the leadership for every read that arrived before
@@ -148,8 +147,8 @@ export type Notice =
    * A peer has requested a snapshot chunk. The host must read the chunk and reply with a `syncChunk` message that
    * echoes these fields.
    *
-   * The reply also says up to which slot tombstones may be gone (`Marks.floor`). Look that up after reading the chunk,
-   * because more tombstones can be dropped during the read.
+   * The peer needs to know which tombstones may be missing, so the reply includes `Marks.floor`. Read the chunk first
+   * and the floor second, because the store may drop more tombstones in the meantime.
    */
   | {
       readonly type: 'serve'

@@ -12,8 +12,8 @@ const CLOCK_SKEW_MS_MAX = 1_000
 
 interface ClockSample {
   /**
-   * Add this to our monotonic time to get the peer's wall clock. A jump in our own wall clock does not affect it. Null
-   * if the peer's release does not report its clock.
+   * The peer's wall clock minus our monotonic clock. This offset stays valid even if our own wall clock jumps. Null if
+   * the peer runs an older release that does not report its clock.
    */
   readonly baseMs: number | null
   /** When the ping response arrived, on this node's monotonic clock. */
@@ -38,8 +38,8 @@ export class ClusterClock {
   /** Stands in for `#baseMs` in a new cluster, before the clocks have been compared. See `readInitial`. */
   #firstMs: number | null = null
   /**
-   * The monotonic time at which `advance` last moved the clocks. An earlier ping may return a reading from before the
-   * jump, so we ignore its response.
+   * When a test last skipped ahead in time, on the monotonic clock. Pings sent before then may return outdated clock
+   * readings, so we ignore their responses.
    */
   #advancedAtMs = Number.NEGATIVE_INFINITY
 
@@ -88,8 +88,8 @@ export class ClusterClock {
   /**
    * Returns the time for a new cluster's first decrees, in ms since 1970.
    *
-   * The other members have not reported their clocks yet, so we could not detect a jump in ours. We therefore read the
-   * wall clock once, and follow the monotonic clock from there.
+   * Until other members report their clocks, a jump in our wall clock would go unnoticed. So we read it only once, and
+   * follow the monotonic clock from there.
    */
   readInitial(nowMs: number): number {
     this.#firstMs ??= this.#wallClockMs() - nowMs

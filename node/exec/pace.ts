@@ -2,10 +2,11 @@
  * Estimates how long a request will wait for its response: the number of requests ahead of it, times the average
  * interval between responses. The interval is measured every 100 ms.
  *
- * That formula alone would overestimate the wait in a sudden burst, because a decree with many requests takes hardly
- * longer than a decree with one. So we never count more requests than were in progress together during the measurement.
+ * Suppose that the load jumps from 10 concurrent requests to 1,000. The formula predicts 100 times the wait, but a
+ * large decree takes hardly longer than a small one. So we cap the number of requests at the last measured peak, here
+ * 10.
  *
- * Each ballot starts with no measurements, so a new leader initially assumes that there is no wait.
+ * A new leader has no measurements yet, and assumes that there is no wait.
  */
 export class WaitEstimator {
   /** The average interval between responses in the previous measurement period, or 0 before the first measurement. */
@@ -55,8 +56,5 @@ export class WaitEstimator {
  */
 const PERIOD_MS = 100
 
-/**
- * A gap between responses counts as at most this long. A longer gap is a stall, and a past stall says little about
- * future waits.
- */
+/** A past stall says little about future waits, so we cap each measured gap between responses at this value. */
 const STALL_MS_MAX = 500

@@ -9,8 +9,8 @@ export interface Work {
   readonly request: Request
   readonly respond: Respond
   /**
-   * The compiled program. Usually null for a stored program, which is looked up at execution time. If that lookup has
-   * to wait for the parser, the result ends up here.
+   * The compiled program. For a call to a stored program, this stays null unless the call has had to wait for the
+   * parser thread.
    */
   readonly program: Program | null
   /** Set if the request calls a stored program, which is looked up when the request is executed. */
@@ -32,8 +32,8 @@ export interface WaitingWork extends Work {
   /** Approximate memory used by the request. */
   readonly bytes: number
   /**
-   * Set if the request has come back from the parser thread. Before it can run, it still needs to be validated, and its
-   * program may need to be compiled.
+   * The parser thread's output, if the request had to wait for it. Before such a request runs, we must finish compiling
+   * its program and validate the request.
    */
   readonly parsed: Parsed | null
 }
@@ -47,7 +47,10 @@ export class WorkQueue {
   readonly #room: WaitingRoom
   /** Waiting requests by session. */
   readonly #lanes = new Map<string, Fifo<WaitingWork>>()
-  /** The sessions in round-robin order. The first session may have no requests left if it has just been served. */
+  /**
+   * The sessions in round-robin order. A session stays at the front until the next turn begins, even if it has run out
+   * of requests.
+   */
   readonly #ring = new Fifo<string>()
   #isFirstServed = false
   #length = 0
@@ -166,7 +169,7 @@ export class WorkQueue {
 }
 
 /**
- * Checking deadlines scans the whole queue. To keep that to a few percent of CPU time, we examine only this many
- * requests per ms on average. For example, a queue of 10,000 is checked every 20 ms.
+ * Limits deadline checks to a few percent of CPU time. Each check scans the whole queue, so longer queues are checked
+ * less often: e.g. every 20 ms for 10,000 requests.
  */
 const EXAMINED_PER_MS = 500

@@ -57,8 +57,9 @@ export function rangesOf({ behind, through, upTo }: WholeRange): Readonly<Record
 }
 
 /**
- * Returns a predicate for the keys that an incoming snapshot has already covered. It matches nothing if the snapshot is
- * older than `slot`. `sync` is the snapshot's progress, or null if no snapshot is being received.
+ * Returns a predicate for whether an incoming snapshot has already superseded a write from `slot`. It has if the
+ * snapshot includes that slot and the transfer has reached the key. `sync` is the transfer's progress, or null if there
+ * is no transfer.
  */
 export function coveredBy(sync: SyncMark | null, slot: number): (table: Merged, key: string) => boolean {
   if (sync === null || slot > sync.upTo) return () => false

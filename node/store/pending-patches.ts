@@ -13,10 +13,7 @@ interface Pending {
   /** Iterators over the rows that the background merge has not processed yet. */
   entries: Iterator<[string, PatchEntry]>
   sessions: Iterator<[string, SessionUpdate]>
-  /**
-   * The sessions already merged from this patch. Reading a session merges it on demand, and every request reads its
-   * session. This set ensures that we pay for the merge only once.
-   */
+  /** The sessions already merged from this patch. Without this set, every request would merge its session again. */
   readonly mergedSessions: Set<string>
 }
 

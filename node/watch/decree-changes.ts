@@ -28,13 +28,13 @@ export class DecreeChanges implements DecreePosition {
   /** The last revision of this slot. */
   readonly revision: number
   /**
-   * Whether the decree contains every write of every transaction, so that the transactions can be separated by
-   * revision.
+   * Whether the decree can be split into its transactions. It cannot if, for example, two transactions wrote the same
+   * key and the decree kept only the last write.
    */
   readonly isWhole: boolean
   /**
-   * Whether this decree starts a restore from backup. Clients may still hold data from before the restore, so their
-   * watches must resend all entries.
+   * Whether this decree starts a restore from backup. A restore invalidates the data that watchers hold, so we must
+   * send them all entries again.
    */
   readonly beginsRestore: boolean
   /** The changes, split into blocks. If `isWhole` is true, the changes are in revision order. */
@@ -48,8 +48,8 @@ export class DecreeChanges implements DecreePosition {
   /** Reads the body of a decree. Throws an Error if it is malformed. */
   static *read(place: DecreePosition, body: Uint8Array, bounds: Bounds): Steps<DecreeChanges> {
     const { revision, isWhole, entries, replaced } = yield* readBody(body, bounds)
-    // `entries` holds the last write to each key, and `replaced` holds the earlier ones. If no write is missing, we can
-    // rebuild the individual transactions. Otherwise we send the final state as one batch.
+    // To rebuild each transaction, we need both the final writes (`entries`) and the overwritten ones (`replaced`). If
+    // the decree does not have them all, send only the final writes, as one batch.
     const batches = isWhole ? yield* groupByRevision([entries, replaced], bounds) : [entries]
     return new DecreeChanges(place, revision, isWhole, yield* splitIntoBlocks(body, batches, bounds), body.length)
   }
@@ -89,7 +89,8 @@ export class DecreeChanges implements DecreePosition {
   }
 
   /**
-   * Builds the batches to send to a client: one per transaction if `isWhole`, otherwise one for the entire decree.
+   * Groups one block's changes into batches for a client. A batch is one transaction if `isWhole`, and otherwise the
+   * entire decree. A large batch can span several blocks.
    *
    * @param indexes The positions in `block` of the changes that the client watches.
    * @param known The client already has all changes up to this revision.
@@ -142,7 +143,9 @@ function* splitIntoBlocks(
   const pending: Change[] = []
   let bytes = 0
   for (const batch of batches) {
-    /** Where this batch starts in `pending`. If the block fills up, we cut it here to avoid splitting the batch. */
+    /**
+     * The number of pending changes from earlier batches. A full block ends after these, to keep this batch together.
+     */
     let earlier = pending.length
     for (const change of batch) {
       const size = change.end - change.start

@@ -41,8 +41,10 @@ export const RENAMINGS: readonly Renaming[] = [
 ]
 
 /**
- * Formats values that contain node ids as short strings, applying one permutation of the node names. The strings are
- * used in traces and to compare states.
+ * Formats values as short strings, for traces and for comparing states.
+ *
+ * Two states may be identical except that, say, nodes A and B have swapped roles. To help detect this, each instance
+ * renames the nodes as it formats them.
  */
 export class Names {
   readonly #letters: readonly string[]

@@ -15,8 +15,7 @@ test('an error names the limit or the parameter that the server rejected', async
   await expect(db.run(MODULE, { count: 'x', other: 1 })).rejects.toMatchObject({ code: 'type_error', subject: 'count' })
   await expect(db.run(MODULE, { count: 1, other: 1, extra: 1 })).rejects.toMatchObject({ subject: 'extra' })
   await expect(db.run(MODULE, { count: 1, other: 1, ['x'.repeat(257)]: 1 })).rejects.not.toHaveProperty('subject')
-  // Here the client's arguments are valid. The type error occurs later, when `p` calls `half`, so the error has no
-  // `subject` property.
+  // The error must not blame a parameter here. `p` accepts both arguments, and fails only when it calls `half`.
   await expect(db.run(MODULE, { count: 1, other: 'x' })).rejects.not.toHaveProperty('subject')
 })
 

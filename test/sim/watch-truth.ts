@@ -36,8 +36,7 @@ export class WatchTruth {
     }
     const opened = new Set(Array.from(sessions.keys(), (name) => name.replace(/\..*/, '')))
     for (let own = before + 1; own <= revision; own += 1) {
-      // Check that no transaction is missing from the decree. A revision without writes is fine if it was used to open
-      // a session.
+      // Every revision must either write a key or open a session. Otherwise the decree has lost a transaction.
       if (revisions.has(own) || opened.has(`s${own}`)) continue
       throw new Failure('watches', `a decree is marked as whole, but lacks revision ${own}`)
     }

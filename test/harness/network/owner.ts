@@ -18,8 +18,8 @@ export class ConnectionOwners {
   readonly #names = new Map<number, string>()
   readonly #readTable: () => string
   /**
-   * The cached contents of `/proc/net/tcp`. The kernel lists a connection before we accept it, so a new connection may
-   * already be in the cache.
+   * The cached contents of `/proc/net/tcp`. The file also lists connections that we have yet to accept, so one read can
+   * serve a whole burst of them.
    */
   #table = ''
 
