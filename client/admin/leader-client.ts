@@ -154,9 +154,10 @@ export class LeaderClient {
         const [refusal] = servers.flatMap((server) =>
           !server.reached && server.isUnauthenticated ? [`${server.address}: ${server.why}`] : [],
         )
-        // A leader that rejects our credentials looks like a missing leader, but the right error is `not_allowed`. The
-        // cluster may even appear healthy (`standstill` is null): when tokens are first enabled, the leader enforces
-        // them before its followers do.
+        // We may have found no leader only because it rejected our token. Report that as `not_allowed`.
+        //
+        // This can happen even if the followers respond and report a healthy cluster (`standstill` is null). When
+        // tokens are first enabled, the leader enforces them before the followers do.
         const isLocked = standstill === 'no-access' || standstill === null
         const lock = isLocked ? refusal : undefined
         const code = lock === undefined ? 'unreachable' : 'not_allowed'
@@ -191,8 +192,8 @@ export class LeaderClient {
 }
 
 /**
- * Converts a rejection to a `Failure`, and returns any other response unchanged. If an earlier attempt may have taken
- * effect, pass `unknown` as the `outcome` to report with a temporary failure.
+ * Converts a rejection to a `Failure`, and returns any other response unchanged. A temporary failure reports `outcome`
+ * in its error, so pass `unknown` if an earlier attempt may have taken effect.
  */
 export function checkAdminResponse<R extends Response>(response: R, outcome: Outcome = 'none'): R | Failure {
   const { why, temporary } = response

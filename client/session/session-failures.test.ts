@@ -151,7 +151,7 @@ describe('broken streams', () => {
     const far = await serve(answerAfter(2 * LIMITS.silenceMs))
     const farther = await serve(answerAfter(4 * LIMITS.silenceMs))
     const db = await join(far, farther)
-    // On a busy machine a response can be late, in which case the client correctly tries another server.
+    // Count the slow responses. A busy machine can cause a few, and each one justifies a request to the other server.
     let late = 0
     const put = async () => {
       const fromMs = performance.now()

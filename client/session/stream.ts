@@ -20,8 +20,8 @@ export interface Outgoing {
 /** The callbacks through which a stream reports to its owner. */
 export interface StreamOwner {
   /**
-   * The client is done with all of the session's requests below the returned number. Every outgoing frame reports this
-   * number to the server.
+   * Returns the acknowledgement to send with each frame. The client is done with every request in `session` that has a
+   * lower sequence number.
    */
   acked(session: number): number
   /** The server has accepted the stream, so it is a Decree node of a compatible version. */
@@ -73,7 +73,10 @@ export class Stream {
    * and waits for the response. If the proxy closes that stream too, the request is too large.
    */
   #isSizeLimited = false
-  /** The number of the request that was sent alone (see `#isSizeLimited`). All others wait for its response. */
+  /**
+   * The sequence number of the request that was sent alone to test a proxy's size limit. Other requests wait for its
+   * response.
+   */
   #soleRequest: number | undefined
 
   constructor(address: string, channel: Channel, owner: StreamOwner) {
@@ -152,8 +155,8 @@ export class Stream {
   }
 
   #write(): void {
-    // The stream may have closed since this write was scheduled, which empties the queue. We also hold off while one
-    // request is probing a proxy's size limit (see `#isSizeLimited`).
+    // The queue is empty if the stream closed after this write was scheduled. And while one request is testing a
+    // proxy's size limit, the others must wait (see `#isSizeLimited`).
     if (this.#waiting.length === 0 || this.#soleRequest !== undefined) return
     const fresh = this.#line === undefined
     const line = this.#line ?? this.#open()
@@ -163,8 +166,8 @@ export class Stream {
       this.#waiting = waiting.splice(1)
       this.#soleRequest = waiting[0]?.request.number
     }
-    // A large request takes time to upload, so the liveness check needs its size. Count only programs. Other requests
-    // are always small, and their `bytes` can mislead: a query about an earlier call inherits that call's size.
+    // The liveness check allows extra time for uploading large requests. Only programs can be large. Ignore `bytes` for
+    // the rest, because a query for a call's outcome still carries the size of the original call.
     for (const { request, bytes } of waiting) this.#liveness?.sent(request.kind?.$case === 'program' ? bytes : 0)
     const passOn = performance.now() < this.#forwardUntilMs
     splitIntoFrames(waiting).forEach((frame, index) => {

@@ -74,8 +74,8 @@ export class Window {
   }
 
   /**
-   * Whether an overload would probably make the call miss its deadline. To be sent, a call needs twice the current
-   * response time left. A short timeout might never allow that, so half of the timeout is always enough.
+   * Whether an overload would probably make the call miss its deadline. We require a margin of twice the current
+   * response time. The margin is capped at half the call's timeout, or calls with short timeouts would never be sent.
    */
   #isLate(call: SessionCall): boolean {
     return (

@@ -26,14 +26,15 @@ export class ForwardedRequests {
   }
 
   /**
-   * Calls `respond` if the request's result appears in a chosen decree. That may never happen, because decrees do not
-   * record reads and they truncate large results.
+   * Calls `respond` if the request's full result appears in a chosen decree. This never happens for a read, or for a
+   * result that is too large to record.
    *
    * Returns an idempotent function that cancels the wait. Call it when the result is no longer needed.
    */
   expect(request: Request, respond: Respond): () => void {
-    // We look up results by request id, so a reused id could match another request's result. Only `client` sessions
-    // never reuse ids. In other sessions, an id is free again ten minutes after a write, and immediately after a read.
+    // If a request id were reused, we could respond with another request's result. So accept only sessions that a
+    // client opened explicitly, where ids are unique. A standalone call's id can be reused ten minutes after a write,
+    // or immediately after a read.
     if (request.kind.type !== 'program' || !isOfKind('client', request.session)) return () => undefined
     const waiting = { request: withScopedSession(request), respond }
     this.#waiting.add(waiting)

@@ -25,8 +25,8 @@ export function tryAnswerFromRecord(
       answerFromRecord(term, known.result, known.layer, respond, context)
       return true
     }
-    // Our view of the session could be wrong: we may have been deposed, or our latest batch may never be chosen. So
-    // queue these two rejections like reads, which wait until both are ruled out.
+    // Rejecting a request based on its session's state is effectively a read. We may have been deposed, or that state
+    // may come from a batch that is never chosen. So the rejection waits for confirmation like any other read.
     case 'settled':
       term.reads.add(respond, SETTLED, term.layers.unsettled)
       return true
@@ -48,7 +48,8 @@ function answerFromRecord(
   const { options, answer } = context
   const bytes = result.byteLength
   if (layer !== null && !layer.chosen) {
-    // Each waiting retry holds its own copy of the result, so turn retries away once they use too much memory.
+    // The original request is not committed yet, so the retry must wait too. Every waiting retry holds a copy of the
+    // result, so limit their total size.
     if (layer.answersBytes + bytes > options.answersBytesMax) return answer(respond, RETRY_RESPONSE)
     layer.answersBytes += bytes
     layer.answers.push({ respond, response: decodeRecorded(result) })

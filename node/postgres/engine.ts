@@ -102,9 +102,9 @@ export class PostgresEngine implements ApiHandler, AdminHandler, Gatekeeper {
   static async open(options: EngineOptions): Promise<PostgresEngine> {
     const connector = await Connector.at(options)
     const connection = await connector.open()
-    // A client may start a watch at the revision of its very first write. We must then know which other transactions
-    // that write could see. `Horizons.knownAt` works this out from two earlier samples of the running transactions, so
-    // take two before serving any client.
+    // To start a watch after a client's write, we must know which changes that write saw. This takes two samples of the
+    // running transactions from before the write (see `Horizons.knownAt`). Take them now, so that even the first write
+    // is covered.
     for (let count = 0; count < 2; count += 1) await sampleHorizon(connection, connector.horizons)
     return new PostgresEngine(options, connector, connection, await readTokens(connection))
   }
@@ -210,7 +210,8 @@ export class PostgresEngine implements ApiHandler, AdminHandler, Gatekeeper {
   }
 
   /**
-   * Null would mean that the node is cut off from its leader. This engine needs no leader, so it returns a placeholder.
+   * A non-null placeholder. This engine has no leader, but callers would take null to mean that it is cut off and may
+   * have stale tokens.
    */
   get leader(): object {
     return this.#connector
@@ -282,9 +283,9 @@ export class PostgresEngine implements ApiHandler, AdminHandler, Gatekeeper {
   /**
    * Keeps a new watch from missing a write that the client sends right after starting the watch.
    *
-   * A client gets the watch's starting revision by running a program with an empty text. Writes use another database
-   * connection, so a later write can overtake that program. The watch would then start after the write and never report
-   * it. So if any write has begun in the meantime, we respond with the revision from when the program was submitted.
+   * The client runs an empty program to get the watch's starting revision, say 10. The write uses another database
+   * connection, so it may commit first, at 11. The program would then report 11, and the watch would skip the write. So
+   * we note the revision on submission, and fall back to it if a write begins before the program finishes.
    */
   #withSubmissionRevision(respond: Respond): Respond {
     const begun = this.#writes.begun()

@@ -53,8 +53,8 @@ export class ServerRun {
   /** Resolves when the HTTP and etcd frontends are serving. See `start`. */
   #httpReady: Promise<void> = Promise.resolve()
   /**
-   * Stops the node. Startup replaces this stub. Until then, no client is waiting and the data on disk is safe, so the
-   * stub only logs.
+   * Stops the node. Until `start` installs the real function, there are no clients or data to protect, so this one only
+   * logs.
    */
   #stopNode = async () => this.#log.info({}, 'stopped')
   #stopping: Promise<void> | null = null
@@ -251,8 +251,8 @@ export class ServerRun {
   }
 
   /**
-   * Restarts the node within this process, after its deleted data files have been rewritten. `timeMs` is when the
-   * deletion was noticed.
+   * Restarts the node within this process. If someone deletes a running node's data files, the store recreates them and
+   * must then be reopened. `timeMs` is when the deletion was noticed.
    */
   async #restart(timeMs: number): Promise<void> {
     this.#deletedFiles = { timeMs, saved: true, why: '' }

@@ -88,8 +88,8 @@ describe('a lagging client', () => {
   })
 
   /**
-   * Leaves the client partway through a merged batch. The node sends such a batch to a client that has lagged for too
-   * long, instead of sending each transaction separately.
+   * Lets the client lag until the node merges its backlog into one batch. The client then reads only the first part of
+   * that batch.
    */
   function beginMerged(node: TestNode, client: TestClient): void {
     node.wait(LAG.lagTicks)

@@ -75,7 +75,8 @@ export class MergedBatches {
   }
 
   /**
-   * Stops sharing old batches with new readers, and frees each one when its last reader is done. Call on every tick.
+   * Retires old batches. A retired batch takes no new readers, and is freed when its last reader is done. Call this on
+   * every tick.
    */
   dropUnused(): void {
     for (const batch of this.#all) {
@@ -168,8 +169,8 @@ class MergedBatch {
   }
 
   /**
-   * Adds a block's changes to the batch. Blocks are added newest first, so the first change seen for a key wins.
-   * Returns false and adds nothing if a value is gone from both memory and the store.
+   * Adds a block's changes to the batch. We work from newest to oldest, so we skip keys that the batch already has. If
+   * a value is no longer available, adds nothing and returns false.
    */
   #addPart(decree: DecreeChanges, block: ChangeBlock, position: Position, work: { rows: number }): boolean {
     const found = new Map<string, Uint8Array>()
@@ -195,8 +196,8 @@ class MergedBatch {
   }
 
   /**
-   * Rebuilds a key's change from the store, for when the value is no longer in memory. Returns null if the store has
-   * lost it too: a write after this batch replaced it, or its tombstone was dropped.
+   * Reads a change from the store after its value has been evicted from memory. Returns null if the key was written
+   * again after this batch's slot, or if its tombstone has been dropped.
    */
   #readRow(key: string): Uint8Array | null {
     const row = this.#hub.rows.entry(key)

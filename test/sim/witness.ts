@@ -203,8 +203,9 @@ function hasMember({ members }: Config, node: NodeId): boolean {
 /**
  * Whether the snapshot chunk has a tombstone with the same key and slot as a live row in `view`.
  *
- * This is rare, because a deletion comes after the write. But a node may learn of a deletion only because the row is
- * missing from a full snapshot. It does not know the deletion's slot, so it reuses the row's.
+ * A tombstone normally has a later slot than the row that it deletes. The exception arises when a node finds a row
+ * missing from a full snapshot. The node cannot know when the row was deleted, so it copies the row's slot to the
+ * tombstone.
  */
 function hidesLiveRow(chunk: Uint8Array, view: ReadView): boolean {
   const { entries, sessions } = decodeChunk(chunk)

@@ -5,8 +5,10 @@ import { asInt, asList, asString } from '../../wire/parts.ts'
 import { isTooLarge, supportsOwners } from './owners.ts'
 
 /**
- * Deleting an owner, such as a lease, also deletes the keys that it owns. So we first check that none of them has
- * changed since the count. One program can check this many keys within its cost limit.
+ * The maximum number of owned keys that we check for recent writes before deleting their owner.
+ *
+ * Deleting an owner, such as a lease, also deletes the keys that it owns. The check runs in one program, so it has to
+ * fit within the cost limit.
  */
 export const OWNED_KEYS_MAX = 1_000
 
@@ -52,8 +54,8 @@ export async function countPrefix(request: Request, prefix: string): Promise<Pre
   let example: string | undefined
   const largeOwners: string[] = []
   const text = pageProgram((await supportsOwners(request)) ? 'result = owned(key);' : 'result = [];')
-  // One key may own so many others that even a one-key page exceeds a limit. In that case, retry with null in place of
-  // the list of owned keys. The loop below treats null as "too many".
+  // A key may own too many keys for one program to list. If even a page with a single key is too large, fetch it again
+  // without the list. The null result marks the key as a large owner.
   const passingLargeOwners: Request = (program) =>
     request(program).catch((error: unknown) => {
       const limit = asInt(program.parameters.find(({ name }) => name === 'limit')?.value)
@@ -86,9 +88,10 @@ const DELETE = pageProgram(`
 `)
 
 /**
- * Like `DELETE`, but keeps an owner if any of its keys was written after `$revision`.
+ * Like `DELETE`, for clusters that support owners. Deleting an owner also deletes the keys that it owns, so none of
+ * those may be newer than `$revision` either.
  *
- * `at` is 0 if an earlier iteration has already deleted the key along with its owner.
+ * A key may already have been deleted with its owner earlier in the page. Its revision is then 0, and we skip it.
  */
 const DELETE_WITH_OWNED = pageProgram(`
   result = [0, 0];
@@ -108,11 +111,12 @@ const DELETE_LARGE_OWNER =
   'at = revision $key; if at == 0 || at > $revision { return false; } delete $key; return true;'
 
 /**
- * Deletes the entries under `prefix`, except those written since `count` was taken. Returns a summary of what was
- * deleted. Safe to interrupt and repeat. Throws a DecreeError on failure.
+ * Deletes the entries under `prefix`, and returns a summary of what was deleted. Safe to interrupt and repeat. Throws a
+ * DecreeError on failure.
  *
- * An owner with more than `OWNED_KEYS_MAX` keys is too expensive to check. All its keys are deleted with it, even newly
- * written ones.
+ * `count` is the preview from `countPrefix`. Entries written since that preview are kept, with one exception. If a key
+ * owns more than `OWNED_KEYS_MAX` others, checking them all would cost too much, so they are deleted with it
+ * regardless.
  */
 export async function deletePrefix(
   request: Request,
@@ -134,8 +138,7 @@ export async function deletePrefix(
     }
     onProgress(entries + outside)
   }
-  // Deleting a large owner removes its keys without counting them. So delete these owners last, after the loop above
-  // has counted their keys under the prefix.
+  // Delete the large owners last. Otherwise the keys that they own would vanish before the loop above could count them.
   const largeOwners: string[] = []
   for (const key of count.largeOwners) {
     const { value } = await request(programOf(DELETE_LARGE_OWNER, { key: encodeValue(key, 'key'), revision }))

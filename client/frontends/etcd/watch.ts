@@ -91,8 +91,8 @@ export class EtcdWatch implements FeedConsumer {
   }
 
   /**
-   * Claims `revision` for a progress notification. Returns false if the watch has not reached that revision yet, or has
-   * already reported a later one.
+   * Whether a progress notification may report `revision`. The watch must have reached that revision, and must not have
+   * reported a later one. On success, records `revision` as reported.
    */
   isAt(revision: number): boolean {
     this.#context.feed.credit(this.#feedId)
@@ -159,11 +159,11 @@ export class EtcdWatch implements FeedConsumer {
   }
 
   /**
-   * Whether a batch may be missing events that the client needs. For example, a merged batch keeps only the last change
-   * to each key.
+   * Whether a batch may be missing events that the client needs.
    *
-   * Merging is not always a loss. If the client watches from revision 10 and a key last changed at 10, the overwritten
-   * changes predate the watch. Accepting such a batch lets a watch start at the oldest readable revision, as in etcd.
+   * A merged batch can lose events, because it keeps only the last change to each key. But suppose that the watch
+   * starts at revision 10 and all the changes are from 10. Anything they overwrote predates the watch, so nothing is
+   * missing. This exception lets a watch start at the oldest readable revision, as in etcd.
    */
   #lacksEvents({ reset, merged, revision }: WatchBatch, changes: readonly KeyChange[]): boolean {
     if (reset && this.after > 0) return true
@@ -205,8 +205,7 @@ export class EtcdWatch implements FeedConsumer {
   #resume(): void {
     const { feed } = this.#context
     if (this.#isClosed) return
-    // Enforce the watch limit here. Otherwise the node would close the whole feed, and cut off the other clients that
-    // share it.
+    // Several clients share this feed. If we exceeded its watch limit, the node would close it for all of them.
     if (feed.isFull) this.end(new EtcdError(status.RESOURCE_EXHAUSTED, 'too many watches'))
     else this.#feedId = feed.add(this)
   }

@@ -47,8 +47,8 @@ function numberOf(name: string): number | null {
 /** The maximum number of segment files that are kept for reuse after they are removed from the log. */
 const SPARES_MAX = 2
 /**
- * A new segment is filled with zeros and synced in steps of this many bytes, so that other writes to the disk can
- * proceed in between.
+ * How many zeros to write between syncs when preallocating a segment. Small steps keep the disk available for other
+ * writes.
  */
 const ZERO_FILL_BYTES = 2 ** 20
 
@@ -67,7 +67,7 @@ export class DirectorySegmentFiles implements SegmentFiles {
   /** The segment that is being written to. */
   #file: ({ readonly segment: number } & SyncedFile) | null = null
   #creating: Promise<void> = Promise.resolve()
-  /** The segments that were read or created and have not been removed. A restart needs all of them. */
+  /** The segments that a restart would need. We track them to detect whether someone deletes one. */
   readonly #needed = new Set<number>()
   /** Set after `close` is called or a file operation fails. Prevents any further writes. */
   #isStopped = false

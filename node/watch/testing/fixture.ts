@@ -97,8 +97,8 @@ export class TestNode {
   }
 
   /**
-   * Makes a decree available without merging it. After a snapshot, watches cannot start until the node has the decree
-   * for the snapshot's last slot.
+   * Makes a decree available without merging it. After a snapshot, watches wait for the decree of the snapshot's last
+   * slot, because they need its revision.
    */
   learn({ slot, body }: { readonly slot: number; readonly body: Uint8Array }): void {
     this.#bodies.set(slot, body)
