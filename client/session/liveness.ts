@@ -71,8 +71,8 @@ export class Liveness {
     this.#arrivedBytes += otherBytes
     if (!isSilent) this.#silence = new Silence()
     else if (this.#silence.ms < LIMITS.proxyProbeMs) {
-      // Traffic on other streams may explain the silence, but that is no reason to delay the probe. We allow for such
-      // traffic only when we decide whether to give up on the node.
+      // On a busy connection, our responses may just be stuck behind other streams. Probe on schedule anyway. We allow
+      // for that traffic below, while we wait for the probe's response.
       this.#silence.add(CHECK_MS, 0)
       if (this.#silence.ms >= LIMITS.proxyProbeMs) this.#probe()
     } else {

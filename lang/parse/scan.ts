@@ -190,7 +190,7 @@ class Scanner {
     }
     const isBeginning = BEGINNING_WORDS.has(word)
     if (isBeginning) this.#nesting.resetPrefixes()
-    // The keyword `scan` can make the parser recurse without any brackets, so count it as a nesting level.
+    // An operand of `scan` can be another `scan`. That nests without brackets, so count the keyword as a level.
     else if (word === 'scan') this.#nesting.prefix(start)
     this.#isAfterOperand = !isBeginning || word === 'else'
     return end

@@ -56,9 +56,7 @@ export class HttpThread {
   readonly #options: ServingOptions
   readonly #log: Pick<ServerLog, 'info' | 'warn' | 'error'>
   readonly #frontend: Frontend
-  /**
-   * Handles a call from the frontend thread. The default rejects every call, and is replaced once the node is ready.
-   */
+  /** Handles a call from the frontend thread. Calls are rejected until the node is ready and replaces this handler. */
   serve: (call: ThreadCall) => void = (call) => new ServedThreadCall(call).refuse(NODE_STARTING)
   #worker: Worker | null = null
   #restarting: NodeJS.Timeout | undefined
@@ -79,7 +77,7 @@ export class HttpThread {
     // loaded all its code.
     await tryListening(this.#options.address)
     return new Promise((resolve, reject) => {
-      // During shutdown, do not start the thread. The promise can stay pending, because nothing is waiting for it.
+      // We may have been closed during the check above. Nobody is waiting for `open` then, so it need not settle.
       if (this.#isClosing) return
       const resourceLimits = { maxOldGenerationSizeMb: HEAP_MIB_MAX }
       // Give the worker its own output streams. Otherwise Node.js makes the process's stdout non-blocking, which also
@@ -145,8 +143,10 @@ export class HttpThread {
 export type Frontends = ReturnType<typeof startFrontends>
 
 /**
- * Starts the enabled frontends (HTTP and etcd) without waiting for the node. Each may use up to a quarter of `clients`,
- * the node's connection limit. Calls `failed` if a frontend cannot start.
+ * Starts the HTTP and etcd frontends, if enabled. The node need not be ready yet. Calls `failed` if a frontend cannot
+ * start.
+ *
+ * `clients` is the node's connection limit. Each frontend gets at most a quarter of those connections.
  */
 export function startFrontends(
   settings: Settings,

@@ -31,7 +31,7 @@ export class Gaps {
   /** Sorted by key; gaps neither overlap nor touch. */
   #gaps: Gap[] = []
 
-  /** Splits the gap that contains `key`, if any. Call this whenever a value is written to `key`. */
+  /** Removes `key` from its gap, if any. Call this whenever `key` gets a value, or scans would keep skipping it. */
   fill(key: string): void {
     if (this.#gaps.length === 0) return
     const index = this.#indexOf(key)
@@ -105,7 +105,7 @@ export function* scanLive<T>(
   open: (range: ScanRange) => Iterable<Keyed<T | undefined>>,
 ): IterableIterator<Keyed<T>> {
   const skip = (key: string): string => (isReverse ? gaps.skipBack(key) : gaps.skip(key))
-  // Where the current run of deleted keys began. No live key lies between here and the scan position.
+  // The scan has seen only deleted keys since this point.
   let empty = isReverse ? endOfScan(prefix, end) : maxKey(prefix, first)
   const add = (key: string, dead: number): void => {
     if (dead === 0) return

@@ -105,8 +105,8 @@ describeStores('a store', (subject) => {
       const [empty, store] = [await openMemoryStore(), await openMemoryStore()]
       await subject.store.write([first, marks(1)])
       await store.write([first, marks(1)])
-      // The rows are missing from this newer snapshot, so the store infers that they were deleted. It cannot know when,
-      // so the tombstones keep the rows' old slot, 1. The deletions must still reach the second store.
+      // An empty snapshot makes `subject` delete both rows. It cannot know which slot deleted them, so it leaves the
+      // tombstones at slot 1. `store` already has slot 1, but must not ignore these tombstones as old news.
       await subject.store.write([(await readChunkAsWrite(empty, 0, { upTo: 4 })).write])
       const { write } = await readChunkAsWrite(subject.store, 0, { upTo: 4 })
       await store.write([{ ...write, after: 1 }])

@@ -40,7 +40,7 @@ export class Watch {
   /** Whether the client wants all existing entries before it receives changes. */
   readonly #wantsAll: boolean
   readonly #detail: WatchDetail
-  /** How many changes of the current transaction we have already read from the history. 0 between transactions. */
+  /** A large transaction takes several reads from the history. This is how many of its changes we have read so far. */
   #skipped = 0
   #isIdle = false
   /** True until the client has received its first batch. */
@@ -59,8 +59,8 @@ export class Watch {
    * `after` is the last revision that the client has seen. Pass 0 to receive all existing entries first, or null to
    * receive only future changes.
    *
-   * The node may have merged changes that `source` has not read yet, and those must not count as future changes. In
-   * that case, pass the node's latest revision as `unreadRevision`. Otherwise pass 0.
+   * `source` can lag behind the store, so an old change could look like a future one. If it lags, pass the store's
+   * revision as `unreadRevision`. Otherwise pass 0.
    */
   constructor(
     prefix: string,
@@ -80,7 +80,7 @@ export class Watch {
     this.#openedTick = source.ticks
   }
 
-  /** Whether the watch has a backlog of changes to send. Always false until it has sent at least one batch. */
+  /** Whether the watch has a backlog to send. A new watch does not count until its first batch is complete. */
   get isBehind(): boolean {
     return !this.#isNew && !this.#isIdle
   }
@@ -114,7 +114,7 @@ export class Watch {
     return progress
   }
 
-  /** Releases the watch's `MergedBatch`, if it is reading one, so that the batch's memory can be freed. */
+  /** Stops reading the merged backlog (see `#shouldMerge`), so that its memory can be freed. */
   release(): void {
     this.#mergedReader?.close()
     this.#mergedReader = null
@@ -138,8 +138,8 @@ export class Watch {
       const { start, revision } = history.window
       if (cursor.revision >= start && revision >= recent.revision) return this.#readHistory(history, cursor, bytesMax)
       this.#skipped = 0
-      // The client has received part of a batch, but the rest is no longer in the history window. Replace the
-      // unfinished batch with a catch-up batch.
+      // We sent part of a transaction, and the history can no longer supply the rest. Have the client discard that
+      // part, and bring it up to date from the store.
       if (cursor.skipped > 0 && this.#isBatchOpen) return this.#beginCatchUp(-1, bytesMax)
     }
     if (needsAll) return this.#beginCatchUp(null, bytesMax)
@@ -181,7 +181,8 @@ export class Watch {
   }
 
   #readHistory({ window }: History, cursor: Cursor, bytesMax: number): Progress {
-    // Reading from the history advances only the revision, so the slot would go stale. `#next` recomputes it if needed.
+    // The history is read by revision, so we lose track of which slot the client has reached. `#next` looks it up again
+    // when needed.
     this.#slot = null
     if (cursor.revision >= window.revision) return this.#becomeIdle(cursor.revision)
     const { prefix } = this
@@ -195,7 +196,10 @@ export class Watch {
     return batches.count > 0 ? batches : 'later'
   }
 
-  /** Encodes the decree's next block of changes as batches. Returns null if the client needs none of those changes. */
+  /**
+   * A decree's changes are split into blocks. Encodes the watched changes in the next block, skipping those up to
+   * revision `known`. Returns null if there is nothing to send.
+   */
   #readBlock(decree: DecreeChanges, known: number): EncodedBatches | null {
     const block = decree.blocks[this.#block]
     this.#work.rows += KEY_COST_ROWS
@@ -216,15 +220,16 @@ export class Watch {
    */
   #shouldMerge(decree: DecreeChanges, known: number): boolean {
     const { recent, options, ticks } = this.#source
-    // A client may resume from an old revision. Allow it time to catch up: its lag counts only from when it opened the
-    // watch.
+    // A client that resumes from an old revision is not necessarily slow. So do not count the time before the watch
+    // opened as lag.
     const behindTicks = ticks - Math.max(decree.tick, this.#openedTick)
     const isLagging = behindTicks >= options.lagTicks && recent.revision - known >= options.lagRevisions
-    // Merge if the values are no longer in memory, or if this watch lags and shares its prefix with others. We can
-    // afford to replay every transaction for one lagging watch, but not for many.
+    // We can afford to replay every transaction for one lagging watch, but not for many. So merge when a lagging watch
+    // has the same prefix as others, since they can share the result. Also merge when we cannot replay the decree,
+    // because its values are no longer in memory.
     if (this.#isBatchOpen || (decree.hasValues && !(isLagging && this.#source.isShared(this.prefix)))) return false
-    // A merged batch always starts at the beginning of a block. If the client has already seen part of this block,
-    // merging would send those changes twice.
+    // We can merge only whole blocks of changes. A client that is partway through a block would receive some changes
+    // twice, so it must finish the block first.
     return known <= decree.before || (decree.isWhole && known < (decree.blocks[this.#block]?.revisions[0] ?? 0))
   }
 
@@ -240,8 +245,9 @@ export class Watch {
   }
 
   /**
-   * Starts bringing the client up to date by scanning the store, and returns the first chunk. `slot` is the last slot
-   * that the client has seen, or -1 if unknown. Pass null to send all entries.
+   * Starts a scan of the store for the changes that the client has missed, and returns the first chunk. `slot` is the
+   * last slot that the client has seen, or -1 if we know only its revision. If `slot` is null, the client gets all
+   * entries.
    */
   #beginCatchUp(slot: number | null, bytesMax: number): Progress {
     const known = slot === null ? null : { slot, revision: this.#revision ?? 0 }

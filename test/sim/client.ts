@@ -40,8 +40,8 @@ interface PendingCall {
   readonly process: string
   readonly canWrite: boolean
   /**
-   * The name of this call's single-request session. A read that needs no session has a placeholder name. Null if the
-   * call uses the client's regular session.
+   * The session name to use instead of the client's regular session, or null. It names a single-request session, or
+   * marks the call as a read that needs no session.
    */
   readonly oneShot: string | null
   readonly givesUp: boolean
@@ -119,8 +119,8 @@ export class Client {
         const call = next()
         if (call === null) return
         this.run(call, process.name, (isKnown) => {
-          // Switch to a new process name after an unknown outcome. The history checkers require an operation with an
-          // unknown outcome to be the last operation of its process.
+          // The history checkers assume that each process makes one call at a time. A call with an unknown outcome may
+          // still be running, so continue as a new process.
           if (!isKnown) process.name = this.#newProcess()
           this.#later(this.#random.fraction() * this.#options.thinkMs, go)
         })
@@ -228,7 +228,7 @@ export class Client {
     )
   }
 
-  /** Returns the lowest request number still in use. The client no longer needs the results of earlier requests. */
+  /** Returns the number of the oldest request whose result the cluster must still keep. */
   #acked(): number {
     let lowest = this.#nextNumber
     for (const number of this.#pending.keys()) lowest = Math.min(lowest, number)
@@ -245,8 +245,8 @@ export class Client {
   }
 
   /**
-   * Schedules a retry after `delayMs`, replacing any retry that is already scheduled. An attempt may send several
-   * copies of the request and receive several responses, but it must cause only one retry.
+   * Schedules a retry after `delayMs`, and cancels any earlier one. Otherwise a duplicated request could fail twice and
+   * be retried twice.
    */
   #scheduleRetry(open: PendingCall, delayMs: number): void {
     open.turn += 1
@@ -298,7 +298,7 @@ export class Client {
       case 'overloaded':
         open.isRefused = true
         if (response.message.includes('too many results')) this.#isFull = true
-        // If the rejected request was the only copy sent, the client can give up knowing that it never executed.
+        // We sent only one copy and the node rejected it, so the call definitely did not run.
         if (open.givesUp && !this.#isCalm && open.copies === 1) {
           this.#world.witness.saw('overloaded request abandoned')
           return this.#end(open, { type: 'none', code: response.code })
@@ -377,8 +377,9 @@ export class Client {
   }
 
   /**
-   * Abandons a request, but acknowledges it only after a delay. If the acknowledgement landed in the same batch as the
-   * request, the leader would not record the result. The simulator needs that record to know whether the request ran.
+   * Gives up on a request. The simulator still needs the leader's record of the result, to learn whether the request
+   * ran. The leader skips that record if our acknowledgement arrives in the same batch as the request, so delay the
+   * acknowledgement.
    */
   #abandon(number: number): void {
     this.#abandoned.add(number)

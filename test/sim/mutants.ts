@@ -185,7 +185,8 @@ export const MUTANTS: readonly Mutant[] = [
     'Math.floor(config.members.length / 2)',
   ),
   {
-    // To trigger this bug, two nodes must miss the same chosen decree. In a three-node cluster, at most one can.
+    // This bug shows only if two nodes miss the same chosen decree. That takes five nodes, because the rest must still
+    // form a majority.
     nodes: 5,
     ...mutant(
       'sync ends at applied',
@@ -868,8 +869,8 @@ export const MUTANTS: readonly Mutant[] = [
         'RENEW = `if !exists $place { return null; }\nput $place get $place ttl $ms;',
         'RENEW = `put $place "renewed" ttl $ms;',
       ),
-      // Recreating a lock key resets its version, which the simulator would notice first. Turn that check off, so that
-      // the lock workload has to catch the bug.
+      // We want the lock workload to catch this bug. But renewing a lost lock recreates its key, which would trip the
+      // simulator's check that versions increase. So exempt lock keys from that check.
       change('test/sim/decrees.ts', "key.startsWith('mixed')", "key.startsWith('lock/') || key.startsWith('mixed')"),
     ],
   },

@@ -5,10 +5,7 @@ import { State } from './state.ts'
 
 /** A difference between the replay and the recorded history. The replay stops at the first difference. */
 export interface Mismatch {
-  /**
-   * The index in `Sequence.groups` at which the replay stopped. `entry` is either in that group or was inserted just
-   * before the group (see `Sequence.place`).
-   */
+  /** Where the mismatching program ran: in `Sequence.groups[at]`, or just before it if the outcome is unknown. */
   readonly at: number
   readonly entry: Entry
   /**
@@ -18,7 +15,10 @@ export interface Mismatch {
   readonly keys: readonly string[] | null
   /** A description of the difference, phrased to complete a sentence about the program, such as "writes nothing". */
   readonly difference: string
-  /** The writes that another program committed at `entry`'s revision. `entry` saw them during the replay. */
+  /**
+   * What another program wrote at `entry`'s own revision. These writes hide all older values of their keys, so an
+   * earlier write to those keys cannot explain the mismatch.
+   */
   readonly settled: ReadonlyMap<string, Written>
   /** Another program that definitely wrote at the same revision as `entry`, if there is one. */
   readonly rival: Entry | null
@@ -41,7 +41,7 @@ export class Sequence {
   readonly wrote: ReadonlyMap<string, Written>[] = []
   /** Whether the replay had to guess which program wrote a revision. If so, a mismatch may just be a wrong guess. */
   isAmbiguous = false
-  /** For each revision group reached so far, a savepoint for rolling `state` back to just before that group. */
+  /** `#savepoints[n]` lets us roll `state` back to just before group n. */
   readonly #savepoints: number[] = [0]
   /**
    * The index of the group at which `run` resumes. When a program is inserted or removed, this index moves back to the
@@ -60,8 +60,8 @@ export class Sequence {
   }
 
   /**
-   * Inserts a program with an unknown outcome into the gap before group `at`. A gap can hold several programs, and
-   * `before` is the new program's index within the gap.
+   * Inserts a program with an unknown outcome just before group `at`. Other programs may already have been inserted
+   * there, and `before` is how many of them run first.
    */
   place(entry: Entry, at: number, before: number): void {
     this.#placed[at]?.splice(before, 0, entry)
@@ -74,8 +74,8 @@ export class Sequence {
   }
 
   /**
-   * Replays all groups whose results may have changed. Returns the first mismatch, or undefined if all results match
-   * the history.
+   * Runs the replay and returns the first mismatch, if any. A repeated call resumes the replay, going back only as far
+   * as the order has changed.
    */
   run(): Mismatch | undefined {
     this.state.rollBackTo(this.#savepoints[this.#next] ?? 0)
@@ -88,8 +88,8 @@ export class Sequence {
   }
 
   /**
-   * Assigns consecutive revisions, ending with `last`, to the programs that were inserted before group `at`. Returns
-   * undefined if there are not enough unused revisions.
+   * Picks revisions for the programs inserted before group `at`. For example, three programs get 7, 8 and 9 if `last`
+   * is 9. Returns undefined if one of these revisions is taken, or is too early for its program.
    */
   revisions(at: number, last: number): readonly number[] | undefined {
     const placed = this.#placed[at] ?? []
@@ -118,8 +118,8 @@ export class Sequence {
       this.state.revision = (revisions[index] ?? 1) - 1
       const writes = writesOf(entry, this.state)
       this.runs += 1
-      // We inserted this program on the assumption that it committed a write, so writing nothing is a mismatch. The
-      // caller can then try to change what it reads, by inserting another program before it.
+      // We guessed that this program committed a write, but here it writes nothing. Report a mismatch. The guess may
+      // still work out if the caller inserts another program ahead of this one.
       if (writes.size === 0) return mismatchOf(at, entry, { keys: null, difference: WRITES_NOTHING })
       this.state.apply(writes, revisions[index] ?? 0)
     }
@@ -153,11 +153,10 @@ export class Sequence {
   }
 
   /**
-   * Whether `entry`'s result can also be explained without a write.
+   * Whether `entry` could have been a reader of `revision` rather than its writer.
    *
-   * A program can branch on revision numbers. It may then write when run just before `revision`, but only read when run
-   * just after it. Both runs would report `revision`. To test for this, we pretend that another transaction took
-   * `revision`, and run the program again.
+   * The history cannot distinguish the two, because both report the same revision. A program that branches on revision
+   * numbers may fit either role. To find out, pretend that another program wrote `revision`, and rerun this one.
    */
   #readsAt(revision: number, entry: Entry): boolean {
     if (!entry.reach.asksRevision) return false
@@ -167,7 +166,7 @@ export class Sequence {
     return again.type === 'same' && again.writes.size === 0
   }
 
-  /** Runs each program on the current state, and returns those that reproduce their reported result and also write. */
+  /** Finds the programs that could be the next writer. Such a program must write and match its reported result. */
   #candidates(entries: readonly Entry[]): readonly Candidate[] {
     return entries.flatMap((entry) => {
       const again = this.#rerun(entry)
