@@ -19,7 +19,8 @@ export interface PhaseOutages extends Outages {
   /** The longest gap between responses for the caller that can fail over between nodes. */
   readonly libraryMs: number
   /**
-   * The longest stall of the machine itself. We measure it by calling an echo server that the fault does not affect.
+   * The longest gap between responses from an echo server. The fault does not affect that server, so a long gap means
+   * that the benchmark machine itself stalled.
    */
   readonly machineMs: number
 }

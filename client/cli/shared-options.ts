@@ -41,7 +41,7 @@ export interface Streams {
   readonly stderr: OutputStream
 }
 
-/** `names` lists the options that `command` does not support. Throws `UsageError` if the user passed any of them. */
+/** Throws a `UsageError` if the user passed any of the options in `names` to `command`. */
 export function rejectOptions(command: string, given: SharedOptions, names: readonly (keyof SharedOptions)[]): void {
   const name = names.find((each) => given[each] !== undefined)
   if (name === undefined) return

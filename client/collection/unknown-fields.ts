@@ -1,10 +1,10 @@
 import { encodeValue, type Input, isPlain, type Value } from '../value.ts'
 
 /**
- * A stored value may have fields that the schema does not define. This copies them from `stored` into the new value
- * `next`, so that an update does not lose them.
+ * Keeps an update from erasing fields that the schema does not define, by copying them from `stored` into `next`.
+ * `known` is the part of `stored` that the schema does define.
  *
- * `known` is `stored` as the schema sees it. Its fields are never copied, so the caller can still remove them.
+ * For example, if `stored` is `{ a, b }` and `known` is `{ a }`, we copy only `b`. The update is free to remove `a`.
  */
 export function withUnknownFields(stored: Value | undefined, known: Input | undefined, next: Input): Input {
   if (Array.isArray(stored) && Array.isArray(known) && Array.isArray(next)) return mergeLists(stored, known, next)
@@ -18,9 +18,8 @@ export function withUnknownFields(stored: Value | undefined, known: Input | unde
 }
 
 /**
- * Preserves the unknown fields of list elements. An unchanged element keeps its unknown fields even if it has moved. A
- * changed element inherits the unknown fields of the old element at its index, provided that the list's length is
- * unchanged. Any other element is treated as new.
+ * Preserves the unknown fields of list elements. Elements have no ids, so we must guess which old element each new one
+ * came from. We match by value first. If the list has kept its length, we match the rest by position.
  */
 function mergeLists(stored: readonly Value[], known: readonly Input[], next: readonly Input[]): Input {
   if (stored.length !== known.length) return next

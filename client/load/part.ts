@@ -20,8 +20,8 @@ export interface Item {
 export type Range = readonly [from: number, to: number]
 
 /**
- * A batch of consecutive entries that one transaction writes. `range` includes the indexes of rejected entries, but
- * `items` omits those entries.
+ * The entries that one transaction writes. `range` is the part of the input that they came from. It can be longer than
+ * `items`, because rejected entries are left out.
  */
 export interface LoadBatch {
   readonly range: Range

@@ -20,8 +20,8 @@ export function tickElection(step: Step): void {
   const { phase } = state
   if (phase.type === 'preparing') {
     const waited = state.tick - phase.since
-    // Give up if the promises take too long. The timer restarts once our own promise is durable, so a slow disk does
-    // not shorten the other members' time to reply.
+    // Give up if the promises take too long. We ask the other members only after our own promise is durable, so `since`
+    // is reset at that point.
     if (waited >= options.suspectTicksMin * backoffFactor(step)) becomeFollower(step, null)
     else if (waited > 0 && waited % options.heartbeatTicks === 0) askForPromises(step, phase)
   } else if (state.tick >= state.electionAt) {
@@ -42,8 +42,8 @@ export function tickElection(step: Step): void {
 function askForPreVotes(step: Step): void {
   const { state } = step
   resetElectionTimer(step)
-  // The previous pre-vote failed, perhaps because some members were offline when we joined. They cannot reply to a node
-  // that they do not know, so send everyone the configuration.
+  // If the last pre-vote failed, some members may not know us, because they were offline when we joined the cluster.
+  // They cannot reply to an unknown node, so send them the configuration.
   if (state.phase.type === 'preVoting') shareConfig(step)
   state.nonce += 1
   state.phase = { type: 'preVoting', nonce: state.nonce, granted: new Set([state.id]) }
@@ -72,7 +72,8 @@ export function onPreVote(step: Step, from: NodeId, { nonce, credentials }: Body
 function grantsPreVote(step: Step, from: NodeId, credentials: Credentials): boolean {
   const { state, options } = step
   if (!step.isMember(from)) {
-    // Either the sender has been removed, or this node does not know yet that the sender has joined.
+    // The sender may have been removed without knowing it, so send it our configuration. It could also be a new member
+    // that we have not heard of yet. Either way, we cannot vote for it.
     sendConfig(step, from)
     return false
   }
@@ -80,8 +81,8 @@ function grantsPreVote(step: Step, from: NodeId, credentials: Credentials): bool
   if (state.tick - state.leaderHeardAt < options.suspectTicksMin) return false
   const isBetter = compareCredentials(ownCredentials(step), state.id, credentials, from) > 0
   if (!isBetter) return true
-  // We would make a better leader than the sender, so refuse and run for election ourselves. We may be unable to win,
-  // though, and must not block the others forever. So give way after `suspectTicksMax` ticks.
+  // We would make a better leader than the sender, so refuse and run for election ourselves. If we still have not won
+  // after `suspectTicksMax` ticks, stop refusing. Otherwise we could block every election forever.
   if (state.deferUntil === 0) state.deferUntil = state.tick + options.suspectTicksMax
   if (state.tick >= state.deferUntil) return true
   if (state.phase.type === 'follower') state.electionAt = Math.min(state.electionAt, state.tick + 1)
@@ -103,7 +104,7 @@ export function onPreVoteReply(step: Step, from: NodeId, message: Body<'preVoteR
  */
 export function onHandoff(step: Step, from: NodeId, { ballot }: Body<'handoff'>): void {
   const { state } = step
-  // We may have missed this leader's election, so also accept a ballot that is higher than our promise.
+  // The leader may have been elected without us, so its ballot can be higher than the one we promised.
   const isFromLeader = ballot.node === from && compareBallots(ballot, state.promised) >= 0
   if (!isFromLeader || state.phase.type !== 'follower') return
   state.counter = Math.max(state.counter, ballot.counter)
@@ -151,8 +152,8 @@ export function onPromise(step: Step, from: NodeId, message: Body<'promise'>): v
   const { state } = step
   const { phase } = state
   if (phase.type !== 'preparing' || compareBallots(phase.ballot, message.ballot) !== 0) return
-  // Adopt the sender's configuration if it is newer. The quorum must be based on the newest configuration reported in
-  // any promise.
+  // We may have missed a membership change. Adopt any newer configuration first, or we could count a quorum of the
+  // wrong members.
   learnConfig(step, message.config)
   phase.promises.set(from, { accepted: message.accepted, complete: message.complete })
   if (from === state.id) {

@@ -47,10 +47,9 @@ export type MessageBody =
   /** A vote for a decree, sent when the accepted decree is durable. */
   | { readonly type: 'voted'; readonly ballot: Ballot; readonly slot: number }
   /**
-   * Asks the leader for the decree of `slot`. A node needs that decree to accept `slot + 1`. Without it, the node
-   * answers the `accept` with this message and writes nothing (rule A3).
-   *
-   * A node also asks after catching up from a snapshot. Snapshots contain no decrees, but watches need the latest one.
+   * Asks the leader for the decree of `slot`. A node sends this in two cases:
+   * - It was asked to accept `slot + 1`, but needs this decree first. It writes nothing in the meantime (rule A3).
+   * - It has caught up from a snapshot. Snapshots contain no decrees, but watches need the latest one.
    */
   | { readonly type: 'missing'; readonly ballot: Ballot; readonly slot: number; readonly complete: number }
   /** Rejects a request because its ballot or slot is outdated (rules A1 and B). */
@@ -82,7 +81,7 @@ export type MessageBody =
       readonly round: number
       readonly complete: number
       readonly applied: number
-      /** Whether the sender can catch up from nodes that have dropped tombstones. False if it runs Decree 0.1.0. */
+      /** Whether the sender's software supports dropping tombstones. Decree 0.1.0 needs them to catch up. */
       readonly collects: boolean
       /**
        * The sender's configuration version. Always 0 if the sender runs Decree 0.1.0, which does not support membership
@@ -91,10 +90,10 @@ export type MessageBody =
       readonly configVersion: number
     }
   /**
-   * Carries the sender's latest configuration to a member that may have missed a change. If the configuration excludes
-   * the receiver, the receiver has been removed and can shut down.
+   * Sends the latest configuration to a node that may have missed a membership change. This is how a removed node
+   * learns that it can shut down.
    *
-   * A non-member also sends this message to check its own status, because the members reply with their configurations.
+   * A node outside the configuration also sends this message, to find out from the replies whether it is a member.
    */
   | { readonly type: 'config'; readonly config: Config }
   /** Asks whether the receiver would support the sender in an election. A pre-vote changes no durable state. */
@@ -117,25 +116,23 @@ export type MessageBody =
       /** For a snapshot, the row to resume after. Empty to start from the beginning. */
       readonly cursor: string
       /**
-       * Asks for a snapshot that also covers the slots after a gap. For example, a source with slots 1 to 5 and 8 must
-       * include slot 8. A new leader sets this when it has to piece its data together from several nodes (rule C).
+       * The receiver may have missed some slots, e.g. it has 1 to 5 and 8. This asks for a snapshot of all it has,
+       * including slot 8. A new leader uses this to piece its data together from several nodes (rule C).
        */
       readonly everything: boolean
       /**
-       * Asks for a copy of every row, e.g. because tombstones that the requester needs have been dropped. Setting
-       * `after` to 0 is not enough: the source might just replay its cached decrees from slot 1.
+       * Asks for a snapshot of every row. A node needs this if it has missed deletions whose tombstones are gone: it
+       * can then recognize the deleted keys by their absence. With only `after` = 0, it might get decrees instead of a
+       * snapshot.
        */
       readonly whole: boolean
       /**
-       * Set if the requester is only checking that its rows match the source's. The rows must be at least as recent as
-       * this slot, and may come straight from disk. These requests are handled outside the consensus core.
+       * Marks the request as a consistency check between nodes, which bypasses the consensus core. The receiver may
+       * send its rows straight from disk, but they should be up to date through this slot.
        */
       readonly compares?: number
     }
-  /**
-   * Ends the response to a `syncRequest`. The requested decrees up to slot `complete` have been sent as `chosen`
-   * messages.
-   */
+  /** A node can answer a `syncRequest` with a series of `chosen` messages. This ends the series at slot `complete`. */
   | { readonly type: 'syncEnd'; readonly nonce: number; readonly complete: number }
   /** A chunk of a snapshot. */
   | {
@@ -144,13 +141,11 @@ export type MessageBody =
       readonly after: number
       /** The cursor with which to request the next chunk. Empty in the final chunk. */
       readonly cursor: string
-      /**
-       * The chunk reflects every decree up to this slot. The source had merged them durably before it read the chunk.
-       */
+      /** Every decree up to this slot is durable on the sender and reflected in the chunk. */
       readonly upTo: number
       /**
-       * The source may have dropped tombstones up to this slot, so the chunk may omit those deletions. The source reads
-       * this value after it reads the chunk.
+       * The sender may have dropped tombstones up to this slot, so those deletions may be missing from the chunk. More
+       * tombstones can be dropped during the read, so the sender must fill this in afterwards.
        */
       readonly floor: number
       readonly chunk: Uint8Array

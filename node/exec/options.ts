@@ -8,9 +8,9 @@ export interface ExecutorOptions {
   /** Maximum execution cost of a program. Defaults to the language's built-in limit. */
   readonly costMax: number | undefined
   /**
-   * Replaces `costMax` for programs that implement etcd requests. These programs need a separate limit, because etcd
-   * deletes a range or a lease in one revision, no matter how many keys are affected. The default of 1,500,000 is
-   * enough to count and delete `etcdWritesMax` keys with values of about 3 KB.
+   * The cost limit for etcd requests, in place of `costMax`. etcd deletes a whole range or lease atomically, so one
+   * request can be very expensive. The default of 1,500,000 is enough to count and delete `etcdWritesMax` keys with
+   * values of about 3 KB.
    */
   readonly etcdCostMax: number
   /**
@@ -29,8 +29,8 @@ export interface ExecutorOptions {
    */
   readonly batchRowsMax: number
   /**
-   * The target batch size when the members are close together. Round trips are cheap then, and smaller batches block
-   * the event loop for less time. With distant members, batches grow to `batchBytesMax`. Default 1 MiB.
+   * The target batch size on a low-latency network. Extra round trips are cheap there, so we prefer small batches that
+   * block the event loop only briefly. Otherwise batches grow to `batchBytesMax`. Default 1 MiB.
    */
   readonly nearBatchBytes: number
   /**
@@ -40,8 +40,8 @@ export interface ExecutorOptions {
    */
   readonly waitMsMax: number
   /**
-   * Maximum number of requests waiting to be parsed or executed. Further requests fail with `overloaded`. A single
-   * session cannot fill the queue: it gets at most half of what the others leave free. Default 50,000, or 2.5 times the
+   * Maximum number of requests waiting to be parsed or executed. Further requests fail with `overloaded`. For fairness,
+   * a session may use only half of the space that other sessions leave free. The default of 50,000 is 2.5 times the
    * limit per stream (`LIMITS.clientRequestsMax`).
    */
   readonly queueMax: number
@@ -60,8 +60,8 @@ export interface ExecutorOptions {
    */
   readonly turnMsMax: number
   /**
-   * Maximum number of bytes read per event loop turn just to look up the metadata of keys (see `Heads`). Each lookup
-   * reads the whole row, but programs are not charged for the value, so `costMax` does not limit this work. Default 8
+   * Some operations, such as expiry, need only a key's metadata. The store still reads the whole value, and `costMax`
+   * does not count that work. This option limits the bytes read this way per event loop turn (see `Heads`). Default 8
    * MiB.
    */
   readonly headsBytesMax: number
@@ -114,8 +114,8 @@ export interface ExecutorOptions {
    */
   readonly ownedMax: number
   /**
-   * Like `ownedMax`, but applies when a program deletes a key that owns other keys. The default is infinity, so the
-   * deletion is spread over several decrees only if it would otherwise exceed the language's limits.
+   * Like `ownedMax`, but for an owner that a program deletes. Unlimited by default. Even so, a deletion that exceeds
+   * the language's own limits is spread over several decrees.
    */
   readonly programOwnedMax: number
   /**

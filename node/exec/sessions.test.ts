@@ -196,8 +196,8 @@ test('an idle leader drops client sessions after an hour, and one-request sessio
   const expired = cluster.run(session, 1, 'put b B')
   cluster.confirm()
   expect(expired.responses).toMatchObject([{ code: 'session_expired' }])
-  // `l1` is a one-request session, so it never has to be opened. Once it has expired, nothing distinguishes a duplicate
-  // from a new request, and the append runs again.
+  // A one-request session such as `l1` is created on first use. After it expires, a late duplicate simply creates it
+  // again, and the append is repeated.
   const late = cluster.run('l1', 1, 'append a x')
   cluster.decree()
   expect(late.responses).toMatchObject([{ type: 'committed' }])

@@ -54,7 +54,7 @@ export function readHistory(
   let bytes = 0
   let lastRevision = 0
   const next = advance(window, cursor, ({ key, before, after }) => {
-    // The client may be waiting for the rest of a partly sent batch. Send the rest even if it turns out to be empty.
+    // The client is waiting for the end of a partly sent batch. Finish it even if no more keys match the prefix.
     if (isOpen && lastRevision === 0) batchOf(after.revision)
     lastRevision = after.revision
     work.rows += KEY_COST_ROWS

@@ -51,8 +51,8 @@ export class TimeBudget {
   }
 
   /**
-   * Clears `isOverdrawn`, but leaves the budget spent. After a very slow step, call this instead of `renew` to sit out
-   * one event loop turn.
+   * Call this instead of `renew` after a very slow step, to leave the next event loop turn free for other work.
+   * `isSpent` stays true, but `isOverdrawn` is cleared, so the caller skips only one turn.
    */
   forgiveOverdraft(): void {
     this.#spentMs = Math.min(this.#spentMs, this.#msMax)

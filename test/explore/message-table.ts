@@ -8,7 +8,8 @@ export class MessageTable {
   readonly #all: Message[] = []
   readonly #to: number[] = []
   /**
-   * One array of hashes per permutation of the node names. The 64-bit hash of message n is at indexes 2n and 2n + 1.
+   * We hash each message once for every way of renaming the nodes, and keep one array per renaming. A hash has 64 bits,
+   * so message n takes two elements: 2n and 2n + 1.
    */
   readonly #hashes: number[][] = RENAMED.map(() => [])
   readonly #byText = new Map<string, number>()

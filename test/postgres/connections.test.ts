@@ -73,8 +73,8 @@ test('reads and watches follow a database that moves to another server', async (
       if (seen.has('new')) return
     }
   })()
-  // Set up the hard case: the watch has reached a revision far above any in the copied entries. Revisions derive from
-  // transaction ids, so empty transactions advance them without changing the data.
+  // The watch must survive the move even if its revision is far ahead of every stored entry. Revisions derive from
+  // transaction ids, so we get it there by running many empty transactions.
   const { revision } = await db.put('old', true)
   await waitFor('the watch', () => seen.has('old'))
   server.query('DO $$ BEGIN FOR n IN 1..2000 LOOP PERFORM pg_current_xact_id(); COMMIT; END LOOP; END $$')

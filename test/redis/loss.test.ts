@@ -202,8 +202,8 @@ describe('a promoted replica', () => {
     expect(await rejectionMessage(openRedisStore(replica.url))).toBe(sentence())
     await store.close()
 
-    // A restart makes Redis forget that it was a replica. Even then, a node must refuse to use the former replica's
-    // data.
+    // After a restart, Redis no longer reports that it was a replica. It may still be missing writes, so it must still
+    // be rejected.
     await waitForAofRewrite()
     await replica.kill()
     await replica.restart()
@@ -224,8 +224,7 @@ describe('a promoted replica', () => {
     await replica.kill()
     await replica.restart()
     expect(await rejectionMessage(openRedisStore(replica.url))).toBe(sentence())
-    // The `copy` flag must affect only the replica. Check that the original server is still usable, both before and
-    // after a restart that reloads its append-only file.
+    // Marking the replica as a copy must not mark the original server too, either in memory or on disk.
     await put(store, 2)
     await store.close()
     await server.kill()

@@ -45,12 +45,12 @@ export class Shadow {
   }
 
   /**
-   * Checks a response to a request that arrived after the disk takeover. The new process may have promised a higher
-   * ballot by then. The old process may therefore serve a read only if a majority of the cluster confirms it, not
-   * counting the old process's own vote.
+   * Checks this process's response to a request that arrived after it lost its disk. Its own vote no longer counts,
+   * because its successor may have promised a higher ballot. So it may answer a read only if its peers alone form a
+   * majority.
    *
-   * Looking for stale reads would rarely catch a violation. The old process usually receives a write or hands off
-   * leadership before a new leader can commit anything.
+   * We check this rule directly, because breaking it rarely causes a stale read. This process usually receives a write
+   * or hands off leadership before a new leader can commit anything.
    */
   checkResponse({ kind }: Request, response: Response): void {
     if (kind.type !== 'program' || canWrite(kind.text) || response.type !== 'committed') return

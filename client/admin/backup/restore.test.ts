@@ -13,10 +13,11 @@ const HINT = /^.* If no token was required before, the backup has probably been 
 const refusal = (message: string, outcome: Outcome) => new DecreeError('not_allowed', message, { outcome })
 
 /**
- * Restores `count` entries to a fake cluster, 1,000 per request. Once the cluster has `refused` entries, it rejects
- * further requests with `error`.
+ * Restores `count` entries to a fake cluster, 1,000 per request. Requests that start at index `refused` or later fail
+ * with `error`.
  *
- * `first` is the backup's first key. The default is the key that stores the access tokens.
+ * By default, the backup's first entry holds access tokens. Pass an ordinary key as `first` for a backup without
+ * tokens.
  */
 function restore(count: number, refused: number, error: DecreeError, first = '\0access'): Promise<void> {
   const entries = Array.from({ length: count }, (_, index): PatchEntry => {
@@ -57,8 +58,8 @@ it('reports an unknown outcome if a request times out without a response', async
 
 it('adds no hint to other rejections', async () => {
   const error = refusal(NO_TOKEN, 'unknown')
-  // A restore can lock itself out, but only on its last request and only if the backup contains access tokens. Here we
-  // reject an earlier request, and then use a backup without tokens.
+  // Completing a restore activates the backup's access tokens, so a retry of the last request may be denied. That
+  // cannot explain these two rejections: the first comes too early, and the second backup has no tokens.
   await expect(restore(MANY, 0, error)).rejects.toBe(error)
   await expect(restore(MANY, 1_000, error, 'a')).rejects.toBe(error)
   // The only request had no effect, so the backup cannot have been restored.

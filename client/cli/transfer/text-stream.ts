@@ -33,10 +33,7 @@ export async function* decodeStream(
     lines += countLines(unified)
     return unified
   }
-  /**
-   * Decodes the bytes buffered in `rest`. Unless the file has ended, some trailing bytes may stay in the buffer, so
-   * that no character is split.
-   */
+  /** Decodes the buffered bytes. A chunk can end in mid-character, so the tail may be left for the next call. */
   const take = (isLast: boolean): string => {
     if (found === undefined) {
       if (rest.length < MARK_BYTES && !isLast) return ''
@@ -56,8 +53,9 @@ export async function* decodeStream(
 }
 
 /**
- * Returns how many leading bytes can be decoded without splitting a character, or 0 if there is no safe place to cut.
- * Cuts after the last line feed if possible, and otherwise after a character below "0", such as a space or comma.
+ * Finds an offset at which `bytes` can be cut without splitting a character, or returns 0. Prefers the end of the last
+ * complete line. Failing that, cuts after e.g. a space or comma, which is never part of a longer character (see
+ * `DIGIT_ZERO`).
  */
 function decodableBytes(bytes: Uint8Array, encoding: string): number {
   const width = encoding.startsWith('utf-16') ? 2 : 1

@@ -20,8 +20,8 @@ import {
 // request with several mistakes gets the same error. A failed check throws an `EtcdError`.
 
 /**
- * The maximum number of comparisons in a transaction, and of operations in each branch, as in etcd. A nested
- * transaction shares the limit with its parent: if the parent's longest list has 100 items, only 28 are left.
+ * As in etcd, a transaction may have this many comparisons, and this many operations in each of its two branches. A
+ * nested transaction gets what the longest of these three lists leaves over, e.g. 28 if that list has 100 items.
  */
 const OPERATIONS_MAX = 128
 /**

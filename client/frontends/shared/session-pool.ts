@@ -146,11 +146,10 @@ export class SessionPool {
   }
 
   /**
-   * Checks a token again after the cluster rejected a request. If the token was revoked or has expired, removes the
-   * token's connection from the pool.
+   * A token can expire or be revoked while its connection is in the pool. Checks for that after a request is denied,
+   * and drops the connection if so.
    *
-   * Never throws, because a new error would hide the original rejection. The client needs that rejection to know
-   * whether the request may have taken effect.
+   * Never throws. The client needs the original error to know whether its request may have taken effect.
    */
   async #revalidateToken(token: string): Promise<void> {
     try {

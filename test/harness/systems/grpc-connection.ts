@@ -88,9 +88,8 @@ export class GrpcConnection {
    * Calls the method at `path` with an encoded message, and returns the encoded response. Throws `GrpcFailure` if the
    * call fails.
    *
-   * The message must be smaller than 32 KiB, or half the default flow-control window. A larger message could cause a
-   * deadlock: this client sends nothing until the whole message fits, while the server may replenish the window only
-   * after half the window has been used.
+   * Keep the message below 32 KiB (half the default flow-control window), or the call may deadlock. We wait until the
+   * window has room for the whole message, but the server may not refill a window that is still half free.
    */
   call(path: string, message: Uint8Array): Promise<Uint8Array> {
     if (this.#failure !== null) return Promise.reject(this.#failure)
