@@ -33,7 +33,7 @@ export interface AddedToken {
   readonly name: string
   /** Pass this as the `token` option of `connect`. It cannot be retrieved later. */
   readonly secret: string
-  /** Whether this is the cluster's only token. If so, every request requires a token from now on. */
+  /** Whether this is the cluster's first token. Adding the first token turns on authentication for all requests. */
   readonly isFirst: boolean
 }
 

@@ -38,8 +38,8 @@ export type Result<Returned extends Value = Value, Aborted extends Value = Retur
     }
 
 /**
- * The result of calling a module's program. Check `complete` before using `value`. If it is true, the program committed
- * and `value` has the program's return type.
+ * The result of calling a module's program. `value` has the program's return type only if `complete` is true, so check
+ * that first.
  */
 export type CallResult<Returned = Value> = { readonly notes?: readonly Note[] } & (
   | { readonly status: 'committed'; readonly revision: bigint; readonly complete: true; readonly value: Returned }

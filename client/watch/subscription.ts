@@ -30,8 +30,8 @@ export interface Interest {
 const CHECK_BYTES = LIMITS.watchBytesMax / 64
 
 /**
- * Lets duplicate subscriptions find each other. When the server addresses one batch to several subscriptions, the first
- * recipient registers here. Later recipients merge into it if they watch the same prefix.
+ * Maps a batch to the first subscription that received it. Later recipients with the same prefix find that subscription
+ * here and merge into it.
  */
 const FIRST_RECEIVERS = new WeakMap<WatchBatch, Subscription>()
 
@@ -81,10 +81,7 @@ export class Subscription implements FeedConsumer {
     this.#serve()
   }
 
-  /**
-   * A subscriber calls this when it runs out of batches to read. The subscription resumes if it was paused, and wakes
-   * its subscribers when the next batch arrives.
-   */
+  /** Asks for the next batch on behalf of a subscriber that has nothing left to read. Resumes a paused subscription. */
   request(): void {
     this.#isAwaited = true
     if (this.#state === 'paused') this.#serve()
@@ -158,8 +155,8 @@ export class Subscription implements FeedConsumer {
       if (!subscriber.isAwaited && subscriber.backlog.bytes - leastBytes >= LIMITS.watchBytesMax)
         this.#detach(subscriber)
     }
-    // A single batch can exceed the limit. Pausing discards a partly received batch, so do not pause while a subscriber
-    // is waiting for it.
+    // Never pause while a subscriber is waiting for the next batch. Pausing discards a partly received batch, so one
+    // larger than `watchBytesMax` would never get through.
     const isNextAwaited = all.some(({ isAwaited, backlog }) => isAwaited && backlog.count === 0)
     if (!isNextAwaited && leastBytes + this.#parts.bytes >= LIMITS.watchBytesMax) this.#pause()
   }

@@ -46,8 +46,8 @@ export interface State {
   /** The highest slot known to be chosen. */
   knownChosen: number
   /**
-   * The newest configuration version that is known to have chosen a slot. Until this reaches `config.version`, an
-   * election may still need a removed member.
+   * The newest configuration version under which a slot is known to have been chosen. A removed member must keep
+   * running until this reaches `config.version`, because an election may still need its promise.
    */
   settledVersion: number
   /** Tick at which a follower becomes a candidate. */
@@ -60,8 +60,8 @@ export interface State {
    */
   failedElections: number
   /**
-   * This node refuses a pre-vote if it would make a better leader than the candidate. It may be unable to win, though,
-   * so it gives way at this tick. 0 before the first refusal.
+   * The tick at which we stop refusing pre-votes from worse candidates than ourselves, or 0 before the first refusal.
+   * Without this deadline, a node that cannot win could block elections forever.
    */
   deferUntil: number
 
@@ -77,8 +77,8 @@ export interface State {
   /** The tick at which each absent member went silent. This node records absences only while it is the leader. */
   absentSince: Map<NodeId, number>
   /**
-   * Peers have reported during syncs that they may have dropped tombstones up to this slot. If this node has not caught
-   * up that far, it needs a whole snapshot.
+   * The highest slot whose tombstones any of our sync sources may have dropped. While we are behind this slot, an
+   * incremental sync could miss deletes, so we need a whole snapshot.
    */
   floorMet: number
 
@@ -111,8 +111,8 @@ export interface Preparing {
   readonly type: 'preparing'
   readonly ballot: Ballot
   /**
-   * The tick at which the candidate's timeout started. A candidate asks the others only once its own promise is
-   * durable, so the timeout restarts then.
+   * The tick from which the candidate's timeout runs. It is reset when our own promise reaches the disk, because only
+   * then do we ask the other nodes for theirs.
    */
   since: number
   readonly promises: Map<NodeId, ReceivedPromise>
@@ -134,24 +134,23 @@ export interface Leading {
    */
   readonly reproposed: Accepted | null
   /**
-   * The tick at which the leader's current timer started:
-   * - While the leader is catching up, the timer detects a stall. Any progress restarts it.
-   * - Once the leader is established, the timer triggers leader rotation. A failed handoff restarts it.
+   * A leader that is still catching up records the tick of its last progress here, to detect a stall. An established
+   * leader uses the field to time leader rotation, and resets it after a failed handoff.
    */
   since: number
   stage: 'completing' | 'reproposing' | 'established'
-  /** The configuration that governs the slot in flight. If no slot is in flight, it governs the next one. */
+  /** The configuration whose members vote on the slot in flight, or on the next slot if the leader is idle. */
   ruling: Config
   /**
-   * The heartbeat round during which `ruling` took effect. A member counts as alive for the next membership change only
-   * if it has answered a later round.
+   * The heartbeat round during which `ruling` took effect. A member that has just failed still looks reachable, so the
+   * next membership change counts only members that have answered a later round.
    */
   rulingSince: number
   /** A configuration requested by the host, to be introduced by the next decree. Null if there is no such request. */
   requested: Config | null
   /**
-   * A new leader usually catches up from one node, and then this is null. If no single node has all the missing slots,
-   * the leader syncs from each node that elected it. These are the nodes that remain.
+   * A new leader may find that no single node has all the slots it is missing. It then syncs from each of its voters in
+   * turn, and this lists the ones still to do. Otherwise null.
    */
   union: NodeId[] | null
   /** The latest slot chosen in this ballot; 0 if there is none. */
@@ -161,8 +160,8 @@ export interface Leading {
   // Heartbeat rounds and follower tracking.
   round: number
   /**
-   * The latest chosen slot at the start of each recent heartbeat round. When a follower answers a round, its lag is
-   * measured against that slot.
+   * Maps each recent heartbeat round to the chosen slot that it announced. We measure a follower's lag against that
+   * slot, so slots chosen during the round trip do not count as lag.
    */
   readonly roundChosen: Map<number, number>
   /** Maps each recent slot to the tick at which it was proposed. */
@@ -196,15 +195,15 @@ export interface Follower {
   /** The member's lag at last contact, in slots. */
   lag: number
   /**
-   * The latency of the member's latest vote, in ticks. Slow members are passed over as successors, so a failed handoff
-   * sets this to Infinity.
+   * The latency of the member's latest vote, in ticks. The leader avoids handing off to slow members. After a failed
+   * handoff, we set this to Infinity so that the member counts as slow.
    */
   voteTicks: number
   /** Tick at which `voteTicks` was set. */
   timedAt: number
   /**
-   * The latest run of consecutive slots that the member has voted for. Between heartbeats, these votes show how far the
-   * member has merged.
+   * The latest run of consecutive slots that the member has voted for. A vote for slot n proves that the member has
+   * merged slot n - 1, so we can follow its progress between heartbeats.
    */
   votedFrom: number
   votedTo: number
@@ -214,8 +213,8 @@ export interface Follower {
    */
   configVersion: number
   /**
-   * A member may ask again for a missing decree while our reply is still in transit. An idle leader ignores such
-   * requests until this tick.
+   * The earliest tick at which an idle leader will send this member the latest decree again. A large decree takes a
+   * while to arrive, and the member may repeat its request in the meantime.
    */
   resendAt: number
 }
@@ -238,8 +237,8 @@ export interface Sync {
   readonly source: NodeId
   /**
    * Whether to fetch data beyond the source's first gap too, e.g. slot 8 from a source that has slots 1 to 5 and 8. A
-   * new leader does this to piece its missing slots together from several nodes. One source's data may be incomplete,
-   * so such a sync does not advance this node's marks.
+   * new leader does this to collect its missing slots from several nodes. No slot counts as merged until the leader has
+   * synced from them all.
    */
   readonly everything: boolean
   /**

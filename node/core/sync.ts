@@ -19,8 +19,8 @@ export function tickSync(step: Step): void {
     if (state.tick - state.sync.progressAt < SYNC_TIMEOUT_FACTOR * options.suspectTicksMax) return
     const { source, everything } = state.sync
     state.sync = null
-    // Retry with the next source, unless this node is a new leader. In that case, `catchUpBeforeLeading` picks the
-    // source.
+    // The source has stopped responding, so try the next one. A new leader picks its own sources in
+    // `catchUpBeforeLeading`.
     if (!everything && state.phase.type !== 'leading') startSync(step, nextSource(step, source))
     return
   }
@@ -138,7 +138,7 @@ export function onSyncChunk(step: Step, from: NodeId, message: Body<'syncChunk'>
 function restartWithWholeSnapshot(step: Step, source: NodeId): void {
   const { state } = step
   state.syncMark = null
-  // A new leader may be partway through syncing from each node that elected it. Make it start again from the first.
+  // A new leader may be collecting rows from each of its voters in turn. That progress is discarded too.
   if (state.phase.type === 'leading') state.phase.union = null
   sendSyncRequest(step, source, '', false)
 }
@@ -149,8 +149,8 @@ function restartWithWholeSnapshot(step: Step, source: NodeId): void {
  */
 function onUnionChunk(step: Step, from: NodeId, { chunk, cursor }: Body<'syncChunk'>): void {
   const { state } = step
-  // The sender may be lagging, so its chunk can bring back keys that a half-finished snapshot had already removed here.
-  // Resuming that snapshot would skip over those keys and leave them in place, so forget its position.
+  // Abandon any half-finished snapshot. This chunk may come from a lagging node and bring back a key that the snapshot
+  // has already deleted. If the snapshot resumed where it left off, it would never delete that key again.
   state.syncMark = null
   step.persist({ type: 'chunk', after: state.marks.complete, chunk, sync: null, whole: null })
   if (cursor !== '') return sendSyncRequest(step, from, cursor, true)
@@ -161,9 +161,11 @@ function onUnionChunk(step: Step, from: NodeId, { chunk, cursor }: Body<'syncChu
 }
 
 /**
- * Applies a snapshot chunk, then requests the next chunk or finishes the sync. There are two kinds of snapshot:
- * - A whole snapshot contains every row. `behind` is the cursor at which this chunk starts.
- * - An incremental snapshot contains only the rows written after slot `marks.complete`. `behind` is null.
+ * Applies a snapshot chunk, then requests the next chunk or finishes the sync.
+ *
+ * In a whole snapshot, a key's absence means that it was deleted, so the store must know which range the chunk covers.
+ * `behind` is the cursor at the start of that range. It is null for an incremental snapshot, which contains only
+ * changed rows.
  */
 function onSnapshotChunk(step: Step, from: NodeId, message: Body<'syncChunk'>, behind: string | null): void {
   const { state, rules } = step
@@ -177,8 +179,8 @@ function onSnapshotChunk(step: Step, from: NodeId, message: Body<'syncChunk'>, b
   const whole = behind === null ? null : { behind, through: cursor, upTo: message.upTo }
   step.persist({ type: 'chunk', after: state.marks.complete, chunk, sync: state.syncMark, whole })
   if (!isLast) return sendSyncRequest(step, from, cursor, false)
-  // A key may have been deleted after we copied it. The next sync would normally bring us its tombstone. But if a
-  // source has already dropped tombstones that recent, we might keep the key forever, so start over.
+  // A key may have been deleted after we copied it, and we rely on the next sync to fetch its tombstone. If a source
+  // may already have dropped that tombstone, start over. Otherwise we could keep the key forever.
   if (behind !== null && !rules.mayEnd(upTo, floor)) return restartWithWholeSnapshot(step, from)
   state.sync = null
   const hasHelped = upTo > rules.completeThrough(state.marks)

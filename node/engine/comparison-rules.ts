@@ -12,9 +12,9 @@ export interface Merged {
  * The initial verdict on a row that differs between two nodes.
  *
  * - `difference`: one of the two nodes holds wrong data.
- * - `pending`: the mismatch may be due to a decree that only one node has merged.
- * - `unclear`: `recheckMismatch` must decide later. Either this node's row is unreadable, or one node lacks the row and
- *   may have merged a delete that the other node has not merged yet.
+ * - `pending`: one node may simply be behind, so we ignore the mismatch in this scan.
+ * - `unclear`: our row is unreadable, or one node has no row and may have just deleted it. `recheckMismatch` decides
+ *   once the nodes have caught up.
  */
 export type Verdict = 'difference' | 'pending' | 'unclear'
 

@@ -18,15 +18,15 @@ const CHUNK_INTERVAL_TICKS = 100
  */
 const REQUEST_TIMEOUT_FACTOR = 10
 /**
- * A row that is missing on one node must be checked again, which forces the peer to checkpoint. With many deletes that
- * would happen constantly, so we keep these rechecks at least this many chunk intervals apart.
+ * The minimum time between rechecks of missing rows, as a multiple of the pause between chunks. A `Recheck` can force
+ * the peer to checkpoint, and a delete-heavy workload would otherwise trigger them constantly.
  */
 const RECHECK_INTERVAL_FACTOR = 20
 /** How many ticks a `Recheck` may wait for this node to catch up with the cluster. */
 const RECHECK_TICKS_MAX = 1_000
 /**
- * Many small rows take longer to compare than a few large ones. After a chunk with more rows than this, we therefore
- * pause proportionally longer.
+ * The normal pause between chunks allows for this many rows. Comparing more rows takes more work, so a chunk with twice
+ * as many is followed by twice the pause.
  */
 const ROWS_PER_INTERVAL = 1_000
 /** The chunk size that a node uses when it has no peers and only checks its own records for damage. */
@@ -59,8 +59,8 @@ interface PendingRequest {
 }
 
 /**
- * A planned second look at a chunk. A row that is missing on one node may just have been deleted, so we compare it
- * again once both nodes have caught up. Repairing an unreadable row needs the same wait.
+ * A planned second look at a chunk, once both nodes have caught up. Until then, we cannot tell a lost row from a
+ * recently deleted one. Nor can we safely replace an unreadable row with the peer's copy.
  */
 interface Recheck {
   readonly member: Member
@@ -92,10 +92,7 @@ export class Comparison {
   #nonce: number
   /** Start of the next chunk. */
   #cursor = ''
-  /**
-   * The cursors of chunks in which a damaged record was found. They are checked without waiting for the scan to reach
-   * them.
-   */
+  /** The start cursors of chunks with a damaged record. We check these chunks ahead of the regular scan. */
   #priorityChunks: string[] = []
   #isPriorityChunk = false
   /** Number of members skipped because they did not respond. */
@@ -104,7 +101,7 @@ export class Comparison {
   /** A chunk that arrived while the store was applying a decree. It is compared when the store has finished. */
   #postponed: { readonly from: NodeId; readonly chunk: Chunk } | null = null
   #recheck: Recheck | null = null
-  /** Until this tick, a row that is missing on one node does not trigger a `Recheck`. A damaged row always does. */
+  /** The earliest tick at which a missing row may trigger another `Recheck`. Damaged rows bypass this rate limit. */
   #recheckDueAt = 0
   #comparedMs = 0
 
@@ -145,7 +142,7 @@ export class Comparison {
   }
 
   /**
-   * Handles a ping response. It reports the member's last accepted slot, which shows how far this node must catch up
+   * Records a member's last accepted slot from its ping response. We use these slots to work out how far to catch up
    * before a recheck.
    */
   ponged(ping: PingMessage): void {
@@ -170,8 +167,8 @@ export class Comparison {
   }
 
   #serve(to: NodeId, { nonce, after, cursor: behind }: Request, slotMin: number, { marks }: State): void {
-    // The store writes a checkpoint if the rows on disk are older than `slotMin`. That is pointless if this node has
-    // not reached `slotMin` itself, so in that case we send the rows as they are.
+    // The peer wants rows that are current as of `slotMin`, which may cost us a checkpoint. If we have not reached that
+    // slot yet, a checkpoint cannot help, so send whatever is on disk.
     const request = { cursor: behind, slotMin: slotMin <= marks.complete ? slotMin : 0 }
     this.#host.storedChunk(request, ({ chunk, cursor, upTo }) => {
       this.#host.send(to, { type: 'syncChunk', nonce, after, cursor, upTo, floor: marks.floor, chunk })
@@ -284,8 +281,8 @@ export class Comparison {
   }
 
   /**
-   * Switches to the next member because the current one gave no usable response. Rows that need a recheck are left for
-   * the next full scan.
+   * Gives up on the current member and switches to the next. This abandons any pending recheck, but the next full scan
+   * will visit that chunk again.
    */
   #skipMember(): void {
     if (this.#recheck !== null) this.#endChunk(this.#recheck.through)

@@ -34,8 +34,8 @@ export function decideMemberChange(core: Core, request: MemberRequest, nowMs: nu
 }
 
 /**
- * A pending removal is stuck if the leader cannot reach a majority of the remaining members. It could then block all
- * other changes forever. Returns `config` without such a removal.
+ * Returns `config` without its pending removal if the leader cannot reach a majority of the remaining members. Such a
+ * removal cannot finish, and could block all other membership changes forever.
  */
 function withoutUnsafeRemoval(core: Core, config: Config): Config {
   const { change, members } = config

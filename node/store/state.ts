@@ -123,8 +123,8 @@ export function readState(
     )
   }
   if (format < STORE_FORMAT) throw new Error(`the state has the unexpected format ${format}`)
-  // Older releases did not record `collectedRevision` and may have dropped any tombstone, so default to the latest
-  // revision.
+  // Older releases did not record which tombstones they had dropped (`collectedRevision`). Assume that they dropped
+  // them all.
   const { complete, from, applied, floor, revision, timeMs, collectedRevision = revision } = record
   if (applied < complete) throw new Error(`the state is complete up to ${complete} but applied up to ${applied} only`)
   return {

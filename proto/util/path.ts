@@ -12,9 +12,8 @@ const FAULTS: readonly (readonly [pattern: RegExp, what: string])[] = [
 ]
 
 /**
- * Validates a path and returns it unchanged. Throws an Error with a one-sentence message if the path contains syntax
- * that a shell or config parser should have processed, such as quotes or `~`. Decree creates missing directories, so it
- * would otherwise silently use the wrong location.
+ * Returns the path unchanged, or throws an Error with a one-sentence message if it looks like a mistake. For example,
+ * `~/data` should have been expanded by a shell. If we accepted it, we would silently create a directory named `~`.
  */
 export function parsePath(text: string): string {
   const fault = FAULTS.find(([pattern]) => pattern.test(text))

@@ -19,8 +19,9 @@ export const MODULE_LIMITS = {
 } as const
 
 /**
- * The prefix for calling a stored program in read-only mode, as in `readonly call bank.balance`. A new protobuf field
- * would not work for this, because older nodes drop unknown fields when they forward a request.
+ * The prefix for calling a stored program in read-only mode, as in `readonly call bank.balance`. We do not use a
+ * protobuf field, because an older node would drop it when forwarding the request. The call would then no longer be
+ * read-only.
  */
 export const READ_ONLY_PREFIX = 'readonly '
 

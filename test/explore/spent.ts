@@ -2,8 +2,8 @@ import type { Kind } from './actions.ts'
 import type { Bounds } from './bounds.ts'
 
 /**
- * The explorer limits how many ballots, crashes and so on a run may contain (see `Bounds`). This counts them, and also
- * holds other cluster-wide state.
+ * How much of its budget of ballots, crashes and so on a run has used (see `Bounds`). The last two fields record
+ * history that belongs to no single node.
  */
 export interface Spent {
   readonly ballots: number
@@ -22,7 +22,10 @@ export interface Spent {
 
 export const NOTHING_SPENT: Spent = { ballots: 0, crashes: 0, reads: 0, syncs: 0, collects: 0, answered: 0, stood: 0 }
 
-/** Returns the counters after an action of the given kind, or `spent` itself if nothing has changed. */
+/**
+ * Charges one action to the run's budget. `answered` is the highest slot whose results a client may have seen. Returns
+ * `spent` itself if nothing changes.
+ */
 export function spend(spent: Spent, kind: Kind, node: number, answered: number, bounds: Bounds): Spent {
   const { ballots, crashes, reads, syncs, collects, stood } = spent
   const highestAnswered = reads < bounds.reads ? Math.max(spent.answered, answered) : 0

@@ -103,8 +103,8 @@ export async function restoreInto(
 }
 
 /**
- * Restores the backup file at `path`, sending each chunk through `send`. `isPostgres` is true if the target stores its
- * data in PostgreSQL.
+ * Restores the backup file at `path`, sending each chunk through `send`. Set `isPostgres` if the target uses
+ * PostgreSQL, so that we first check that it can store the entries.
  */
 export async function restoreFile(
   path: string,

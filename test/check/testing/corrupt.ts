@@ -143,8 +143,8 @@ export const listCorruptions: readonly Corruption[] = [
       )
       const lines = history.operations.flatMap(({ ops, outcome, completed }) => {
         const isSeen = ops.some((op) => op[0] === 'append' && seen.has(Number(op[2])))
-        // G1a means that one transaction read another's aborted write. Reading its own write would not count, so pick a
-        // transaction that only appends.
+        // G1a requires that a different transaction saw the aborted write. Pick a writer with no reads, so that it
+        // cannot be the only one that saw its append.
         return outcome === 'committed' && isSeen && ops.every(([kind]) => kind === 'append') ? [completed] : []
       })
       if (lines.length === 0) return null
