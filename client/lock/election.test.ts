@@ -50,8 +50,7 @@ test('an election has one leader at a time, and observers see each change', asyn
   expect(await withClockRunning(db.get('leader/e'))).toEqual({ value: { at: 'a' }, token: Number(first.token) })
   await withClockRunning(first.release())
   const second = await withClockRunning(waiting)
-  // Depose the leader by deleting its place in the queue of candidates. It stops renewing `leader/e`, so that key
-  // expires.
+  // Depose the leader by deleting its queue entry. With nobody renewing it, `leader/e` then expires.
   await withClockRunning(db.delete(second.place))
   await until(() => late.seen.length === 4)
   expect(second.signal.aborted).toBe(true)

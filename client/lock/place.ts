@@ -164,7 +164,7 @@ export function valueIn({ changes, reset }: WatchBatch, key: string): Value | un
 
 /**
  * Joins the back of a lock's queue, and returns the new entry (a "place"). The entry is a key that expires unless it is
- * renewed within `ttlMs`. On failure, this tries to remove the entry again.
+ * renewed within `ttlMs`. If the request fails, we try to delete any entry that it left behind.
  */
 async function enqueue(
   store: LockStore,
@@ -209,8 +209,8 @@ async function enqueue(
     },
 
     /**
-     * A lower bound on the time until the queue entry expires. We count from when we sent the last successful renewal,
-     * and the cluster started counting a little later.
+     * The time until the queue entry expires. To err on the safe side, we count from when the last successful renewal
+     * was sent, not from when it was applied.
      */
     get leftMs(): number {
       return Math.max(0, endMs - performance.now())
@@ -247,8 +247,8 @@ async function enqueue(
     if (result.status === 'committed') place.revision = result.revision
   }
 
-  // Joining the queue starts the TTL, so a plain lock need not renew yet. An election candidate must renew right away,
-  // because only a renewal publishes the winner's value (see `LEAD`).
+  // For a plain lock, joining the queue counts as the first renewal. An election candidate needs a real one right away,
+  // because its renewal program (`LEAD`) is also what announces the winner.
   if (candidacy === undefined) renewed(takenAtMs, ahead, result)
   return place
 }

@@ -28,8 +28,8 @@ type Committed = Extract<ProgramResult, { readonly $case: 'committed' }>
 /**
  * Builds the validation program, which aborts if any key or range that the transaction read has changed.
  *
- * Revisions reveal inserts and updates in a range, and the entry count reveals deletes. If a scan stopped at its limit,
- * though, the next key takes a deleted key's place. So the program also compares the last key.
+ * In a range, an insert or update shows up as a newer revision, and a delete usually lowers the count. But with a limit
+ * of 2, deleting `b` may just turn `[a, b]` into `[a, c]`. So we also compare the last key.
  */
 const buildCheckProgram = (scan: string) => `
 for key, seen in $keys { if revision key != seen { abort key; } }
@@ -85,8 +85,9 @@ export class ReadSet {
     const stored = await read()
     const { revision, at, isExact } = stored
     this.#keys.set(key, revision)
-    // The earlier reads saw the snapshot `state`. If this key's last write predates that snapshot, the new read is
-    // consistent with them. A missing key proves nothing, because it may have been deleted after the snapshot.
+    // We can skip validation if the key has not been written since `state`, the snapshot of the earlier reads. Its
+    // revision proves that, provided that we read it after the snapshot. A missing key (revision 0) proves nothing,
+    // because it may have just been deleted.
     const isOlder = (state: State) =>
       (state === before || (state.isExact && at > state.at)) && revision > 0n && revision <= state.at
     return (await this.#accept({ at, isExact }, isOlder)) ? stored : null
@@ -113,9 +114,9 @@ export class ReadSet {
   }
 
   /**
-   * Returns whether a new read, made in the snapshot `seen`, is consistent with the earlier reads. If they used a
-   * different snapshot, we normally have to ask the server. `isValidIn` can save that round trip: it returns true if
-   * the new read would have had the same result in their snapshot.
+   * Returns whether a new read, made in the snapshot `seen`, is consistent with the earlier reads. This normally takes
+   * a round trip if the snapshots differ. We skip it if `isValidIn` confirms that the new result also holds in the
+   * transaction's existing snapshot.
    */
   #accept(seen: State, isValidIn: (state: State) => boolean): Promise<boolean> {
     this.#added += 1

@@ -16,9 +16,9 @@ export interface Ballot {
 export const NO_BALLOT: Ballot = { counter: 0, node: '' }
 
 /**
- * A follower's promised ballot, attached to a client request that it forwards. Before a read, a majority must confirm
- * that the leader still leads. Unless this ballot is higher than the leader's, it counts as the follower's confirmation
- * and can save a heartbeat round.
+ * Before serving a read, the leader needs a majority to confirm that it still leads. To save a heartbeat round, a
+ * follower attaches its promised ballot when it forwards a request. Any ballot up to the leader's own counts as a
+ * confirmation.
  */
 export interface Backing {
   readonly node: NodeId
@@ -104,7 +104,7 @@ export interface Accepted {
   readonly slot: number
   /**
    * The ballot in which this decree was first proposed; never above `ballot`. The previous slot was already decided by
-   * then, so any decree accepted for it in `origin` or later is the chosen one.
+   * then. So a node that accepted the previous slot in `origin` or later holds that slot's chosen decree.
    */
   readonly origin: Ballot
   readonly decree: Decree
@@ -136,13 +136,13 @@ export interface SyncMark {
   /** Cursor of the last row received. */
   readonly cursor: string
   /**
-   * The slot that the node will have caught up to when the sync finishes. Chunks are read at different times, so the
-   * least up-to-date chunk determines it.
+   * All chunks received so far are current as of at least this slot. When the sync finishes, the node has caught up
+   * this far.
    */
   readonly upTo: number
   /**
-   * The sources may have dropped tombstones up to this slot. If that is above `upTo`, a key that we received early may
-   * since have been deleted without a trace, so the sync must start over.
+   * The nodes that sent the chunks may have dropped tombstones up to this slot. If it ends up above `upTo`, the sync
+   * must start over. Otherwise we might never learn that a key was deleted after we copied it.
    */
   readonly floor: number
 }

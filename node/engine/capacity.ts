@@ -18,15 +18,15 @@ export const CAPACITY = {
   /** The node warns that it is nearly full when this fraction of its space is in use. */
   warningShare: 0.9,
   /**
-   * The node logs its recovery when usage falls below this fraction. It is well below `warningShare`, so that the
-   * warning does not flap.
+   * The node logs "no longer full" when usage falls below this fraction. The gap to `warningShare` keeps the warning
+   * from flapping.
    */
   reliefShare: 0.8,
   /**
-   * The disk space that the write-ahead log needs to keep working. A full node frees old log segments at a checkpoint
-   * every second, so two segments are enough.
+   * The disk space that the write-ahead log needs to keep working: two segments. That is enough because a full node
+   * checkpoints every second, which frees the old segments.
    *
-   * On a file system smaller than 512 MiB, we use 1/16 of its size instead.
+   * The value is capped at 1/16 of the file system's size.
    */
   logBytesMin: 32 * MiB,
 } as const
@@ -114,8 +114,8 @@ export class Capacity {
 
   tick(): void {
     if (this.#ticks % this.#measureTicks === 0 && !this.#isMeasuring) {
-      // After a warning, the operator deletes data and waits for the "no longer full" message. Only a checkpoint frees
-      // that space, so keep forcing checkpoints until we have logged the message.
+      // Keep forcing checkpoints until we have logged "no longer full", even if usage is already below the warning
+      // level. The operator is waiting for that message, and their deletes free no space until a checkpoint.
       const fill = this.#fill === 'ample' && this.#loggedFill !== 'ample' ? 'nearly full' : this.#fill
       this.#checkUsage(this.#ticks - this.#checkpointedAt >= CHECKPOINT_TICKS[fill])
     }
@@ -131,8 +131,8 @@ export class Capacity {
       this.#isMeasuring = false
       this.#measureTicks = room.bytes - usage.usedBytes < LOW_SPACE_BYTES ? LOW_SPACE_MEASURE_TICKS : MEASURE_TICKS
       this.#usage = usage
-      // Replaced and deleted rows count towards `maxBytes` until the next checkpoint, so this may be a false alarm.
-      // Force a checkpoint and measure again. If the disk itself is filling up, we report that immediately.
+      // We may only appear to be running into `maxBytes`, because old rows still count until the next checkpoint. So
+      // checkpoint and measure again before raising the alarm. A shortage of actual disk space is reported immediately.
       if (!isSettled && room.leftBytes === null && SEVERITY[fill] > SEVERITY[this.#fill]) {
         if (this.#ticks - this.#checkpointedAt >= MEASURE_TICKS) this.#checkUsage(true)
         return
@@ -169,8 +169,8 @@ interface SpaceLimit {
   /** Space to be kept free on the file system. */
   readonly keptBytes: number
   /**
-   * Whether deleting data would help. Deletes only free pages inside the data file, which is no use if the write-ahead
-   * log is out of disk space.
+   * Whether deleting data would help. It does not if the write-ahead log is out of disk space, because the freed pages
+   * stay inside the data file.
    */
   readonly growsByDeletes: boolean
 }

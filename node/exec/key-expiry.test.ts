@@ -131,8 +131,8 @@ test('writes of expiring keys are rejected while a member is outdated, and can b
   const sent = cluster.run('l1', 1, 'put lease A 1000')
   cluster.decree()
   expect(sent.responses).toMatchObject([{ type: 'committed' }])
-  // The previous write was allowed only because every member supports expiry. Its key is still in the store as proof,
-  // so the next write succeeds even though one member's version is now unknown.
+  // Once the store holds an expiring key, the leader stops checking the members' versions. So a member whose version is
+  // unknown does not block the next write.
   cluster.lagging = { address: '127.0.0.3:50051', isOutdated: false }
   const late = cluster.run('l4', 1, 'put lease A 1000')
   cluster.decree()

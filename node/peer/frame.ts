@@ -66,8 +66,8 @@ export function trafficOf(message: PeerMessage): Traffic {
  */
 export function encodeFrame(message: PeerMessage, hello?: PeerHello): Uint8Array {
   const messages = [encodePeerMessage(message)]
-  // An application's custom network may modify or transfer a frame's buffer, so its frames cannot use the shared one.
-  // We recognize those frames by their hello.
+  // For speed, frames normally share one buffer. That is unsafe on an application's custom network, which may modify or
+  // transfer the buffer. Only the custom network's adapter passes `hello`.
   const encode = hello === undefined ? encodeToSharedBuffer : encodedBy
   const frame = encode((writer) => PeerFrame.encode({ hello, messages }, writer))
   if (frame.length > LIMITS.peerMessageBytesMax) {

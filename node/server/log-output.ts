@@ -100,8 +100,8 @@ function reopenNonBlocking(descriptor: number): number {
   try {
     return openSync(`/dev/fd/${descriptor}`, constants.O_WRONLY | constants.O_NONBLOCK | constants.O_NOCTTY)
   } catch {
-    // We cannot reopen a socket, such as systemd's journal, or another user's pipe. Fall back on a side effect: merely
-    // evaluating `process.stdout` causes Node to make the descriptor non-blocking until the process exits.
+    // Reopening fails for sockets (e.g. systemd's journal) and for other users' pipes. Instead, rely on a side effect
+    // of accessing `process.stdout`: Node makes the descriptor non-blocking until the process exits.
     void process.stdout
     return descriptor
   }

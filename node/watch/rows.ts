@@ -12,10 +12,7 @@ export interface WatchedRows {
   readonly hasMarkedOwner: boolean
 }
 
-/**
- * Watches measure their work in rows. A large row takes longer to read, so it counts as one extra row per this many
- * bytes.
- */
+/** Watches measure their work in rows. To account for large rows, reading this many bytes counts as one more row. */
 export const ROW_BYTES = 1_024
 
 /**

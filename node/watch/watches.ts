@@ -72,10 +72,7 @@ export class Watches implements WatchService {
     return this.#hub.size
   }
 
-  /**
-   * Whether changes are being tracked, in which case the node must report them through `merged`. Tracking may stop
-   * after a period without watches.
-   */
+  /** Whether the node must report its changes by calling `merged`. May become false after a period without watches. */
   get isActive(): boolean {
     return this.#hub.isActive
   }
@@ -112,8 +109,8 @@ export class Watches implements WatchService {
     this.#unavailableReason = unavailableReason
     if (unavailableReason !== null) return this.refuse(unavailableReason)
     if (this.#hub.isActive && !this.#hub.isReady) {
-      // After a snapshot is installed, we need the decree of its last slot to learn the current revision. That decree
-      // changes nothing in the store, so it may arrive without a call to `merged`. Poll for it.
+      // Watches take the current revision from the latest decree. A node that caught up from a snapshot has to fetch
+      // that decree separately. Its arrival does not change the store, so we may not be notified and have to poll.
       const merged = this.#host.merged()
       if (merged.isKnown) this.#hub.proceed(merged)
     }

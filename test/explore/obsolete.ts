@@ -22,8 +22,8 @@ export function isObsolete({ from, body }: Message, local: NodeModel): boolean {
         if (phase.type !== 'leading' || !leads(body.ballot)) return true
         return body.slot <= phase.chosen || (phase.inFlight?.slot === body.slot && phase.inFlight.votes.has(from))
       }
-      // Followers count votes too, but only for the decree that they have accepted, and only until they restart. So a
-      // vote matters only if the receiver is still counting votes for that decree, or may yet accept it.
+      // Here votes also go to followers. A node counts votes for a decree once it has accepted that decree, and stops
+      // if it restarts. Keep the vote if the receiver is counting now or may start later.
       if (covers(disk.marks, body.slot)) return true
       if (matchesVote(disk.accepted, body))
         return !matchesVote(accepted, body) || votesHeard === null || votesHeard.has(from)
@@ -37,8 +37,8 @@ export function isObsolete({ from, body }: Message, local: NodeModel): boolean {
       return isDoneWithReads(local) && body.applied <= (phase.inFlight?.slot ?? phase.chosen)
     case 'refused':
       if (leads(body.ballot) || prepares(body.ballot)) return false
-      // A late refusal can still reveal a higher ballot, which the node would outbid in its next election. Drop it if
-      // the node already knows of a ballot that high. Only the promise on disk counts, because the node may crash.
+      // A late refusal matters only if it could raise the ballot of the node's next election. Compare with the promise
+      // on disk, because a crash would make the node forget any higher ballot that it has seen.
       return !ahead.ballots || body.promised.counter <= disk.promised.counter
     case 'chosen':
       return body.slot <= disk.marks.complete

@@ -97,17 +97,16 @@ export class LmdbTables implements Tables {
   }
 
   /**
-   * Scans a range of rows. lmdb's `getRange` copies every value, even if the caller then skips the row (e.g. because
-   * its deletion has not reached the disk yet). That is wasteful for large values. So after the first large row, we
-   * scan only the keys and fetch values on demand.
+   * Scans a range of rows. The caller may skip some, e.g. rows that it has already deleted in memory, but lmdb's
+   * `getRange` copies every value regardless. So once we meet a large value, we scan only the keys and fetch values on
+   * demand.
    */
   *#scan(table: Table, range: Range): Iterable<Row> {
     const rows = this.#tables[table]
     let large: Uint8Array | undefined
     for (const { key, value } of rows.getRange(range)) {
-      // Copying a small value is faster than using it directly. V8 keeps small typed arrays on its heap, and verifying
-      // the checksum would force a slow move off the heap. `Buffer.from` copies into a pool that is already off the
-      // heap.
+      // This copy saves time. V8 stores small typed arrays on its heap, and would have to move each one off the heap
+      // before we could checksum it. Copying into Node's buffer pool is cheaper.
       yield new ChecksummedRow(this.place, table, key, () =>
         value.length <= ON_HEAP_BYTES_MAX ? Buffer.from(value) : value,
       )
@@ -177,8 +176,8 @@ export class LmdbTables implements Tables {
   }
 
   /**
-   * Writes rows in one transaction. lmdb's append mode requires them to be in key order. A format conversion produces
-   * tombstones out of order, so those use ordinary inserts.
+   * Writes rows in one transaction, using lmdb's append mode. The rows must be in key order. Tombstones are exempt,
+   * because converting from an older format produces them out of order.
    */
   #append(rows: readonly StoredRow[]): void {
     this.#root.transactionSync(() => {
@@ -208,10 +207,7 @@ export interface StoredRow extends Row {
 export type Convert = (table: Table, rows: readonly Row[]) => readonly StoredRow[]
 
 const ON_HEAP_BYTES_MAX = 64
-/**
- * After a value of this size, a scan switches to fetching values on demand. An extra lookup costs less than needlessly
- * copying such a value.
- */
+/** For values of this size or more, a wasted copy costs more than an extra lookup. See `#scan`. */
 const LARGE_ROW_BYTES = 4 * 1024
 /**
  * Used when a scan lists a key but the lookup of its value finds nothing. This empty row has no valid checksum, so it
@@ -226,8 +222,8 @@ function rangeAfter(after: Uint8Array, transaction: Transaction): Range {
 }
 
 /**
- * Validates a key's length. This must happen before the batch begins, because after an error inside a batch, lmdb would
- * still commit the preceding changes.
+ * Validates a key's length. Call this before starting a batch: if a bad key threw midway, lmdb would commit half of the
+ * batch.
  */
 function checkKey(table: Table, key: Uint8Array): void {
   if (key.length > 0 && key.length <= LIMITS.rowKeyBytesMax) return

@@ -20,8 +20,8 @@ import { TABLES } from '../tables.ts'
 export const HEAD = 'decree:head'
 export const LOG = 'decree:log'
 /**
- * Set when a lost or damaged store is discarded. A node that finds this key must not bootstrap a new cluster, because
- * the other members may still hold the old one's data.
+ * This key records that a lost or damaged store was discarded. A node that finds it must not bootstrap a new cluster,
+ * because the old cluster may live on in the other members.
  */
 export const REPLACED = 'decree:replaced'
 
@@ -138,8 +138,8 @@ ${markDamagedLua('damage')}
 return damage`
 
 /**
- * A promoted replica may be missing acknowledged writes, so a node must be able to recognize one. This script sets the
- * `copy` field of `decree:head` on the replicas only. The master and its append-only file are unchanged.
+ * Marks the replicas by setting `copy` in their `decree:head`. The master and its append-only file are unchanged. A
+ * node that later finds the mark is talking to a promoted replica, which may be missing acknowledged writes.
  */
 export const MARK_REPLICAS = `
 redis.set_repl(redis.REPL_REPLICA)

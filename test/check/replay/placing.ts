@@ -10,8 +10,8 @@ export type Outcome =
   /** The replay reproduced all reported results. `sequence` shows where the unknown-outcome programs were inserted. */
   | { readonly type: 'agrees'; readonly sequence: Sequence }
   /**
-   * The replay fails wherever the unknown-outcome programs are inserted. `mismatch` comes from the attempt that got
-   * furthest.
+   * No placement of the unknown-outcome programs reproduces the reported results. `mismatch` comes from the attempt
+   * that got furthest.
    */
   | { readonly type: 'disagrees'; readonly mismatch: Mismatch; readonly sequence: Sequence }
   /** The search gave up before it could explain `mismatch`, because it had run the maximum number of programs. */
@@ -64,8 +64,8 @@ class PlacementSearch {
   }
 
   /**
-   * One recursive step of the search: replays up to the next mismatch, and tries each insertion that might fix it.
-   * Returns undefined on success. On failure, returns the earlier insertions that may be to blame.
+   * Replays up to the next mismatch, tries to fix it by inserting an unknown-outcome program, and recurses. Returns
+   * undefined on success. On failure, returns the previously inserted programs that may be to blame.
    */
   #solve(): Conflict | undefined {
     const mismatch = this.#sequence.run()
@@ -110,8 +110,8 @@ class PlacementSearch {
   }
 
   /**
-   * Returns the insertions that might fix the mismatch, most promising first. Each is an unknown-outcome program and a
-   * position.
+   * Lists the unknown-outcome programs that might fix the mismatch, and where to insert them. The most promising come
+   * first.
    */
   #candidateInsertions(
     mismatch: Mismatch,
@@ -131,8 +131,8 @@ class PlacementSearch {
   }
 
   /**
-   * Ranks a program by how closely its write matches the value that the replay failed to reproduce. Lower ranks are
-   * tried first. This heuristic affects only the speed of the search.
+   * A client read a value that the replay did not produce. Ranks `entry` by how likely it is to have written that
+   * value, with 0 the most likely. The ranking affects only the speed of the search.
    */
   #rank(entry: Entry, { keys, entry: { operation } }: Mismatch): number {
     const key = keys?.[0]

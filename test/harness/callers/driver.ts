@@ -16,14 +16,14 @@ export interface Answer {
   /** The transaction's revision, which is used to order transactions. Null if the system has no revisions. */
   readonly revision: number | null
   /**
-   * Every benchmark value has a number embedded in it (see `Keys`). This is the number that the operation read from its
-   * first key, if any. `second` is the one from its second key.
+   * Each benchmark value contains a number (see `Keys`). `read` is the number found in the operation's first key, and
+   * `second` is the number found in its second key.
    */
   readonly read?: number
   readonly second?: number
   /**
-   * True if an `update` wrote the document back unchanged. A transaction cannot edit a field of a document that is
-   * stored as a JSON string.
+   * True if an `update` wrote the document back unchanged. This happens when the benchmark stores documents as JSON
+   * strings, whose fields a transaction cannot edit.
    */
   readonly isUnchanged?: boolean
 }

@@ -63,8 +63,8 @@ export class EtcdCallers implements Driver {
 
   async fill(from: number, to: number): Promise<void> {
     for (const keys of groups(from, to, Math.max(1, Math.floor(FILL_BYTES_MAX / this.#keys.valueBytes)))) {
-      // We retry failed requests, but etcd may still apply the original much later. Write only if the keys do not
-      // exist, so that it cannot overwrite newer values.
+      // A request that seemed to fail may still be applied much later, and could then overwrite the benchmark's writes.
+      // So write only if the keys do not exist yet.
       const writes = keys.map((key) => {
         return { key: this.#keys.nameOf(key), value: textOf(this.#keys.firstValue(key)), modRevision: 0 }
       })
@@ -154,8 +154,8 @@ export class EtcdCallers implements Driver {
         modRevision,
       })),
     )
-    // Each key has only one writer, but that writer can conflict with itself: etcd may apply an earlier write after we
-    // have given up on it.
+    // A conflict is possible even with one writer per key: an earlier write that seemed to fail may have been applied
+    // after all.
     if (!answer.succeeded) throw new FailedCall('conflict', false, 'The key has changed.')
     const { revision } = answer
     for (const [key, , value] of writes) {
@@ -186,7 +186,10 @@ export class EtcdCallers implements Driver {
     return { revision, modRevision: entry.modRevision, value: entry.value }
   }
 
-  /** Reads the revisions of all keys in advance, so that the first write of each key is as fast as later ones. */
+  /**
+   * Caches the revisions of all keys up front. Otherwise the first read-modify-write of each key would need an extra
+   * read.
+   */
   async #prime(): Promise<void> {
     // Read all keys that start with `key ` or `account `. Each range ends at `!`, which is the ASCII character after
     // the space.
