@@ -270,8 +270,8 @@ export class Stage {
     const remarks = [
       `${name}: accessed through Decree's public client library; callers use the gateways in turn, on the same keys.`,
     ]
-    // With more than one server, run only the basic workloads. The checks for `append-hot` need responses to arrive in
-    // transaction order. That order is not guaranteed when the callers are split between servers.
+    // Responses from different servers can arrive out of transaction order, which would break the checks of the
+    // `append-hot` workload. So with several servers, run only the basic workloads.
     const workloads = count === 1 ? ALL_WORKLOADS : BASIC_WORKLOADS
     const connections = addresses.map((address) => [address])
     return [await this.#startContestant({ name, system, driver: 'decree', connections, workloads, remarks })]

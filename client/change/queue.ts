@@ -24,8 +24,8 @@ const CHECK = 'if revision $key != $revision { abort null; } '
 const COMMIT = `${CHECK}put $key $value;`
 const COMMITS_KEEPING_EXPIRY = expiryPreservingPuts('$key', '$value').map((put) => CHECK + put)
 /**
- * Replaces `CHECK` when a batch deletes the key and then recreates it. Deleting a key also deletes the keys that it
- * owns, so we cannot just `put` the final value.
+ * Starts the program for a batch that deletes the key and then recreates it. A `put` of the final value is not enough,
+ * because the deletion must also remove any keys that this key owns.
  */
 const CHECK_AND_DELETE = `${CHECK}delete $key; `
 
@@ -59,15 +59,14 @@ interface ComputedValue {
 interface BatchResult {
   readonly made: readonly ComputedValue[]
   /**
-   * Set if the batch ended at a slow callback, which is still working on the batch's final value. Resolves with the
-   * callback's result, or with null if it fails and its call is rejected.
+   * The eventual result of a callback that was too slow to join the batch. Resolves with null if the callback fails.
    */
   readonly late?: Promise<ComputedValue | null>
   /** The calls whose callbacks have not been invoked yet. */
   readonly left: readonly PendingChange[]
 }
 
-/** The `change` calls of one connection. Each key has a queue, so that calls for the same key do not conflict. */
+/** Runs the `change` calls of one connection. Calls for the same key would conflict, so they share a queue. */
 export class Changes {
   readonly #ask: SendProgram
   readonly #queues = new Map<string, ChangeQueue>()
@@ -84,8 +83,8 @@ export class Changes {
     const known = this.#queues.get(key)
     if (known !== undefined) return known.add(next, options)
     const queue = new ChangeQueue(this.#ask, encodeValue(key, '$key'), () => {
-      // A slow callback can add work to this queue after it was removed, so we may get here twice. Take care not to
-      // remove a newer queue for the same key.
+      // A slow callback can restart a queue that we have already removed from the map. The key may have a new queue by
+      // then, and we must not remove that one.
       if (this.#queues.get(key) === queue) this.#queues.delete(key)
     })
     this.#queues.set(key, queue)
@@ -190,8 +189,8 @@ class ChangeQueue {
   }
 
   /**
-   * Writes the batch's final value, provided that the key has not changed since it was read. Returns the key's new
-   * state, or null if that state is unknown.
+   * Writes the batch's final value, unless the key has changed since we read it. Returns the key's new state, or null
+   * after a conflict or an unrecoverable error.
    */
   async #write(made: readonly ComputedValue[], state: KeyState): Promise<KeyState | null> {
     const last = made.at(-1)
@@ -207,11 +206,12 @@ class ChangeQueue {
     } catch (thrown) {
       const error = DecreeError.from(thrown)
       const others = made.slice(0, -1)
-      // A key that owns many other keys cannot be deleted and recreated in one transaction. Only our batching combined
-      // those steps, so retry the last call separately instead of failing it.
+      // Deleting and recreating a key in one transaction exceeds a limit if the key owns many others. The caller did
+      // not ask us to combine the two steps, so retry its call in a later batch.
       if (error.code === 'limit_exceeded' && recreates(made, state.revision)) this.#enqueue(last.call)
       else last.call.reject(error)
-      // We sent only the last call's value, so the other calls are not to blame for a rejected program. Retry them.
+      // The server may have rejected the value itself, e.g. as too large. That value came from the last call, so retry
+      // the batch without that call.
       if (isProgramError(error.code) && error.outcome === 'none') return this.#write(others, state)
       for (const { call } of others) call.reject(copyError(error))
       return null
@@ -225,8 +225,8 @@ class ChangeQueue {
     const given = { key: this.#key, revision: encodeValue(seen, 'revision'), value }
     const write = (text: string) => request(programOf(text, given))
     if (ttl === null) return write(`${start}put $key $value;`)
-    // Keep the key's current expiry. A batch that deletes the key never gets here, because a delete resets `ttl`. So
-    // the plain `CHECK` is enough.
+    // An undefined TTL means "keep the current expiry". We can ignore `start` here, because the TTL is never undefined
+    // after a delete.
     if (ttl === undefined) return writePreservingExpiry(COMMITS_KEEPING_EXPIRY, COMMIT, write)
     return requireTtlSupport(
       request(programOf(`${start}put $key $value ttl $ttl;`, { ...given, ttl: encodeValue(ttl, 'ttl') })),
@@ -270,11 +270,10 @@ class ChangeQueue {
 /**
  * Runs the callbacks in order, passing each one the previous callback's result.
  *
- * A callback may itself be waiting for another change to the same key. To avoid a deadlock, we wait only briefly, and
- * then end the batch without it. We double the wait each time that call hits a write conflict.
+ * A callback may await another change to the same key, so waiting for it could deadlock. We therefore end the batch if
+ * a callback is slow. Its time limit doubles after each write conflict.
  *
- * A large value also ends the batch. The server may reject the value, and that must fail only the call that produced
- * it.
+ * We also end the batch after a large value. If the server rejects that value, only the call that produced it fails.
  */
 async function applyInOrder(calls: readonly PendingChange[], value: WireValue): Promise<BatchResult> {
   const made: ComputedValue[] = []

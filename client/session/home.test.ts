@@ -53,7 +53,7 @@ test('the client does not switch back to a server that responds slowly', async (
   first.passesOn = true
   const db = await join(first, await serve())
   first.behave = (met) => setTimeout(defaultBehaviour, 3 * LIMITS.silenceMs, met)
-  // Allow a few slow calls, because the first call waits on the slow server before the client tries the other one.
+  // The client starts on the slow server, so allow a couple of slow calls before it fails over.
   await expect.poll(() => callFor(4 * LIMITS.homeMs, db), { interval: 0, timeout: 50_000 }).toBeLessThan(3)
 })
 

@@ -46,8 +46,8 @@ export function syntaxErrorFromMatch(text: string, match: MatchResult, tokens: T
 }
 
 /**
- * Simplifies a token for matching against the hint patterns. For example, any string becomes `""` and any number
- * becomes `0`. A placeholder for a literal is treated like the literal itself.
+ * Simplifies a token so that `syntaxHint` can recognize common mistakes by pattern. For example, every string becomes
+ * `""` and every number becomes `0`. So do the placeholders for strings and numbers.
  */
 function normalize(token: string): string {
   if (token === MARKS.head || /^\$["'].*\{$/s.test(token)) return '"{'

@@ -188,10 +188,7 @@ function adviceOnNumbers(left: Value, right: Value): string {
   return '; the operands must be numbers'
 }
 
-/**
- * Concatenating short strings incurs no per-byte cost. The strings count as short if their combined UTF-8 size would be
- * below this limit even in the worst case.
- */
+/** Concatenating strings has no per-byte cost if the result is sure to be smaller than this. */
 const SMALL_BYTES = 256
 const REFERENCE_BYTES = 10
 /** The maximum length of a string that `adviceToConvert` tries to parse as a number. */

@@ -88,8 +88,8 @@ export class Gate {
   }
 
   /**
-   * Makes the gate log a warning if the cluster has no access tokens. Call this if tokens are the only way to
-   * authenticate clients.
+   * Makes the gate log a warning if the cluster has no access tokens. Call this if the server does not require client
+   * certificates, because anyone could then connect.
    */
   warnIfNoTokens(): void {
     this.#needsTokens = true

@@ -17,10 +17,7 @@ import { withoutHiddenOwners } from './hidden-owners.ts'
 /** A generator that processes a `WatchRequest` in steps. It returns an error message if the request is malformed. */
 type RequestSteps = Generator<void, string | null, void>
 
-/**
- * The cost of decoding, starting or cancelling one watch. It counts towards the work budget of an event loop turn (see
- * `SlicedWork`).
- */
+/** The cost of decoding, starting or cancelling one watch, in the work units of `SlicedWork`. */
 const STEP_UNITS = 1_024
 
 /** The open `Watch` calls of a node. */
@@ -48,8 +45,8 @@ export class WatchCalls {
     let guard = this.#holderOf(call)?.guard
     const stream = watches.accept({
       write: (shared, written) => {
-        // The lookup fails once the token has expired or been revoked. A periodic check will soon close the call. Until
-        // then, keep filtering with the last known permissions.
+        // If the token has expired or been revoked, the call will be closed shortly. Until then, use the token's last
+        // known permissions.
         guard = this.#holderOf(call)?.guard ?? guard
         const response = guard === undefined ? shared : withoutHiddenOwners(shared, guard)
         const { cluster } = watches
@@ -171,8 +168,8 @@ function* processRequest(
     yield
   }
   for (const { id, prefix, after: known = null, cluster = watches.cluster, exact, previous } of begins) {
-    // The client's revision may come from another cluster, e.g. one that used to run at this address. It means nothing
-    // here, so start from revision 0 in that case.
+    // The client may be resuming a watch from a different cluster, e.g. one that used to run at this address. Revisions
+    // are not comparable across clusters, so such a watch starts over from 0.
     const after = known !== null && cluster !== watches.cluster ? 0 : known
     const problem = stream.has(id) ? `The call already has a watch ${id}.` : validatePrefix(prefix)
     if (problem !== null) return problem

@@ -19,7 +19,7 @@ class EncodedValue extends Encoded {
   readonly #source: Buffer
   readonly #start: number
   readonly #end: number
-  /** The greatest depth at which this value is known to fit within the nesting limit. A cache for `fitsAt`. */
+  /** We already know that this value can be nested this many levels deep without exceeding the nesting limit. */
   #depth: number
   readonly #onOpen: ((bytes: number) => void) | undefined
   #decodedBytes: number | undefined
@@ -77,8 +77,8 @@ class EncodedValue extends Encoded {
   }
 
   /**
-   * Returns a copy that is safe to keep for a long time. The original may pin its decoded elements, the buffer of an
-   * enclosing value, and the program that is reading it.
+   * Returns a copy that is safe to keep for a long time. The original can hold on to much more memory: its decoded
+   * elements, its parent's buffer, and a callback into the running program.
    */
   detached(): Encoded {
     return new EncodedValue(this.#start === 0 ? this.#source : Buffer.from(this.bytes))
@@ -101,8 +101,8 @@ function isContainer({ source, pos }: WireReader, end: number): boolean {
 export type ReadValue = (reader: WireReader, end: number) => Value
 
 /**
- * Reads and validates a value from an untrusted source. The `values` reader tracks the size budget, so share it between
- * calls to limit the combined size of several values. Throws the same errors as `ValueReader.value`.
+ * Reads and validates a value from an untrusted source. To limit the combined size of several values, pass the same
+ * `ValueReader` to each call. Throws the same errors as `ValueReader.value`.
  */
 export function readUntrusted(
   reader: WireReader,
@@ -135,8 +135,8 @@ export function readTrusted(reader: WireReader, end: number): Value {
 /**
  * Returns a variant of `readTrusted` for reading many long-lived values from one buffer.
  *
- * Node.js carves small buffers out of larger blocks, so a small copy can pin a whole block. To avoid that waste, this
- * reader copies the entire buffer once, and the values share the copy.
+ * Copying each value separately would waste memory. Node.js allocates small buffers from pooled blocks, and one
+ * surviving buffer keeps its whole block alive. So the values share a single, unpooled copy of the input instead.
  */
 export function longLivedValueReader(): ReadValue {
   let copy: Buffer | undefined

@@ -9,9 +9,9 @@ export function covers(marks: Marks, slot: number): boolean {
 export function withMerged(marks: Marks, slot: number): Marks {
   if (covers(marks, slot)) return marks
   if (slot === marks.complete + 1) return withComplete(marks, slot)
-  // The slot was merged out of order. We remember only one run of such slots, `from`..`applied`. Suppose that the run
-  // is 7..9. Slot 6 or 10 extends it, and slot 12 starts a new run in its place. Slot 4 is forgotten, and will be
-  // merged again later.
+  // The slot is out of order. The marks have room for only one range of such slots, so we keep the highest. For
+  // example, slot 6 or 10 extends the range 7..9, and slot 12 replaces it. Slot 4 is not recorded, so the node will
+  // simply merge it again later.
   if (slot === marks.applied + 1) return { ...marks, applied: slot }
   if (slot > marks.applied) return { ...marks, from: slot, applied: slot }
   if (slot === marks.from - 1) return { ...marks, from: slot }

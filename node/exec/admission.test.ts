@@ -76,8 +76,8 @@ describe('admission control by deadline', () => {
     cluster.executor.expire(cluster.nowMs)
     cluster.executor.confirmed(round)
     expect(typesOf(first).flat()).toEqual(Array(50).fill('committed'))
-    // 50 reads took 500 ms, so the leader estimates 10 ms each. The 27th read would wait 260 ms, more than half its
-    // timeout, so the leader admits only 26.
+    // The first 50 reads took 500 ms, so the leader expects 10 ms per read. It rejects a read that would wait for more
+    // than half of its 500 ms timeout. That leaves room for 26 of the next 50.
     expect(typesOf(reads()).filter(([type]) => type === 'overloaded')).toHaveLength(24)
   })
 })

@@ -72,8 +72,8 @@ export function sqlStateOf(error: unknown): string | null {
  * Whether a connection failed because of TLS: a bad certificate, an unreadable certificate file, or a server without
  * TLS. Retrying does not help in these cases.
  *
- * We recognize certificate errors by the underscore in codes such as `CERT_HAS_EXPIRED`. Network errors such as
- * `EAI_AGAIN` would match too, so failed system calls are handled first.
+ * We assume that a code with an underscore, such as `CERT_HAS_EXPIRED`, is a certificate error. System call errors are
+ * handled first, because their codes can have an underscore too (`EAI_AGAIN`).
  */
 export function isTlsError(error: unknown): boolean {
   if (!(error instanceof Error)) return false

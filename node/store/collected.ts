@@ -9,14 +9,11 @@ interface Sample {
 /**
  * Tracks the revision up to which tombstones may have been dropped.
  *
- * The store drops tombstones by slot, but watchers ask for changes by revision, so we must convert between the two. The
- * conversion errs on the high side. If it were too low, a watcher could miss a deletion.
+ * The store drops tombstones by slot, but watchers ask for changes by revision. This class converts slots to revisions.
+ * When in doubt it rounds up, because an underestimate could make a watcher miss a deletion.
  */
 export class CollectedRevision {
-  /**
-   * The revision that each slot ended with, in slot order. To save memory, we record at most one in every `#distance`
-   * slots.
-   */
+  /** The final revisions of a sample of slots, in slot order. New samples are at least `#distance` slots apart. */
   #samples: Sample[] = []
   #distance = 1
   #latest: number
@@ -36,8 +33,8 @@ export class CollectedRevision {
   /** Records that the decree of `slot` was merged. */
   merged(slot: number, revision: number): void {
     this.#latest = Math.max(this.#latest, revision)
-    // It is safe to skip a slot that is out of order or too close to the previous sample. `raise` then uses a later
-    // slot's revision, so at worst we treat some tombstones as dropped too early.
+    // We do not need a sample for every slot. A skipped slot is rounded up to the revision of a later one, which is
+    // safe.
     if (slot < (this.#samples.at(-1)?.slot ?? 0) + this.#distance) return
     this.#samples.push({ slot, revision })
     if (this.#samples.length <= SAMPLES_MAX) return

@@ -26,12 +26,11 @@ const PRESENT = Buffer.from('present')
 const NOTHING = new Uint8Array()
 
 /**
- * An index of keys that are deleted automatically. It first lists the expiring keys, sorted by expiry time. It then
- * lists the owned keys, sorted by owner; these are deleted together with their owner key. The index consists of the
- * `expiries` table and an in-memory overlay of the changes since the last checkpoint.
+ * An index of the keys that are deleted automatically, either at an expiry time or together with an owner key. Expiring
+ * keys sort first, by time. Owned keys follow, grouped by owner. The index lives in the `expiries` table, and changes
+ * stay in memory until the next checkpoint.
  *
- * An interrupted checkpoint can leave stale index rows. A row is therefore ignored if its entry is gone or has a
- * different expiry time or owner.
+ * An interrupted checkpoint can leave stale rows behind, so a row is ignored unless it still matches its entry.
  */
 export class Expiries {
   readonly #tables: Pick<Tables, 'scan' | 'get'>
@@ -43,8 +42,8 @@ export class Expiries {
   /** Whether any key has ever had an owner. If not, deleting a key can skip the scan for keys that it owns. */
   hasOwners = false
   /**
-   * Lets `ownedBy` skip the index scan for a key that owns nothing. Holds the row prefix of every owner, and possibly
-   * of some former owners. Null until built, or if there are too many owners.
+   * A cache of the keys that own other keys, in hashed form (see `rowOf`). It may include former owners, but never
+   * misses a current one. Null until built, or if there are too many owners.
    */
   #owners: Set<string> | null = null
   /** Counts the lookups made without the `#owners` cache, to decide when it is worth building. */
@@ -92,7 +91,7 @@ export class Expiries {
     if (!this.isUsed) return
     for (const [row] of this.#rows('')) {
       const expiresMs = Number(row.slice(0, TIME_DIGITS))
-      // The rows of owned keys come last, and their time parses as NaN. The negated comparison stops at those too.
+      // Do not simplify this to `>`. We must also stop at the rows of owned keys, where `expiresMs` is NaN.
       if (!(expiresMs <= timeMs)) return
       yield [row.slice(TIME_DIGITS), expiresMs]
     }
@@ -111,11 +110,11 @@ export class Expiries {
   }
 
   /**
-   * Caches the set of owner keys. Every deletion must check whether its key owns other keys. Without the cache, that
-   * check needs an index scan, which takes ten times as long as the rest of the deletion.
+   * Builds the cache of owner keys. Without it, every deletion must scan the index for owned keys. That scan takes ten
+   * times as long as the rest of the deletion.
    *
-   * Building the cache takes one scan per owner, up to `OWNERS_MAX` scans. To amortize that cost, we wait until
-   * `OWNERS_MAX` uncached lookups have been made, so the total number of scans at most doubles.
+   * Building the cache can itself take `OWNERS_MAX` scans, so we wait until we have spent that many on uncached
+   * lookups.
    */
   #collectOwners(): void {
     this.#lookups = 0
@@ -139,7 +138,7 @@ export class Expiries {
     )
   }
 
-  /** Scans the index rows on disk. The value is undefined if a change in memory has superseded the row. */
+  /** Scans the index rows on disk. Pairs each row with true, or with undefined if a change in memory overrides it. */
   *#stored([prefix, from]: ScanRange): Iterable<Keyed<true | undefined>> {
     for (const { key } of this.#tables.scan('expiries', Buffer.from(prefix), Buffer.from(from))) {
       const row = textOf(key)
@@ -161,8 +160,8 @@ export class Expiries {
   }
 
   /**
-   * The write that adds the `PRESENT` marker, if the index is in use. Commit it together with the state record that
-   * stores `isUsed`. Otherwise, a restart could find the marker missing and rebuild the index.
+   * The write that adds the `PRESENT` marker, if the index is in use. The marker must reach the disk in the same commit
+   * as the `isUsed` flag. Otherwise a crash between the two would make the index look lost.
    */
   get mark(): readonly RowChange[] {
     return this.isUsed ? [{ table: 'expiries', key: PRESENT, value: NOTHING }] : []

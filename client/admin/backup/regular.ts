@@ -9,7 +9,7 @@ import { LossDetector } from './loss.ts'
 import { openBackup } from './reader.ts'
 import { backupName, backupTimes, isInFuture, outdatedBackups, removePartial, writeMetricsFile } from './series.ts'
 
-/** The delay before retrying a failed backup, in ms. It is cut short if the next scheduled backup is due sooner. */
+/** The delay before retrying a failed backup, in ms. If the backup interval is shorter, we use that instead. */
 const RETRY_DELAY_MS = 60_000
 
 interface ScheduleOptions extends Pick<SaveOptions, 'guard'> {

@@ -74,8 +74,8 @@ export const volatileNodes: Rule = (view) => {
     remedy: isAlone
       ? 'Use this for tests only. Otherwise add a node that stores its data (NEW is its address; add its --data-dir and TLS options), then remove this one:'
       : 'Use this for tests only. Otherwise remove each of these nodes, one at a time, and restart it with its other options and --data-dir instead of --memory:',
-    // An in-memory node loses its data and its vote when it stops. If too many members did that, no majority would be
-    // left to let them rejoin. So remove each node from the cluster before restarting it.
+    // Remove each node from the cluster before restarting it. An in-memory node comes back empty and cannot vote, so
+    // plain restarts could leave the cluster without a majority.
     commands: isAlone
       ? [serverLine('NEW', [...members, 'NEW'], '--join'), ...addresses.map(remove)]
       : addresses.flatMap((address) => [remove(address), serverLine(address, members, '--join')]),
@@ -83,8 +83,8 @@ export const volatileNodes: Rule = (view) => {
 }
 
 /**
- * Reports nodes that would refuse to restart because their `--node-ips` is outdated. The list must name at least one
- * other current member. One is enough, because each node stores the full membership with its data.
+ * Reports nodes that would refuse to restart because their `--node-ips` names no other current member. A partly
+ * outdated list is fine, because each node stores the full membership with its data.
  */
 export const outdatedNodeIps: Rule = (view) => {
   const members = addressesOf(view)

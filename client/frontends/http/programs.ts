@@ -34,8 +34,8 @@ export function addProgramRoutes(app: Api, sessions: SessionPool): void {
   }
   app.post('/v1/run', { schema, config: { valueDepth: 2 } }, async (request, reply) => {
     const { program: text, parameters = {}, reads = true } = request.body
-    // A request counts as a retry if it repeats the idempotency key, the parameters and this name. Changing `reads`
-    // makes it a different request, so the name must change too.
+    // `name` identifies the program when we match a retry to its original request. A request with a different `reads`
+    // option is not a retry, so it needs a different name.
     const name = reads ? text : `without reads: ${text}`
     const answer = await runCall(sessions, request, reply, { name, text, parameters, reads, isOfClient: true })
     return reply.type('application/json').send(answerJson(reads ? answer : withoutReads(answer)))

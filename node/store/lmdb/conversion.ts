@@ -25,7 +25,7 @@ export function conversionOf(tables: LmdbTables, onConversion: OnConversion): Co
   if (stored === undefined || verifyChecksum('state', STATE_KEY, stored) !== null) return null
   const state = tryDecodeState(stored)
   if (state?.format !== OLDER_FORMAT) {
-    // Every other format has checksums, and this row failed verification above. Verify it again to throw the error.
+    // The row has no valid checksum, and it is not in the old format either. It must be corrupt, so this call throws.
     verifyOrThrow(tables.place, 'state', STATE_KEY, stored)
     return null
   }

@@ -2,7 +2,7 @@ import { concatenate } from './numbers-log.ts'
 
 /**
  * The number of fields recorded per operation: the revision, the transaction id, the key, the value read and the value
- * written. Values are represented by their identifying numbers (see `Keys`).
+ * written. Every test value contains a number (see `Keys`), and we record only that number.
  */
 export const FIELDS = 5
 /** Sentinel for the written value: nothing was written. */
@@ -22,7 +22,7 @@ export const UNCHANGED = -5
  * duplicated, and that no read was stale. Each value is represented by the number embedded in it (see `Keys`).
  */
 export class Ledger {
-  /** The expected value of each key after the operations checked so far. Values are represented by numbers. */
+  /** For each key, the number that its value should contain after the operations checked so far. */
   readonly #expected: Float64Array
   /** For each key, values whose writes may or may not have happened. */
   readonly #unknownWrites = new Map<number, number[]>()
@@ -47,8 +47,8 @@ export class Ledger {
   }
 
   /**
-   * Checks all operations added since the previous check. No caller may have a request in flight. If the operations are
-   * inconsistent, throws an Error that describes the first inconsistency.
+   * Checks the operations added since the previous check, and throws an Error at the first inconsistency. Call this
+   * only while no requests are in flight.
    */
   check(): void {
     const operations = concatenate(this.#batches)
