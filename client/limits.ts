@@ -47,8 +47,8 @@ export const LIMITS = {
   reconnectFirstMs: 100,
   reconnectLastMs: 500,
   /**
-   * How late a response may be before the client considers the server silent and tries another as well. This comes on
-   * top of the server's fastest recent response time.
+   * If a response is this late, the client considers the server silent and tries another as well. Lateness is measured
+   * against the server's fastest recent response time.
    */
   silenceMs: 100,
   /**
@@ -62,8 +62,8 @@ export const LIMITS = {
    */
   largeBytes: 16 * KiB,
   /**
-   * A server sends only two progress reports a second while it receives a large request. The client tolerates this much
-   * extra silence, on top of `silenceMs` and `heardMs`.
+   * How much longer a server may stay silent while it receives a large request. During an upload, the client hears from
+   * the server only twice a second. Added to both `silenceMs` and `heardMs`.
    */
   takingInMs: 600,
   /** The slowest upload rate that timeouts allow for: 1 Mbit/s. */
@@ -98,8 +98,8 @@ export const LIMITS = {
    */
   passOnMs: 30_000,
   /**
-   * How often the client tries to switch back to the first server in its list. Applies only if that server forwards
-   * requests to the leader.
+   * The client prefers the first server in its list, provided that this server forwards requests to the leader. After a
+   * failover, the client tries to switch back at this interval.
    */
   homeMs: 1_000,
   /**
@@ -136,8 +136,8 @@ export const LIMITS = {
    */
   doubtMs: 60_000,
   /**
-   * Maximum number of timed-out or cancelled calls whose outcome the client keeps querying (see `doubtMs`). The client
-   * also caches at most this many outcomes. In both cases, it drops the oldest first.
+   * Maximum number of timed-out or cancelled calls that the client keeps querying (see `doubtMs`). Also limits the
+   * cache of their outcomes. The oldest are dropped first.
    */
   doubtsMax: 1_000,
   /**
@@ -146,13 +146,13 @@ export const LIMITS = {
    */
   doubtBytesMax: 16 * KiB,
   /**
-   * `change` batches concurrent updates to a key, so one slow callback could hold up the rest. After this long, the
-   * batch proceeds without it. The limit doubles each time the update hits a write conflict, up to 32 times this value.
+   * How long a batch of `change` calls waits for a slow callback before leaving it behind. The wait doubles with each
+   * write conflict, up to 32 times this value.
    */
   changeWaitMs: 10,
   /**
-   * A value above this size ends a batch of `change` updates. If the server rejects the value as too large, only the
-   * update that produced it fails.
+   * A value above this size ends a batch of `change` calls. The server may reject it as too large, and that must not
+   * fail the other calls.
    */
   changeBytesShared: 16 * KiB,
   /**
@@ -197,8 +197,8 @@ export const LIMITS = {
   /** How often the client checks whether a watch stream has been silent for `watchSilentMs`. */
   watchLookMs: 250,
   /**
-   * A large watch response can be slow to arrive, so receiving this many bytes between two checks counts as a sign of
-   * life. Anything less could be just ping replies, which even a partitioned node sends.
+   * A large watch response can be slow to arrive, so a server counts as alive if it sends this many bytes per
+   * `watchLookMs`. Anything less could be just ping replies, which even a partitioned node sends.
    */
   watchPartBytes: 4 * KiB,
   /** Maximum backoff between attempts to find a server that serves watches. The initial backoff is `retryFirstMs`. */

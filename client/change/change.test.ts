@@ -69,7 +69,7 @@ describe('change', () => {
     await db.change('f', (old) => Number(old) + 1)
     await db.put('i', float(1))
     await db.change('i', () => 2n)
-    // JavaScript cannot distinguish 4 from 4.0, so divide inside a program: 4 / 8 is 0, but 4.0 / 8 is 0.5.
+    // JavaScript cannot distinguish 4 from 4.0, but division in a program can: 4 / 8 is 0, while 4.0 / 8 is 0.5.
     const { value } = await db.run(`
       v = get "v";
       halves = [v.amount / 8, v.list[0] / 4, v.list[1] / 4, v.list[2] / 4, v.int / 8, v.new / 6];
@@ -244,8 +244,8 @@ describe('concurrent changes to one key from one process', () => {
       if (kind?.$case !== 'program' || !kind.value.text.includes('put')) met.reply(answer)
     })
     const db = await join(server)
-    // We need two calls to share one write, so queue them behind a first call. That call times out early, which leaves
-    // time to send the other two.
+    // The first call keeps the queue busy, so that the next two are batched into one write. It needs a shorter timeout,
+    // or the other two would time out while still queued.
     const first = failure(db.change('n', increment, { timeoutMs: 100 }))
     const others = [1, 2].map(() => failure(db.change('n', increment, { timeoutMs: 500 })))
     const errors = await Promise.all([first, ...others])

@@ -57,8 +57,8 @@ export function requireTtlSupport<T>(call: Promise<T>): Promise<T> {
 }
 
 /**
- * The client may combine several writes to a key into one. Returns the combined TTL after one more write, where `last`
- * is the TTL so far.
+ * Returns a key's TTL after a write of `value` with `ttlMs`. `last` is the TTL before the write. The client uses this
+ * to combine several writes into one.
  */
 export function nextTtl(last: Ttl, value: WireValue, ttlMs: Ttl): Ttl {
   // A delete clears the TTL, so that a later write recreates the key without its old expiry.

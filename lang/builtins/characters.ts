@@ -3,7 +3,7 @@
  * slow.
  */
 export function unitsOf(text: string): Uint16Array {
-  // Use a Buffer because small ones are pooled. A separate allocation would usually cost more than processing the
+  // Node.js takes small Buffers from a pool. Allocating a fresh array would usually take longer than processing the
   // string.
   const { buffer, byteOffset } = Buffer.from(text, 'utf16le')
   return new Uint16Array(buffer, byteOffset, text.length)

@@ -42,9 +42,9 @@ export function compileChain({ first, terms }: Sum | Product, compile: Compile):
 }
 
 /**
- * Catches mistakes such as `"user/" + id` where `id` is null. In a module, concatenating null with a string or bytes is
- * an error. A plain program may do it, but we remember the result. Using it as a key then causes a warning, and using
- * it as a `delete scan` prefix causes an error.
+ * Catches mistakes such as `"user/" + id` where `id` is null. In a module, this is an error. Elsewhere it is allowed,
+ * but we mark the result as suspect. A suspect key causes a warning, and a suspect `delete scan` prefix causes an
+ * error.
  */
 export function checkNullConcatenation(left: Value, right: Value, sum: Value, frame: Frame, at: number): void {
   if (typeof sum !== 'string' && !(sum instanceof Uint8Array)) return
@@ -57,14 +57,14 @@ export function checkNullConcatenation(left: Value, right: Value, sum: Value, fr
 }
 
 /**
- * The operators whose result is unlikely to be concatenated with a string on purpose. For example, the author of
- * `exists "user/" + id` almost certainly meant `exists ("user/" + id)`.
+ * Operators that make it easy to forget the parentheses around a key. For example, the author of `exists "user/" + id`
+ * almost certainly meant `exists ("user/" + id)`.
  */
 const READS: ReadonlySet<Expression['type']> = new Set(['exists', 'version', 'revision', 'expires', 'scan'])
 
 /**
- * Returns a variant of `+` for mistakes such as `exists "user/" + id`. The variant throws a type error that suggests
- * putting the key in parentheses. `type` is the read operator on the left.
+ * Implements the `+` in an expression such as `exists "user/" + id`. It behaves like `add`, but its type error suggests
+ * putting the key in parentheses. `type` names the operator, here `exists`.
  */
 function addToRead(type: string): Operation {
   return (left, right, at, spend) => {
@@ -130,8 +130,10 @@ export function choose(
 }
 
 /**
- * Compiles a comparison. Set `comparesInput` if an operand may come from a parameter. `==` and `!=` then warn if one
- * side is null and the other is "", because a plain program treats those as equal.
+ * Compiles a comparison.
+ *
+ * Outside modules, null equals "", so an empty parameter can accidentally match a missing key. Set `comparesInput` if
+ * an operand may come from a parameter. `==` and `!=` then warn about such a match.
  */
 export function compare(
   { operator, at }: Comparison,

@@ -58,8 +58,7 @@ export class ExpressionLayouts {
 
   put({ key, value, ttl }: Put): Layout {
     const valueLayout = this.value(value)
-    // Parenthesize the key if it would be ambiguous. For example, `put f(x) -1` parses as the key `f` and the value
-    // `(x) - 1`.
+    // A call used as a key may need parentheses. Without them, `put f(x) -1` would parse as `put f ((x) - 1)`.
     const isAmbiguous = key.type === 'call' && key.args.length === 1 && /^ (-|\[|ttl\b)/.test(flatten(valueLayout))
     const ttlLayout = ttl === null ? '' : group(indent([line, 'ttl ', this.of(ttl)]))
     return ['put ', isAmbiguous ? this.#key(key, false) : this.key(key), valueLayout, ttlLayout]
@@ -256,8 +255,8 @@ function clausesOf({ from, to, after, isReverse, limit }: Scan): readonly (reado
  * keyword.
  */
 function capturesNextClause(operand: Expression, next: string): boolean {
-  // A variable may be named `expires`. In `from expires to x`, the parser would misread `expires to` as the expiry of
-  // the key `to`. This cannot happen with `after`, `limit` or `ttl`, which it never accepts as that key.
+  // `expires` can be a variable or an operator. In `from expires to x`, the parser would take it for the operator and
+  // `to` for its key. Before `after`, `limit` or `ttl`, it is always a variable.
   if (operand.type === 'variable') return operand.name === 'expires' && !clauseWords.has(next)
   return operand.type === 'scan' && (operand.limit === null || capturesNextClause(operand.limit, next))
 }

@@ -52,9 +52,8 @@ export class SessionStream implements AnswerStreamOwner {
   readonly #onEnded: () => void
   readonly #answers: AnswerStream
   /**
-   * The leader queues requests by session, but a read may have no session. Such reads are queued under this made-up
-   * session name. It is random so that it does not collide with names from other nodes, which forward to the same
-   * leader.
+   * A made-up session name for reads that have no session, since the leader queues all requests by session. Other nodes
+   * forward reads to the same leader, so the name is random to avoid collisions.
    */
   readonly #lane = sessionName('reads', randomInt(1, PLACEHOLDER_ID_MAX))
   /** Frames with unread requests. We pause the stream until they are read, so there is rarely more than one. */

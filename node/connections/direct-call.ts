@@ -18,7 +18,8 @@ export class DirectCall extends EventEmitter {
   /** True once the final status has been sent or can no longer be sent. */
   hasEnded = false
   /**
-   * A hook that runs when the handler accepts the call. The server uses it to recognize connections from other nodes.
+   * Runs when the handler accepts the call by sending response headers. For a node-to-node method, the server then
+   * marks the connection as coming from a peer.
    */
   onAccepted: () => void = () => {}
   readonly #socket: Socket

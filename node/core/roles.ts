@@ -16,8 +16,8 @@ export function backoffFactor({ state }: Step): number {
 }
 
 /**
- * Records contact from a leader, or from a candidate that this node has promised to support. Call this only if the node
- * knows of no ballot higher than the sender's.
+ * Records contact from a leader, or from a candidate that this node has promised to support. The sender's ballot must
+ * be the highest that this node has seen.
  */
 export function recordLeaderContact(step: Step, leader: NodeId): void {
   const { state } = step

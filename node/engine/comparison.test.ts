@@ -23,7 +23,10 @@ class Cluster {
   members: readonly string[]
   /** Nodes that answer neither requests nor pings. */
   readonly away = new Set<string>()
-  /** Simulates older versions of Decree, whose ping responses omit the accepted slot. Repairs depend on that field. */
+  /**
+   * Simulates older versions of Decree, whose ping responses omit the last accepted slot. A node repairs a damaged
+   * record only after a majority has reported that slot.
+   */
   areOld = false
   #nowMs = 0
 

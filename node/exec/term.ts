@@ -23,10 +23,7 @@ export class Term {
   readonly reads = new WaitingReads()
   /** Unsent responses to transactions whose decrees have been chosen. */
   readonly certain = new Fifo<HeldResponse>()
-  /**
-   * A client may retry a request whose result is already in the store. If the leader is not `established` yet, the
-   * response waits here.
-   */
+  /** Responses to retries of already committed requests. They wait here until the leader is `established`. */
   held: HeldResponse[] = []
   /** Approximate memory used by the responses in `held`. */
   heldBytes = 0

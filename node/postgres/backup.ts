@@ -16,8 +16,10 @@ const COUNT_TIMEOUT_MS = 600_000
 const PLACEHOLDER_SLOT = 1
 
 /**
- * Yields a backup as encoded `BackupPiece`s: first the store's metadata, then all entries. The backup holds exactly the
- * transactions that committed before it began. None of them can depend on a later one, so it is consistent.
+ * Yields a backup as encoded `BackupPiece`s: first the store's metadata, then all entries.
+ *
+ * The backup contains exactly the transactions that had committed when it began. This state is consistent, because a
+ * transaction cannot depend on one that commits later.
  */
 export async function* readBackup(connector: Connector): AsyncGenerator<Uint8Array> {
   const connection = await connector.connect(false)

@@ -12,11 +12,10 @@ import { endsRange, toBytes, toName, writeState } from './rows.ts'
 const ROWS_MAX = 1_000
 
 /**
- * A client's watch on a key prefix. Each complete batch of changes leaves the client in a transactionally consistent
- * state.
+ * A client's watch on a key prefix. After each complete batch of changes, the client has a consistent view of the keys.
  *
- * A large batch takes several queries, and other transactions can commit between them. To restore consistency, the
- * batch ends with everything that changed after the first query.
+ * A large batch takes several queries. If a transaction commits between two of them, we may see only some of its
+ * writes. So before ending the batch, we also send everything that has changed since the first query.
  */
 export type PostgresWatch = ReturnType<typeof postgresWatch>
 
@@ -56,10 +55,10 @@ export function postgresWatch(
   }
 
   /**
-   * Brings the client up to date from position `before` with one batch, and returns its new position. An empty batch is
-   * skipped unless `sendIfEmpty` is set.
+   * Yields the changes that the client has not seen yet as one batch, and returns an updated record of what it has
+   * seen. An empty batch is skipped unless `sendIfEmpty` is set.
    *
-   * Returns null if the client is so far behind that tombstones it needs are gone. The caller must then resend all
+   * Returns null if the client needs tombstones that have already been dropped. The caller must then resend all
    * entries.
    */
   async function* changes(before: SeenChanges, sendIfEmpty: boolean): AsyncGenerator<Batch, SeenChanges | null> {
@@ -81,8 +80,10 @@ export function postgresWatch(
   }
 
   /**
-   * Yields all watched entries as one batch, and returns the client's new position. Returns null if deletions may have
-   * been missed during the read. The caller must then start over.
+   * Yields all watched entries as one batch, and returns a record of what the client has now seen.
+   *
+   * Returns null if the read took so long that tombstones written during it may be gone. The caller must then start
+   * over.
    */
   async function* entries(): AsyncGenerator<Batch, SeenChanges | null> {
     let from: Buffer | null = toBytes(maxKey(prefix, FIRST_USER_KEY))

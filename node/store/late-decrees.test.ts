@@ -28,8 +28,9 @@ it('a key stays deleted if the checkpoint that removes its tombstone is interrup
     const store = await openMemoryStore(disk)
     await store.write([deleted, ahead])
     await hashState(store)
-    // Hashing forces a checkpoint, so the tombstone is now in the tables. Log the older put, then crash during the
-    // checkpoint that drops the tombstone. Replaying the log must not bring the key back.
+    // `hashState` forces a checkpoint, so the deletion from slot 5 is now on disk as a tombstone. Next, the put from
+    // slot 4 arrives late, and we crash during the checkpoint that drops the tombstone. Recovery may replay the put,
+    // but the key must stay deleted.
     await store.write([put, complete(3)])
     await store.write([complete(5)])
     hashState(store).catch(() => undefined)

@@ -28,10 +28,10 @@ export interface RecorderOptions {
   /** A checkpoint also begins after this many changed rows. Default 100,000. */
   readonly checkpointRows: number
   /**
-   * A checkpoint also begins after `checkpointRecords + 10 * changed rows` log records. Default 2,000.
+   * A checkpoint also begins after this many log records, plus 10 for each changed row. Default 2,000.
    *
-   * This rule triggers an early checkpoint when many records change the same few rows. Such a checkpoint is cheap, and
-   * it saves replaying the records (about 0.05 ms each) at the next startup.
+   * This helps when many records change the same few rows. A checkpoint is then cheap, whereas replaying the log at
+   * startup would take about 0.05 ms per record.
    */
   readonly checkpointRecords: number
   /**
@@ -58,8 +58,8 @@ export const RECORDER_DEFAULTS: RecorderOptions = {
 const MERGE_MS_MAX = 5
 
 /**
- * A checkpoint normally waits for pending patches to be merged, but under heavy load that could take forever. It stops
- * waiting once the unsaved writes are 25% over the checkpoint threshold.
+ * We normally postpone a checkpoint until the pending patches are merged. Under heavy load that may never happen, so we
+ * start anyway once the unsaved writes reach this multiple of the checkpoint threshold.
  */
 const LOAD_DEFERRED_MAX = 1.25
 
@@ -186,8 +186,8 @@ export class Recorder {
   }
 
   /**
-   * Schedules a merge of the pending patches. Replies need only the log write, so we wait an extra event loop turn to
-   * let that write go first.
+   * Schedules a merge of the pending patches. We delay it by an extra event loop turn so that the log write goes first.
+   * Replies wait for the log write, but not for the merge.
    */
   #scheduleMerge(): void {
     if (this.#isMergeScheduled) return
@@ -265,8 +265,8 @@ export class Recorder {
   }
 
   /**
-   * Whether new writes have outpaced the running checkpoint and must wait. Writes start with an allowance of 25% of the
-   * checkpoint threshold, and earn the other 75% as the checkpoint progresses.
+   * Whether new writes must wait for the running checkpoint to catch up. When a checkpoint begins, new writes may fill
+   * 25% of the threshold for the next one. That limit rises to 100% as the checkpoint progresses.
    */
   #mustThrottle(): boolean {
     const pass = this.#runningCheckpoint
@@ -309,8 +309,8 @@ export class Recorder {
     const { position } = this.#requireLog()
     let checkpoint: Checkpoint
     try {
-      // Freezing the ledger finishes all pending merges in one go, which could block the event loop. If much is left to
-      // merge, return for now. `#mergeSlice` tries again when it is done.
+      // `freeze` merges all pending patches in one go, which could block the event loop. So postpone the checkpoint if
+      // the backlog is large. `#mergeSlice` will clear the backlog and then try again.
       if (this.#load() < LOAD_DEFERRED_MAX && !this.ledger.mergePending(this.#mergeBudget.renew())) return
       checkpoint = this.ledger.freeze({ storeId: this.#storeId, position })
     } catch (thrown) {
@@ -414,8 +414,8 @@ export function recover(tables: Tables, place: LogPlace): Recovered {
       yield record
     }
   })
-  // Records are appended only after the tables have stored a log position. If there are records but no stored position,
-  // the tables must have been lost.
+  // A new store saves its log position in the data file before it logs anything. So if we find log records but no
+  // position, the data file must have been lost.
   if (reading === null && place.hasRecords()) {
     throw new StoreError('corrupt', `The write-ahead log in ${tables.place} belongs to a data file that is missing.`)
   }

@@ -101,7 +101,7 @@ class RecordedLoad {
     return [...entries]
       .sort(([a], [b]) => (a < b ? -1 : 1))
       .map(([key, { text, version, revision, created }]) => {
-        // The store records a key's creation revision only once the key is overwritten. Until then, the field is 0.
+        // The store leaves `created` at 0 until the key is first overwritten.
         const known = version === 0 ? 0 : created
         return { key, value: encodeValue(text, key), version, revision, expiresMs: 0, created: known, owner: '' }
       })
@@ -292,8 +292,8 @@ describe('client restore', () => {
   it('makes the cluster reject programs until it completes, and can be undone', () =>
     withCluster([], async (cluster, db) => {
       await beginRestore(cluster, file)
-      // We want the server's error for both calls, so make them one at a time, starting with the write. Otherwise one
-      // rejection could make the client fail the other call while it is still waiting for a session.
+      // Make the calls one at a time, starting with the write. A write must first wait for the client to open a
+      // session. If the read were rejected during that wait, the write could fail without ever reaching the server.
       const options = { timeoutMs: 500 }
       for (const call of [() => db.put('k', 1, options), () => db.get('key 000000001', options)]) {
         const why = `^no program can run until the restore of a backup is completed, 1000 of ${COUNT} entries are restored`

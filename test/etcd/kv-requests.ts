@@ -50,9 +50,9 @@ const VALUES = ['', '61', '6162', '62', '00', 'ff', 'c3a9', '61ff', '2235'].map(
 const KEYS = 12
 
 /**
- * Returns a generator of random requests, a few of which are invalid. Use the same seed to generate matching requests
- * for etcd and Decree. The two number their revisions differently, so `revision` must pick one that suits the target
- * server.
+ * Returns a generator of random requests, a few of which are invalid. The same seed produces matching requests for etcd
+ * and Decree. The two servers number their revisions differently, so the caller supplies a function that picks a
+ * revision.
  */
 export function requestsOf(random: Random, revision: (random: Random) => bigint): () => KvRequest {
   const list = <T>(most: number, draw: () => T) => Array.from({ length: random.below(most + 1) }, draw)

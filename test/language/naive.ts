@@ -132,10 +132,10 @@ class Run {
   readonly #store: NaiveStore
   readonly #world: BuiltinContext
   /**
-   * Counts how often the program has added null to a string, or read a variable built that way.
+   * Guards against `delete scan ("user/" + id)` with a null `id`, which would delete every user.
    *
-   * With a null `id`, `delete scan ("user/" + id)` would delete every user. To catch this, `delete scan` fails if
-   * evaluating its operand raises the count.
+   * This counter goes up whenever the program adds null to a string, or reads a variable that holds such a result.
+   * `delete scan` fails if the counter goes up while its operand is evaluated.
    */
   #nullsAdded = 0
   /** For each variable, whether its value came from an expression such as `"user/" + null`. */

@@ -59,8 +59,8 @@ export function examinationOf(servers: readonly ServerStatus[], findings: readon
 export function findingsOf(view: View): readonly Finding[] {
   const why = assessHealth(view.servers).standstill
   const isCluster = why === null || why === 'no-majority' || why === 'no-leader'
-  // Most rules compare the members of one cluster. If we found no cluster, or several, all we can do is report that
-  // with the `standstill` rule.
+  // Most rules assume that the servers form exactly one cluster. If they do not, run only the `standstill` rule, which
+  // reports that problem.
   const found = [standstill, ...(isCluster ? RULES : [])].flatMap((rule) => rule(view))
   const codes = Object.keys(FINDINGS)
   return found

@@ -102,10 +102,7 @@ const readWithComma: typeof parseCell = (text, onLoss) => {
   return /^-?\d+\.\d+$/.test(text) ? text : parseCell(text, onLoss)
 }
 
-/**
- * Reads a cell as a string. If a string looks like a number, the `export` command puts it in quotation marks. This
- * function removes those marks.
- */
+/** Reads a cell as a string. The `export` command quotes strings that look like numbers, so we unquote them here. */
 const readText: typeof parseCell = (text) => {
   const value = text.startsWith('"') ? parseCell(text) : text
   return typeof value === 'string' ? value : text

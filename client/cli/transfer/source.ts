@@ -97,8 +97,8 @@ export function createSource(files: readonly string[], stdin: Readable, options:
      * Makes a first pass over the files without parsing their entries. Throws `UsageError` if a file is unreadable,
      * e.g. because of its encoding.
      *
-     * Returns the total size and a hash that identifies the import. Two imports have the same hash if their contents,
-     * options and key prefix (`purpose`) match.
+     * Returns the total size and a hash that identifies the import. The hash covers the file contents, the options and
+     * `purpose`, which is the key prefix.
      */
     async check(purpose: string, onProgress: () => void): Promise<{ readonly bytes: number; readonly hash: string }> {
       const hash = createHash('sha256').update(JSON.stringify([options, purpose]))

@@ -22,9 +22,10 @@ export function parseExpiry(text: string, nowMs: number): number | null | undefi
 }
 
 /**
- * Returns the expiry time to save with an edited value. `text` is the content of the expiry field, which initially
- * showed `shownMs`. If the user has not changed the field, the result is `currentMs`, so that a renewal by another
- * client is not undone. Returns undefined if `text` is invalid, or if the expiry time is not in the future.
+ * Returns the expiry time to save with an edited value, or undefined if that time is invalid or has passed.
+ *
+ * Another client may renew the key while the user is editing, which moves its expiry from `shownMs` to `currentMs`. We
+ * keep that renewal unless the user has changed the expiry field (`text`).
  */
 export function expiryToSave(
   text: string,

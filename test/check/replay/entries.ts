@@ -83,8 +83,8 @@ function groupsOf(byRevision: ReadonlyMap<number, readonly Entry[]>): readonly G
       if (!entry.program.canWrite) readers.push(entry)
       else if (!isCertain(entry)) uncertain.push(entry)
       else if (writesOf(entry, viewFromReads(entry)).size > 0) writers.push(entry)
-      // The program may have deleted a key without reading it. That key is absent from the state that we rebuilt from
-      // its reads, so the deletion would not show up as a write.
+      // The trial run wrote nothing, but it saw only the keys that the program read. The real run may still have
+      // deleted some other key.
       else uncertain.push(entry)
     }
     const group = { revision, writers, uncertain, readers, firstFree, lastFree: revision - Math.min(writers.length, 1) }

@@ -35,7 +35,7 @@ describe('committed programs', () => {
     const story = (revision: number) =>
       new HistoryBuilder().run(0, runs('put "x" "a";', 1)).run(0, runs(removes, revision)).run(0, runs(removes, 2))
     expect(anomalies(story(2))).toEqual([])
-    // The second program deletes `x`. A deletion is a write, so it needs a revision of its own.
+    // The second program deletes `x`. That is a write, so it cannot share revision 1 with the first program.
     expect(anomalies(story(1))).toEqual(['replay-mismatch'])
   })
 
@@ -124,9 +124,12 @@ describe('committed programs', () => {
     const story = (seen: number, reads: Json) =>
       new HistoryBuilder().run(0, asks).run(0, runs('get "x";', seen, reads === null ? {} : { x: reads }))
     expect(anomalies(story(1, 1))).toEqual([])
-    // A program that writes nothing reports the revision that it read, so "revision 1" is ambiguous here. Suppose that
-    // an unrecorded transaction took revision 1. The program would see its own put at revision 2, delete `x` again, and
-    // so write nothing. The checker therefore cannot rule out that `x` is absent.
+    // The program reported revision 1, which has two explanations:
+    // - It committed at revision 1, so `x` is 1.
+    // - It ran after an unrecorded transaction at revision 1. It then saw revision 2, deleted `x` again and wrote
+    //   nothing. A program that writes nothing reports the revision that it read.
+    //
+    // The checker therefore cannot rule out that `x` is absent.
     expect(anomalies(story(1, null))).toEqual(['undecided'])
   })
 
@@ -222,8 +225,8 @@ describe('programs with an unknown outcome', () => {
   })
 
   test('are inserted at most once, and moved if they cause a mismatch', () => {
-    // This program's outcome is unknown, but the final read of `x` proves that it ran. The checker must place it before
-    // revision 4 if that transaction read "u" from `y`, and after revision 4 if `y` was absent.
+    // The client never learns the outcome of `both`, but the final read of `x` proves that it ran. The checker must
+    // work out when. The only clue is whether the transaction at revision 4 saw "u" in `y`.
     const both = { program: 'put "x" get "x" + "u"; put "y" get "y" + "u";' }
     const story = (y: Reads) =>
       new HistoryBuilder()
