@@ -27,8 +27,8 @@ const EXPIRY_WAIT_MS_MAX = 20 * 60_000
 const REPORTS = 10
 const WARM_UP_WRITES = 200_000
 /**
- * The number of records that may remain at the end. Each of the two warm-ups opens a session, and the cluster keeps
- * those sessions for an hour.
+ * The cluster's record count includes sessions, so it will not drop to zero. Each of our two warm-ups leaves a session
+ * behind for an hour.
  */
 const SESSION_RECORDS = 2
 /**

@@ -14,8 +14,8 @@ export function valueBytes(value: Value, bytesMax: number = limits.resultBytesMa
 }
 
 /**
- * Returns what `valueBytes` would return if the value were fully decoded. The value size limit uses this measure, so
- * that decoding a value cannot push it over the limit.
+ * Like `valueBytes`, but measures encoded lists and maps as if they were decoded. The size limit uses this larger
+ * estimate. Otherwise a value could exceed the limit just by being decoded.
  */
 export function decodedBytes(value: Value, bytesMax: number): number {
   return addValueBytes(0, value, 0, bytesMax, true)
@@ -30,8 +30,8 @@ export const DECODED_RATIO_MAX = 5
 /**
  * Returns `bytes` plus the size of `value`.
  *
- * For speed, keep the loops over lists and maps in separate functions. Each new type of value makes V8 deoptimize this
- * function. If the loops were here, they would then run unoptimized for a long time.
+ * Do not inline the list and map loops. V8 deoptimizes this function whenever it sees a new type of value, and a long
+ * loop would be stuck in the slow code.
  */
 function addValueBytes(bytes: number, value: Value, depth: number, bytesMax: number, asDecoded: boolean): number {
   if (value === null) return bytes + 2
@@ -52,8 +52,7 @@ function addValueBytes(bytes: number, value: Value, depth: number, bytesMax: num
       if (value instanceof Uint8Array) return bytes + FIELD_BYTES + value.byteLength
       if (depth >= limits.valueNestingMax && !isEmpty(value)) return Number.POSITIVE_INFINITY
       if (isList(value)) return addListBytes(bytes + FIELD_BYTES, value, depth + 1, bytesMax, asDecoded)
-      // Parameters are measured before they are validated, so this may be an arbitrary object. If so, count it as
-      // empty.
+      // We measure parameters before validating them, so `value` may be any object. Count an invalid one as empty.
       return isMap(value) ? addMapBytes(bytes + FIELD_BYTES, value, depth + 1, bytesMax, asDecoded) : bytes
   }
 }
@@ -88,10 +87,9 @@ function addMapBytes(
 }
 
 /**
- * Charges the program for reading a value from the store. The program must use the returned value in place of `value`.
- *
- * An encoded list or map initially costs as much as a string of the same size. The returned wrapper then charges for
- * each nesting level that the program decodes.
+ * Charges the program for reading `value` from the store. An encoded list or map costs as much as a string of the same
+ * size, plus a charge for each level that is decoded later. Use the returned value from then on, or the decoding will
+ * not be charged.
  */
 export function spendRead(value: Value, spend: Spend): Value {
   if (!(value instanceof Encoded)) {

@@ -68,8 +68,8 @@ export function assessHealth(servers: readonly ServerStatus[]): Health {
   }
   if (formed.length === 0) {
     const empty = listText(answers.map(({ address }) => address))
-    // Every node that answered is empty, but the cluster may be fine. If our credentials are wrong, the real members
-    // reject us. An empty node has no tokens to check, so it answers anyone.
+    // Wrong credentials can make a healthy cluster look empty. Its members reject us, while a node without data has no
+    // access tokens and answers anyone.
     if (isRefused) {
       const why = 'and the other nodes cannot be queried: a token or a certificate is wrong'
       return unhealthy(`${empty} ${answers.length === 1 ? 'has' : 'have'} no data, ${why}`, 'no-access')
@@ -144,8 +144,8 @@ function withHighestBallot(nodes: readonly StatusResponse[]): StatusResponse | u
 function compareStates(nodes: readonly StatusResponse[], isIncomplete: boolean): Health['states'] {
   const hashed = nodes.filter(({ stateHash }) => stateHash.length > 0)
   if (hashed.length === 0) return isIncomplete ? 'incomplete' : 'not asked'
-  // A node that is catching up may have applied slot 9 but not yet slot 5. Its hash would differ from the others even
-  // though nothing is wrong, so ignore such nodes.
+  // A node that is catching up can apply slots out of order. Its hash is not comparable until it has filled the gaps,
+  // so skip it.
   const whole = hashed.filter(({ hashSlot, complete }) => hashSlot === complete)
   const slots = new Set(whole.map(({ hashSlot }) => hashSlot))
   const states = new Set(whole.map(({ hashSlot, stateHash }) => `${hashSlot} ${stateHash.toString('hex')}`))

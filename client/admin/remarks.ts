@@ -88,8 +88,8 @@ export function clockFault(server: ServerStatus): readonly string[] {
 }
 
 /**
- * Returns how far cluster time is ahead of wall-clock time, in ms. Returns 0 unless it is more than one second ahead.
- * Cluster time is what `now()` returns in a program.
+ * Returns how far cluster time (a program's `now()`) is ahead of wall-clock time, in ms. An offset of up to one second
+ * is reported as 0.
  */
 export function timeAheadMs(servers: readonly ServerStatus[]): number {
   return Math.max(0, ...servers.map((server) => (server.reached ? (server.status.timeAheadMs ?? 0) : 0)))

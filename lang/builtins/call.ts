@@ -50,8 +50,8 @@ export class BuiltinCall {
   }
 
   /**
-   * Call this before building a map of `count` entries from `source`. Throws if the map would be too large. Otherwise
-   * charges the program for the entries.
+   * Checks the size limit and charges for `count` entries. Call this before building a map from `source`. Very long
+   * keys in `source` cost extra, because their hashes can collide.
    */
   buildEntries(count: number, source: ReadonlyMap<string, Value>): void {
     this.checkCount(count)
@@ -119,9 +119,7 @@ export class BuiltinCall {
 
   /**
    * Builds the error for an argument of the wrong type. `expected` describes the valid types, e.g. `a string or list`.
-   *
-   * `instead` is a default value such as `{}`. If the argument is null, the message suggests supplying that default
-   * with `??`.
+   * For a null argument, the message suggests `instead` as a default, as in `a ?? {}`.
    */
   wrongType(parameter: string, expected: string, value: Value, instead?: string): TokenError {
     const advice = value === null && instead !== undefined ? `; write a ?? ${instead} where a may be absent` : ''

@@ -18,8 +18,8 @@ export function compileInPlaceCall(
   return (frame) => {
     const values: Value[] = [null]
     for (const other of others) values.push(other(frame))
-    // Evaluate the other arguments first. In `x = f(x, x)`, the second argument shares the value, which rules out an
-    // in-place update.
+    // Check ownership only after evaluating the other arguments. They may create a second reference to the value, as in
+    // `x = f(x, x)`.
     values[0] = frame.variables[slot] ?? null
     const mayChange = isOwned(frame, slot)
     frame.step(at, mayChange ? costs.step : costs.call)

@@ -98,13 +98,13 @@ class Estimator {
   readonly #module: ModuleCosts | undefined
   readonly #reasons = new Set<CostReason>()
   /**
-   * The keys that are known before the program runs, as in `get "a"` or `get $key`. The result always reports their
-   * values, so each costs a read even if its `get` is skipped.
+   * The keys named directly by a `get`, as in `get "a"` or `get $key`. Decree always sends their values to the client,
+   * so it reads them even if the `get` never runs.
    */
   readonly #readSetKeys = new Set<string>()
   /**
-   * The accesses that every path to this point has made. Holds `touch KEY` for an access of any kind, and also `get
-   * KEY` if it was a `get`.
+   * The key accesses that have definitely happened by this point in the program. Every access adds the string `touch
+   * <key>`. A `get` also adds `get <key>`.
    */
   #certainAccesses = new Set<string>()
   /** The keys that a `get` may already have read at this point in the program. */
@@ -118,9 +118,9 @@ class Estimator {
   hasOtherGets = false
 
   /**
-   * `get "a"` reads its key even in a branch that does not run, so the minimum cost normally adds one read per literal
-   * key. That can overcount if the program also has `get $key` or a computed key, which might turn out to be "a" too.
-   * For such a program, set `isPlain` to charge each path only for the `get` operations that it runs.
+   * A program pays for `get "a"` even if that branch never runs (see `#readSetKeys`). We normally add such reads to the
+   * minimum cost. But a `get $key` elsewhere may read "a" too, and we would count one read twice. Set `isPlain` for
+   * such a program, to count each `get` only on the paths that run it.
    */
   constructor(literals: readonly Value[], isPlain: boolean, module?: ModuleCosts) {
     this.#module = module
@@ -145,8 +145,7 @@ class Estimator {
   }
 
   callee({ declaration, facts }: CheckedProgram): Callee {
-    // A write is cheaper if the transaction has already accessed the key. We do not know what the calling program did,
-    // so assume that it may have accessed any key.
+    // The calling program may already have accessed any key, which would make a write to that key cheaper.
     this.#touch(null)
     const setup = Math.floor((facts.variables.size + facts.localCount) / costs.variablesPerUnit)
     return { ...this.program(declaration.body), setup, canAbort: this.#hasAbort || this.#abortingCalls > 0 }
@@ -223,8 +222,7 @@ class Estimator {
     const reached = new Set<string>()
     for (const branch of branches) {
       conditions = sumCosts(costs.step, conditions, this.#expression(branch.condition))
-      // In an `if … else if` chain, only the first condition always runs. Save the accesses up to here, because none of
-      // the later ones is guaranteed.
+      // Only the first condition always runs, so only its key accesses are still certain after the `if`.
       certain ??= new Set(this.#certainAccesses)
       const maybe = new Set(this.#possiblyRead)
       const inside = this.#conditionally(() => taken(branch))
@@ -359,10 +357,7 @@ class Estimator {
     return { least, most: most + others.most }
   }
 
-  /**
-   * Calls `look` to analyze code that might not run. Key accesses in that code are not guaranteed to happen, so they
-   * are removed from `#certainAccesses` afterwards.
-   */
+  /** Calls `look` to analyze code that might not run. Leaves `#certainAccesses` unchanged. */
   #conditionally<T>(look: () => T): T {
     const before = new Set(this.#certainAccesses)
     const found = look()
@@ -376,8 +371,8 @@ class Estimator {
     if (name === null || key.type === 'parameter') this.hasOtherGets = true
     const inner = this.#expression(key)
     this.#touch(name)
-    // Computed keys and keys in modules are simple: each `get` is charged when it runs. Any other key is read even if
-    // its `get` is skipped, so `program` adds the cost of that first read.
+    // If the key is computed or we are in a module, a `get` costs a read only when it runs. Otherwise the key goes into
+    // `#readSetKeys`, and `program()` accounts for reading it once.
     if (name === null || this.#module !== undefined) return sumCosts(costs.get, inner)
     const isPlain = this.#isPlain || key.type === 'parameter'
     const least = isPlain || this.#certainAccesses.has(`get ${name}`) ? costs.get : 0

@@ -68,8 +68,8 @@ export class Proposing {
   }
 
   /**
-   * Clients that just got a response often send another request right away. A short delay lets those requests join the
-   * next batch (see `SlotTiming`). Returns true if we should wait, and sets a timer to propose later.
+   * Whether to delay the next batch. If so, sets a timer to propose it later. Clients often send a new request right
+   * after a response, and a short delay lets those requests join the batch (see `SlotTiming`).
    */
   #waitsForCallers(): boolean {
     if (!this.#timing.isOn) return false

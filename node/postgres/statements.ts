@@ -21,9 +21,8 @@ const FORMAT = 1
  */
 export const MODULES_FORMAT = 2
 /**
- * A suffix that is appended to the store id (`meta.store`) when the store switches to `MODULES_FORMAT`. Changing the id
- * stops older servers that are already running: they check the format only when they connect, but check the id in every
- * transaction.
+ * An older server checks the format only when it connects, so it would not notice a switch to `MODULES_FORMAT`. It does
+ * check the store id (`meta.store`) in every transaction. We lock it out by appending this suffix to the id.
  */
 const MODULES_SUFFIX = `, format ${MODULES_FORMAT}`
 
@@ -36,20 +35,18 @@ export function storeIdOf(column: unknown): string {
 export const REVISIONS_PER_TRANSACTION = 1_024
 
 /**
- * On CockroachDB and YugabyteDB, a transaction skips this many revisions at the start of its block.
- *
- * Older Decree releases allocate blocks differently, so an old and a new server may get the same block. Session ids are
- * derived from revisions, so the two could then issue the same id. Old servers take their ids only from the part that
- * we skip.
+ * On CockroachDB and YugabyteDB, an older Decree server may reserve the same range of revisions as we do. Session ids
+ * are derived from revisions, so both servers could issue the same id. Older servers take their ids from the start of
+ * the range, so we skip this many revisions.
  */
 const DISTRIBUTED_REVISION_OFFSET = 520
 
 /**
  * An upper bound on how many transactions can begin while another one is running.
  *
- * After a restore, all new revisions must exceed the restored ones. But a read takes its revision from the oldest
- * running transaction, which may be far behind the newest. So the `continueAbove` statement skips this many extra
- * transaction numbers.
+ * After a restore, reads must report a higher revision than any restored entry. But a read's revision comes from the id
+ * of the oldest running transaction, so it lags behind. A restore therefore advances the revision counter by this many
+ * extra transactions.
  */
 const CONCURRENT_MAX = 1_000_000
 
@@ -71,8 +68,8 @@ const SCHEMA_LOCK_KEY = 0x6465_6372_6565
 const HASH_SPLITTING_SETTING = 'yb_use_hash_splitting_by_default'
 
 /**
- * Returns the maximum number of requests per transaction. Each request may use a revision, and so does each cleanup of
- * expired keys. We leave half of the transaction's revisions for those cleanups.
+ * Returns the maximum number of requests per database transaction. Requests may use only half of the transaction's
+ * revisions. We keep the other half for deleting expired keys.
  */
 export function batchMaxOf(engine: Engine): number {
   return (
@@ -86,15 +83,15 @@ export type Statements = ReturnType<typeof statementsFor>
 /**
  * Builds the SQL statements for an engine and schema.
  *
- * Each transaction gets a number, which selects its block of revisions. `revisions` is the block size. All processes
- * that share a store must agree on it, and only tests change it from `REVISIONS_PER_TRANSACTION`.
+ * Transactions are numbered, and transaction `n` owns the block of revisions that starts at `n * revisions`. All
+ * servers of a store must use the same block size. Only tests change it from `REVISIONS_PER_TRANSACTION`.
  *
- * On PostgreSQL, the number is the transaction id plus `meta.base`. Transactions can commit out of order, so readers
- * must ask the database which ones are still running.
+ * On PostgreSQL, `n` is the transaction id plus `meta.base`. Transactions can commit out of order, so readers must ask
+ * the database which ones are still running.
  *
- * The other engines cannot list running transactions, so the numbers must follow commit order. Each writer therefore
- * increments `meta.base`. An SQL sequence would not do: a write could commit after a read yet get a lower revision, and
- * `transact` would miss the conflict. We maintain a sequence only because older releases rely on it.
+ * The other engines cannot answer that question. There, each writer increments `meta.base`, so that `n` follows commit
+ * order. With an SQL sequence, a write could commit at revision 5 after a client had read at revision 6. The client's
+ * `transact` would then miss the conflict. We maintain a sequence only for older releases.
  */
 export function statementsFor(engine: Engine, schema: string, revisions: number) {
   const name = (table: string): string => `${quoteIdentifier(schema)}.${table}`
@@ -153,11 +150,11 @@ export function statementsFor(engine: Engine, schema: string, revisions: number)
       ? `SELECT 1 FROM pg_indexes WHERE schemaname = ${literal(schema)} AND tablename = 'entries' AND indexdef LIKE '%(key HASH)%'`
       : null,
     /**
-     * On PostgreSQL, revisions are derived from transaction ids, so they can go backwards when the data is copied to
-     * another server. The other engines keep their counter in a table, which is copied too.
+     * Returns `missing`, the amount to add to `meta.base` so that revisions do not go backwards. New revisions must
+     * exceed `$1` and every revision already used for an entry or a session id.
      *
-     * Returns `missing`, the amount to add to `meta.base`. New revisions will then exceed `$1`, every stored revision,
-     * and every client session id (session ids are derived from revisions).
+     * On PostgreSQL, revisions come from transaction ids, and the data may have been copied from a server with higher
+     * ids. The other engines keep their counter in a table, so it moves with the data.
      */
     behind: onlyPostgres(
       prepared(`SELECT greatest(
@@ -174,8 +171,8 @@ export function statementsFor(engine: Engine, schema: string, revisions: number)
      */
     restoring: prepared(`UPDATE ${meta} SET restoring = $1::text`),
     /**
-     * Advances the revision counter past `$1` for a restore. Watches would miss the restored entries, whose revisions
-     * are old, so this also forces them to reload.
+     * Advances the revision counter past `$1` for a restore, and forces all watches to reload. Restored entries keep
+     * their old revisions, so a watch would not see them as changes.
      */
     continueAbove: prepared(
       isPostgres
@@ -221,17 +218,17 @@ export function statementsFor(engine: Engine, schema: string, revisions: number)
       ...(isPostgres ? ['SET jit = off'] : []),
     ],
     /**
-     * Begins a serializable transaction. On a single PostgreSQL primary, it is also strictly serializable, i.e. it
-     * respects real-time order.
+     * Begins a serializable transaction.
      *
-     * Suppose that A finishes before B begins. B's snapshot then includes A. PostgreSQL's serializability proof still
-     * holds if we treat that as a dependency of B on A, so there is a serial order in which A comes first.
+     * On a single PostgreSQL primary, we also get strict serializability: if A commits before B begins, A is ordered
+     * first. B's snapshot includes A, so B can be treated as if it had read A's writes. PostgreSQL's serializability
+     * proof then applies unchanged.
      */
     begin: 'BEGIN ISOLATION LEVEL SERIALIZABLE',
     beginReading: BEGIN_READ_ONLY,
     /**
-     * Takes an exclusive lock, so that the transactions that use it run one at a time. Run this first, before a query
-     * fixes the transaction's snapshot.
+     * Takes an exclusive lock, so that competing transactions run one at a time. This must come before the first query.
+     * Otherwise the transaction would take its snapshot before it has the lock.
      */
     takeTurn: onlyPostgres(`LOCK TABLE ${name('turn')} IN EXCLUSIVE MODE`),
     /**
@@ -251,8 +248,8 @@ export function statementsFor(engine: Engine, schema: string, revisions: number)
             RETURNING ${ms}, store, restoring, base * ${revisions} + ${first} AS revision`,
     ),
     /**
-     * The read-only variant of `head`. All writes below the returned `revision` are settled: they are either visible to
-     * this transaction or rolled back.
+     * The read-only variant of `head`. The transaction sees every write that will ever commit with a revision below the
+     * returned `revision`.
      */
     readingHead: prepared(
       isPostgres
@@ -298,8 +295,8 @@ export function statementsFor(engine: Engine, schema: string, revisions: number)
      * - `unassigned`: the lowest revision that a future transaction can get.
      * - `running`: the first revision of each running transaction.
      *
-     * The caller must not have a transaction id. Only then does `age(x)` return the distance from `x` to the next
-     * unused id. We need that id for `unassigned`, and a snapshot does not contain it.
+     * A snapshot does not include the next unused transaction id, so we compute that id with `age()`. Do not run this
+     * in a transaction that already has an id, or `age()` will count from that id instead.
      */
     horizon: onlyPostgres(
       prepared(`SELECT store, ${reading}, (base + pg_snapshot_xmin(pg_current_snapshot())::text::int8) * ${revisions} AS revision,
@@ -311,9 +308,9 @@ export function statementsFor(engine: Engine, schema: string, revisions: number)
     /**
      * Returns `floor`, a lower bound on the revisions of this store's unfinished transactions.
      *
-     * Other applications may share the server, and their transactions should not hold the bound back. We recognize ours
-     * by their lock on `meta`, which they take before they get a transaction id. If a transaction finishes during this
-     * query, its locks are gone and we cannot identify it. To be safe, we count it as ours.
+     * Other applications may run long transactions on the same server, and we do not want to wait for those. Ours
+     * always lock `meta` before they get a transaction id, so we ignore transactions without that lock. A transaction
+     * that has just finished holds no locks at all. To be safe, we count it as ours.
      */
     floor: onlyPostgres(
       prepared(`WITH held AS MATERIALIZED (SELECT * FROM pg_locks WHERE granted), foreigners AS (

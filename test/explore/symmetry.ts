@@ -15,8 +15,8 @@ export class Symmetry {
   readonly #bounds: Bounds
   readonly #duringElections: readonly number[]
   /**
-   * The valid renamings once the search has used up its elections. From then on, only the nodes that actually stood for
-   * election must keep their order. The array is indexed by the bit set of those nodes.
+   * The valid renamings once the bounds allow no more elections, indexed by the bit set of past candidates. No other
+   * node can become a candidate now, so only those must keep their order.
    */
   readonly #afterElections: readonly (readonly number[])[]
 

@@ -14,8 +14,8 @@ import { randomCase } from './random-tree.ts'
 const MESSAGE_UNITS_MAX = 600
 
 /**
- * Compiles and runs a program, and throws on any failure other than a `LanguageError` with a short message. First
- * recurses `stack` times, to simulate a caller that has already used part of the stack.
+ * Compiles and runs a program. The only acceptable failure is a `LanguageError` with a short message. `stack` is the
+ * number of stack frames to use up beforehand.
  */
 function runsWithoutCrash(text: string, stack = 0): boolean {
   if (stack > 0) return runsWithoutCrash(text, stack - 1)
@@ -91,8 +91,8 @@ describe('a chain of calls', () => {
     ['functions', 'abs(', ')'],
     ['templates', '$"{', '}"'],
   ])('does not overflow the stack at the limit if every call is nested in %s', (_name, open, close) => {
-    // Split the nesting limit evenly among the calling programs. The first `- 2` leaves room for the final program's
-    // `return 1`. The second leaves room for each caller's own `x = p()`.
+    // The whole chain shares one nesting limit. The last program needs two levels for `return 1`, and the others split
+    // the rest evenly. Each of them spends two levels on `x = p()` itself.
     const text = nestedChain(open, close, Math.floor((limits.callNestingMax - 2) / (limits.callDepthMax - 1)) - 2)
     expect(runsWithoutCrash(text, 1_000)).toBe(true)
     expect(new Memory().run(text).value).toBe(1n)

@@ -81,9 +81,9 @@ export async function issue(
 }
 
 /**
- * Carries the old certificate's host names over to its renewal.
+ * Adds the existing certificate's host names to `owner`, so that a renewal keeps them.
  *
- * Throws `UsageError` rather than overwrite someone else's files. For example, a client and a node named `db1` would
+ * Throws `UsageError` if the files belong to a different subject. For example, a client and a node named `db1` would
  * both use `db1.pem`.
  */
 function withExistingNames(owner: CertificateSubject, { certificate, key }: CertificateFiles): CertificateSubject {

@@ -95,8 +95,7 @@ export async function callProgram(
     if (text === undefined) throw error
     return callProgram(session, name, new Map(args).set(parameter, { value: text }), options).catch(
       (second: unknown) => {
-        // If the parameter does not accept a string either, report the first error. That one describes the value as the
-        // user typed it.
+        // If the string is rejected too, report the original error. The user did not ask us to send a string.
         throw mistypedParameter(second) === parameter ? error : second
       },
     )

@@ -124,8 +124,8 @@ function parseRecord(
 /**
  * Parses one `"key": value` member of a JSON object.
  *
- * If the record is rejected, its `raw` text is saved so that the user can import it later. A lone member is not valid
- * JSON, so `raw` returns `[key, value]` instead.
+ * Rejected records are saved for a later import, so their `raw` text must be valid JSON on its own. We therefore
+ * rewrite the member as `[key, value]`.
  */
 function parseMember(piece: JsonPiece, note: FieldWarner): ParsedRecord {
   const parts = splitMember(piece.text)

@@ -14,7 +14,7 @@ export interface TableRow {
    * fields.
    */
   readonly fields: readonly (readonly [name: string, json: string])[]
-  /** The value's size in bytes, or null if the value is too large for a program to convert to text. */
+  /** The value's size in bytes, or null if the value was too large to load into the table. */
   readonly size: number | null
   readonly expiresMs: number | null
   readonly owner: string | null
@@ -51,8 +51,8 @@ export function cellType(json: string): ValueType {
 }
 
 /**
- * Formats JSON text for display in a table cell. Removes quotes, decodes escapes, and replaces each byte string with
- * the word `bytes`. The input may be truncated.
+ * Formats possibly truncated JSON for a table cell. Strings appear without quotes or escapes, and binary data appears
+ * as the word `bytes`.
  */
 export function cellText(json: string): string {
   const text = json

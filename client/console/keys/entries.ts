@@ -25,8 +25,8 @@ export interface WholeEntry {
 type Lifetime = Pick<WholeEntry, 'expiresMs' | 'owner'>
 
 /**
- * The program that reads an entry. It returns only the metadata, because wrapping a deeply nested value in a map could
- * exceed the nesting limit. The bare `get` puts the value in the response's `reads` field instead.
+ * Reads an entry. Adding the value to the returned map could exceed the nesting limit. So we just `get` the value, and
+ * pick it up from the response's `reads` field.
  */
 const READ = `
 if !exists $key { return null; }
@@ -84,8 +84,8 @@ export async function writeEntry(
   { expiresMs, owner }: Lifetime = { expiresMs: null, owner: null },
   current: Lifetime | null = null,
 ): Promise<Outcome> {
-  // Editing a value must not detach the key from its owner. A PUT keeps the owner only by naming it, but our access
-  // token may not be allowed to see that name. So use a program instead: `put … ttl keep` leaves the owner unchanged.
+  // A PUT drops the key's owner unless we pass the owner again, and our access token may not let us read it. So if only
+  // the value changes, run a program that leaves the owner alone.
   if (revision !== null && expiresMs === null && current?.expiresMs === null && current.owner === owner) {
     const answer = await run(REPLACE, key, revision, json)
     if (answer?.get('value') === 'true') return { revision: answer.get('revision') ?? '' }
@@ -111,8 +111,8 @@ export async function writeEntry(
 
 async function outcomeOfConflict(key: string, json: string): Promise<Outcome> {
   const now = await readEntry(key)
-  // We may be conflicting with our own earlier attempt, whose response was lost. So if the key already has our value,
-  // report success.
+  // An earlier attempt may have succeeded without our seeing the response. If the key already has our value, report
+  // success.
   return now !== null && isSameValue(now.json, json) ? now : { theirs: now }
 }
 
@@ -127,8 +127,8 @@ return true;
 `
 
 /**
- * Runs one of the two programs above, and returns the fields of the JSON response. Both programs rely on key ownership.
- * Returns null if the servers are too old to support it.
+ * Runs `REPLACE` or `DELETE_UNLESS_OWNER`, and returns the fields of the JSON response. Returns null if the server is
+ * too old to compile the program.
  */
 async function run(
   program: string,

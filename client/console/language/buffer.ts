@@ -21,8 +21,8 @@ export const Buffer = {
     try {
       return Latin1.from(atob(text), (character) => character.charCodeAt(0)) as Latin1
     } catch (error) {
-      // Return no bytes for invalid Base64, because Node does not throw either. The caller detects the error by
-      // re-encoding the result and comparing it with the input.
+      // Node's `Buffer.from` does not throw on invalid Base64, so neither do we. The caller detects bad input by
+      // re-encoding the result.
       if (error instanceof DOMException) return new Latin1(0)
       throw error
     }

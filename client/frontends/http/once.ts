@@ -40,19 +40,20 @@ export interface WaitOptions {
 }
 
 /**
- * The program that reserves an idempotency key for one HTTP request. It just returns the request's digest. All claims
- * on a key share one request id, so the cluster runs the first and replays its result to the rest. If a different
- * digest comes back, the key is already taken.
+ * Reserves an idempotency key. `$request` is a digest of the HTTP request. The cluster runs this program only once per
+ * key and remembers the result, so every caller gets back the first caller's digest. If that differs from ours, the key
+ * is taken.
  *
- * The cluster records results only for writes. The `delete` never runs, but makes the program count as a write.
+ * The cluster remembers results only for programs that may write, hence the dummy `delete`.
  */
 const CLAIM = 'for key in [] { delete key; } return $request;'
 
 /**
  * Executes a program under the caller's `Idempotency-Key`. For ten minutes, any node answers a retry with the original
- * result. A retry must have the same access token, key, `name` and program parameters.
+ * result. Each access token has its own keys.
  *
- * Throws an `HttpError` if the key was already used for a different request, rather than return that request's result.
+ * `name` identifies the program. Throws an `HttpError` if the key was already used with a different program or
+ * different parameters.
  */
 export async function executeOnce(
   pooled: PooledSession,
@@ -74,8 +75,8 @@ export async function executeOnce(
       'Another request has used this Idempotency-Key within the last ten minutes. Each request needs a new one.'
     throw new HttpError('key_reused', 422, detail)
   }
-  // The claim is recorded first, so it expires before this program's result does. A different request could claim the
-  // key in between. Add the digest to the id, so that such a request cannot receive our result.
+  // Our claim expires slightly before our result does. Another request could then reuse the key and receive our result.
+  // Adding the digest to the id prevents that.
   return execute(program, `${id}.${request}`)
 }
 
@@ -116,11 +117,11 @@ export function retryingExecutor({ session, credentials }: PooledSession, { time
   return async (program: Program, requestId: string): Promise<ProgramResult> => {
     let lastFailure = 'there is no leader'
     let wasRedirected = false
-    // Whether an earlier attempt may have run. If so, even a compile error leaves the outcome unknown: one leader may
-    // have run the program before a leader on an older version rejected the retry.
+    // A compile error normally proves that nothing ran. During an upgrade, however, a newer leader may run the program
+    // and an older one may then reject the retry. So track whether an earlier attempt may have run.
     //
-    // Modules are validated before they are sent, so a compile error in one suggests exactly such a mix of versions.
-    // Assume the worst for them from the start, because the HTTP request may itself be a retry.
+    // A module has already been validated, so it should fail to compile only on an older leader. The HTTP request may
+    // itself be a retry, so always assume that a module may have run.
     let mayHaveRun = isModule(program.text)
     for (;;) {
       const leftMs = untilMs - performance.now()

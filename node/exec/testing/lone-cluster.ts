@@ -114,8 +114,8 @@ export class LoneCluster {
   }
 
   /**
-   * Proposes the current batch, or returns false if there is none. Normally, members send their Paxos votes only to the
-   * leader. Set `isLearnedByAll` to simulate a proposal for which they send the votes to every member.
+   * Proposes the current batch, or returns false if there is none. `isLearnedByAll` simulates broadcasting the votes to
+   * every member, not just the leader.
    */
   propose(isLearnedByAll = false): boolean {
     const batch = this.executor.takeBatch(false, isLearnedByAll)
