@@ -529,8 +529,7 @@ describe('custom storage', () => {
     for (const node of cluster.nodes) {
       await cluster.add()
       await cluster.remove(node)
-      // This loop removes every node that the client knew at first, so the client must learn each new address. Any
-      // request achieves that.
+      // Send a request, so that the client learns the new node's address before all the old nodes are gone.
       await db.put('k', 'v')
     }
     await (await cluster.leader()).kill()

@@ -33,7 +33,7 @@ import type { Stream, StreamOwner } from './stream.ts'
 import { needsOutcomeQuery, type RequestName, UnknownOutcomes } from './unknown-outcomes.ts'
 import { Window } from './window.ts'
 
-/** How many consecutive redirects are followed without a backoff. More than this means that there is no leader yet. */
+/** Back off after this many redirects in a row, because the cluster probably has no leader yet. */
 const IMMEDIATE_REDIRECTS_MAX = 2
 
 /**
@@ -124,8 +124,8 @@ export class Session implements StreamOwner {
   }
 
   /**
-   * Looks up the outcome of a request that this session gave up on, without starting a new query. Returns undefined if
-   * the session is not tracking that request. Works even after `close`.
+   * When we abandon a call, we query its outcome in the background. Returns the result of that query, or undefined if
+   * there is none for this request. Works even after `close`.
    */
   trackedOutcome({ session, number }: RequestName, options: CallOptions = {}): Promise<Conclusion> | undefined {
     return this.#unknown.find(`${session}/${number}`, options)
@@ -164,8 +164,8 @@ export class Session implements StreamOwner {
     const call = this.#calls.get(response.number)
     const { kind } = response
     if (call === undefined) {
-      // The call has already finished, but we may also have sent it to the preferred server as a probe. A prompt
-      // response means that this server has recovered, so switch back to it.
+      // While the preferred server is unresponsive, we probe it with copies of our calls. Its response may arrive after
+      // the call has finished elsewhere. If it was fast enough, switch back to that server.
       if (kind?.$case === 'committed' && this.#monitor.isBack(stream, response.number)) this.#onLeaderResponse(stream)
       return
     }
@@ -206,8 +206,8 @@ export class Session implements StreamOwner {
     for (const call of this.#calls) {
       if (!call.stopWaitingOn(stream)) continue
       if (!arrived) call.forgetCopy()
-      // Servers may be so slow to reject this client that the attempts overlap, and one is always in flight. So once
-      // every server has rejected the client, fail the call without waiting for the remaining attempts.
+      // We normally fail a call only when no attempt is in flight. With slow servers, the retries overlap and that may
+      // never happen. So also give up once every server has rejected us.
       const isRefused = fatal && call.recordRejection(stream, this.routes.all)
       // Keep waiting if the request is still in flight to another server.
       if (call.isInFlight && !isRefused) continue
@@ -295,8 +295,8 @@ export class Session implements StreamOwner {
   }
 
   /**
-   * Retries the call after the delay requested by the server. If the retry would miss the deadline, the call fails
-   * immediately, provided that it definitely had no effect.
+   * Retries the call after the delay that the server requested. Fails the call immediately if it is known to have had
+   * no effect and the retry would miss the deadline.
    */
   #sendAfter(call: SessionCall, code: ErrorCode, { message, retryAfterMs }: Failed): void {
     this.#window.overloaded(call)
@@ -337,11 +337,11 @@ export class Session implements StreamOwner {
   }
 
   /**
-   * Takes back the sequence number of a call that has to wait. Results are acknowledged in sequence, so one waiting
-   * call would otherwise force the cluster to retain the results of all later calls.
+   * Takes back the sequence number of a call that has to wait. We acknowledge results in order, so a call that waits
+   * with number 5 would force the cluster to retain every result from 6 onwards.
    *
-   * A call keeps its number if it is in flight or may have taken effect. So does the outcome query for an abandoned
-   * call, because it needs the cluster to retain the result.
+   * The number must stay if the cluster may hold a result for it. That is the case if the call is in flight, may have
+   * taken effect, or is querying the outcome of an abandoned call.
    */
   #releaseNumber(call: SessionCall): void {
     if (call.isInFlight || this.#unknown.open.has(call)) return
@@ -368,8 +368,8 @@ export class Session implements StreamOwner {
   }
 
   /**
-   * Updates the routing after a successful response. Such a response shows that the server either is the leader or
-   * forwards requests to the leader. `call` is undefined if another server has already answered the request.
+   * Updates the routing after a successful response, which proves that the server is the leader or forwards to it.
+   * `call` is undefined if another server answered first.
    */
   #onLeaderResponse(stream: Stream, call?: SessionCall): void {
     this.#backoff.succeeded()
@@ -377,14 +377,14 @@ export class Session implements StreamOwner {
     // recorded result.
     if (call?.tries === 0) stream.waitMs.add(stream.heardAtMs - call.sentAtMs)
     const { isLeaderKnown, leader, home } = this.routes
-    // Send future calls to the server that responded, unless we are already using the preferred server (`home`). That
-    // server should be the nearest one, and it forwards calls to the leader anyway.
+    // Switch to the server that responded, but never away from the preferred server, `home`. It should be the nearest,
+    // and it forwards our calls to the leader anyway.
     if (!isLeaderKnown || (leader !== stream && leader !== home)) this.#follow(stream.address)
   }
 
   /**
-   * Makes the server at `address` the presumed leader. A new leader immediately receives the calls that are backing off
-   * or stuck on an unresponsive server.
+   * Makes the server at `address` the presumed leader. If the leader has changed, immediately resends the calls that
+   * are backing off or stuck on an unresponsive server.
    */
   #follow(address: string, note?: string): Stream {
     const before = this.routes.isLeaderKnown ? this.routes.leader : undefined
@@ -443,8 +443,10 @@ export class Session implements StreamOwner {
   }
 
   /**
-   * Asks the cluster whether an abandoned call took effect. The query takes over the call's sequence number. That keeps
-   * the number unacknowledged, so the cluster retains the result until the query finishes.
+   * Asks the cluster whether an abandoned call took effect.
+   *
+   * The cluster may discard the result as soon as we acknowledge the call's sequence number. The query therefore reuses
+   * that number, which delays the acknowledgement until we have the answer.
    */
   #startOutcomeQuery(call: SessionCall): void {
     const question = this.#unknown.createQuery(call)

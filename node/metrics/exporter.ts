@@ -41,7 +41,7 @@ export async function createExporter() {
     labelNames: ['outcome'],
     registers,
   })
-  // Initialize the counts to zero, because an alert can detect the first increment only if an earlier sample exists.
+  // Export zeros from the start. If a counter first appears with the value 1, an alert sees no increase.
   const outcomes = new Map(['committed', 'aborted', 'redirected', 'overloaded', 'timeout'].map((name) => [name, 0]))
   const calls = histogram('call_duration_seconds', 'Time from the arrival of a program at the leader to its response.')
   const slots = histogram(

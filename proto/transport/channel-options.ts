@@ -1,8 +1,8 @@
 /** Options for all channels to nodes, from clients and from other nodes. */
 export const CONNECTION_OPTIONS = {
-  // Ping every second, so that a healthy connection is never silent and `closeWhenSilent` can detect a dead one. gRPC's
-  // own ping timeout is set very high, because on a slow connection the reply to a ping can be queued behind other
-  // data.
+  // On a slow connection, the reply to a ping can be stuck behind other data, so we all but disable gRPC's ping
+  // timeout. Instead, `closeWhenSilent` closes a connection when nothing arrives at all. A ping every second keeps a
+  // healthy connection from going silent.
   'grpc.keepalive_time_ms': 1_000,
   'grpc.keepalive_timeout_ms': 600_000,
   'grpc.keepalive_permit_without_calls': 1,

@@ -60,8 +60,8 @@ const CODES: Record<Exclude<LanguageErrorCode, 'not_allowed'>, true> = {
 }
 
 /**
- * The limits that need no `limit_exceeded` example in this test. An overlong key has a dedicated error code, and the
- * other limits apply only to module source files.
+ * These limits need no `limit_exceeded` example. `keyBytesMax` has its own error code, and the rest apply only to
+ * modules.
  */
 const EXEMPT_LIMITS: Partial<Record<Limit, true>> = {
   keyBytesMax: true,

@@ -52,8 +52,8 @@ test('operations through the etcd API are strictly serializable while nodes are 
     for (let life = 0; !isOver; life += 1) {
       const etcd = clientOf([own.pick(addresses)])
       const draw = stepsOf(etcd, own, `${index}/${life}`)
-      // The history checker allows each process only one pending operation. An operation with an unknown outcome stays
-      // pending forever, so we then continue under a new process name.
+      // Switch to a new process name after an unknown outcome. The checker treats that operation as pending forever,
+      // and allows only one pending operation per process.
       while (!isOver && (await perform(`${index}/${life}`, await draw())));
       etcd.close()
     }

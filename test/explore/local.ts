@@ -95,9 +95,7 @@ export interface Outcome {
    * effects.
    */
   readonly votes: readonly Vote[]
-  /**
-   * Each batch of writes, and the node's data after it. The checker verifies that both agree with the chosen decrees.
-   */
+  /** Each batch of writes, with the node's resulting data. Both must agree with the chosen decrees. */
   readonly merges: readonly { readonly view: Disk; readonly writes: readonly Write[] }[]
   readonly wins: readonly Win[]
   /** The highest slot whose results the node may have sent to clients, or 0 if there is none. */
@@ -106,7 +104,7 @@ export interface Outcome {
   readonly isDismissed: boolean
 }
 
-/** A node's state when it wins an election. By then, `view` must include all slots below `slot`. */
+/** A node's state when it wins an election. Its data (`view`) must already reflect every slot before `slot`. */
 export interface Win {
   readonly ballot: Ballot
   readonly view: Disk
@@ -201,8 +199,8 @@ class EventRunner {
       case 'propose': {
         const { phase } = this.#state
         if (phase.type !== 'leading') return
-        // A membership change waits for each member to answer a heartbeat round after `rulingSince`, to prove that it
-        // is alive. All nodes are alive in this model, so skip the wait.
+        // Before changing the membership, a leader waits for fresh heartbeat responses to see who is alive. All nodes
+        // are alive in this model, so make every member count as having responded.
         phase.rulingSince = -1
         const { votesToAll, collects } = this.#bounds
         const body = bodyOf(phase.ballot, phase.chosen + 1, collects > 0)
@@ -228,8 +226,8 @@ class EventRunner {
 
   #restart(): void {
     const { disk, seed, firstNonce, ahead: still } = this.#local
-    // Change the seed, so that the restarted node does not reuse the nonces of its earlier sync requests. If there were
-    // no such requests, keep the seed to reduce the number of distinct states.
+    // A restarted node needs a new seed, or it would reuse the nonces of its sync requests. But each new seed adds
+    // states to explore, so keep the old one if no nonce was used.
     const next = this.#state.nonce === firstNonce ? seed : seed + 1
     this.#local = start(indexOf(this.#id), disk, next, still, this.#bounds, this.#rules)
   }
@@ -245,8 +243,8 @@ class EventRunner {
   }
 
   /**
-   * Makes the node start an election, by pretending that the leader has handed off to it. The node ignores handoffs
-   * with a ballot below its promise, so we use the lowest acceptable ballot of another node.
+   * Makes the node start an election by faking a handoff from a peer. The node ignores ballots below its promise, so we
+   * pick the lowest peer ballot that it will accept.
    */
   #stand(): void {
     if (this.#state.phase.type !== 'follower') {
@@ -287,8 +285,8 @@ class EventRunner {
   /**
    * Raises the node's tombstone floor, the slot up to which it may drop tombstones.
    *
-   * A real node does this lazily, and only as far as the leader allows. The explorer does it at any time and as far as
-   * possible, to check that safety does not depend on that caution.
+   * A real node waits for the leader's permission. Safety must not depend on that, so we raise the floor as far as
+   * possible without asking.
    *
    * We persist the new floor immediately, because losing it in a crash is the same as never raising it.
    */
@@ -355,9 +353,9 @@ class EventRunner {
           const { to, nonce, after, cursor, upTo } = notice
           const { chunk, cursor: next } = this.#local.view.chunk(after, cursor, ROWS_PER_CHUNK)
           const { floor } = this.#local.view.marks
-          // This snapshot is complete only up to our last durable slot, `upTo`. If we have already dropped tombstones
-          // beyond that slot, it may be missing deletions. The requester would just discard it and ask again, so don't
-          // send it.
+          // The snapshot covers the slots up to `upTo`, and the requester needs our tombstones to learn of later
+          // deletions. If we may have dropped some of those, it would have to start over. Don't bother sending the
+          // chunk.
           if (this.#rules.isBelowFloor(after, floor) && !this.#rules.mayEnd(upTo, floor)) break
           this.#effects.sent.push({
             cluster: CLUSTER,
@@ -413,8 +411,8 @@ class EventRunner {
 }
 
 /**
- * Clears the heartbeat fields that control tombstone collection, which the explorer triggers directly. Membership
- * changes also use the follower's progress (`complete`), so we keep that field when they need it.
+ * The explorer triggers tombstone collection itself, so this clears the heartbeat fields that normally control it. We
+ * keep `complete` if the leader needs it for a membership change.
  */
 function withoutCollectionFields(message: Message, bounds: Bounds): Message {
   const { body } = message

@@ -49,7 +49,7 @@ import { MUTANT_STUDIES, STUDIES, type Study } from './studies.ts'
 import { replay } from './trace.ts'
 
 const count = wholeNumber(0, 999_999_999)
-/** Some options must stay small, because a state has only a few bits to count e.g. its crashes (see `spent.ts`). */
+/** Each state packs its event counts into a few bits (see `spent.ts`), so their limits must be small. */
 const smallCount = wholeNumber(0, 31)
 const collectCount = wholeNumber(0, 15)
 

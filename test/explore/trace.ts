@@ -74,10 +74,10 @@ function isPossible({ core, pending }: NodeModel, happening: NodeEvent, sent: Re
 }
 
 /**
- * Converts the actions to a list of events to replay.
+ * Converts the explorer's actions to a list of events to replay.
  *
- * If a message only triggers a reply, the explorer delivers it without recording an action. We add those deliveries
- * back, but only where a later step needs the reply.
+ * The explorer does not record a delivery whose only effect is a reply. If a later step uses that reply, we must put
+ * the delivery back.
  */
 function traceStepsOf(worlds: Worlds, actions: readonly Action[]): TraceStep[] {
   const steps: {
@@ -98,8 +98,8 @@ function traceStepsOf(worlds: Worlds, actions: readonly Action[]): TraceStep[] {
     }
     steps.push({ action, sent: transition.sent, answers })
   }
-  // Walk backwards, so that we know which replies are needed later. `wanted` holds the messages that a later step
-  // delivers, until we find the step that produced them.
+  // Every message that the trace delivers must have been sent by an earlier step. Walk backwards, and keep each
+  // delivered message in `wanted` until we find that step.
   const traceSteps: TraceStep[] = []
   const wanted = new Set<number>()
   for (const { action, sent, answers } of steps.reverse()) {
@@ -109,8 +109,8 @@ function traceStepsOf(worlds: Worlds, actions: readonly Action[]): TraceStep[] {
       wanted.add(letter)
       traceSteps.push({ node, happening: { type: 'deliver', message: worlds.letters.at(letter) } })
     }
-    // A completed disk write (`persist`) may merely release a reply that an earlier delivery queued. The trace needs
-    // that delivery too, so keep looking for it.
+    // A reply may have to wait for a disk write. The `persist` step then sends it, but an earlier delivery caused it.
+    // Leave the reply in `wanted`, so that we find that delivery too.
     if (kindOf(action) !== 'persist') for (const some of sent) wanted.delete(some)
     if (kindOf(action) === 'deliver') wanted.add(messageIdOf(action))
     traceSteps.push({ node: nodeOf(action), happening: eventOf(action, worlds.letters) })

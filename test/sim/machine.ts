@@ -42,7 +42,7 @@ export interface MachineOptions {
   readonly watches: Partial<WatchOptions>
   readonly retention: Partial<RetentionOptions>
   readonly history: HistoryBounds
-  /** The probability that a process keeps a revision history. In a rolling upgrade, some nodes do and others do not. */
+  /** The probability that a process keeps a revision history. Only some do, as in a rolling upgrade. */
   readonly historyShare: number
   readonly store: RecorderOptions & SegmentLogOptions
   /** The encoded size of a snapshot chunk. */
@@ -201,8 +201,7 @@ export class Machine {
     // data in the operating system's cache.
     if (!this.#isRunning && kind === 'kill') return
     if (!this.disk.isDeleted) return this.#crash(kind)
-    // With the files deleted, a crash amounts to wiping the disk. Allow it only if a majority of the members would
-    // still have their data.
+    // After `deleteFiles`, a crash loses all of the node's data. Allow that only if a majority would still have theirs.
     if (this.#world.mayLoseDisk(this)) this.wipe()
   }
 
@@ -317,8 +316,8 @@ export class Machine {
   }
 
   /**
-   * Called when the store has recovered from `deleteFiles` by saving its data to new files. The new files include
-   * `writes`, so those are now durable.
+   * Called when the store has recovered from `deleteFiles` by saving its data to new files. `writes` were still pending
+   * when the save began, and the save has made them durable.
    */
   #onFilesRewritten(writes: readonly Writes[]): void {
     const { truth, witness } = this.#world
@@ -583,8 +582,8 @@ export class Machine {
   }
 
   /**
-   * Terminates the process after a storage error. We expect a `WriteError` when we inject a disk failure. We expect a
-   * `RewrittenError` when the store has recreated its deleted files and needs a restart. Anything else is a bug.
+   * Kills the process after a storage error. Only two errors are legitimate: a disk failure that we injected, and the
+   * `RewrittenError` that follows `deleteFiles`. Any other error fails the run.
    */
   #diskFailed(error: unknown): void {
     const isSaved = error instanceof RewrittenError
@@ -735,8 +734,8 @@ export class Machine {
     const { body } = message
     if (body.type === 'heartbeat' && this.#heartbeats.has(message)) this.#world.witness.saw('heartbeat repeated')
     if (body.type === 'heartbeat') this.#heartbeats.add(message)
-    // Followers take a heartbeat as proof that the cluster is up, even if the leader dies right after sending it. The
-    // simulator's own record of uptime must agree with them.
+    // Keys get a grace period after an outage, so our checker must agree with the nodes on when the cluster was up.
+    // Followers count a heartbeat as uptime even if the leader dies right afterwards. Do the same here.
     if (body.type === 'heartbeat' && body.chosen > 0) {
       this.#world.truth.decrees.uptime.recordLeader(this.#world.schedule.now)
     }

@@ -16,9 +16,10 @@ const TOLERANCE_MS = 1_700
 const SLOWED_RATE_MAX = 0.7
 
 /**
- * Checks that decree timestamps do not run ahead of the members' clocks. The upper bound follows the majority, e.g. the
- * middle clock of three. Timestamps cannot go backwards, so setting the clocks back only slows the bound to
- * `SLOWED_RATE_MAX`.
+ * Checks that decree timestamps do not run ahead of the members' median clock.
+ *
+ * When the clocks are set back, timestamps cannot follow. They keep advancing slowly until the clocks catch up, and so
+ * does our upper bound (see `SLOWED_RATE_MAX`).
  */
 export class TrueClock {
   #latestMs = 0
@@ -26,8 +27,8 @@ export class TrueClock {
   #updatedAtMs = 0
 
   /**
-   * Advances the upper bound on decree timestamps. Both skews are relative to true time: `majoritySkewMs` is that of
-   * the median clock, and `largestSkewMs` is that of the clock furthest ahead.
+   * Advances the upper bound on decree timestamps. The median clock is `majoritySkewMs` ahead of true time, and no
+   * clock is more than `largestSkewMs` ahead.
    */
   update(nowMs: number, majoritySkewMs: number, largestSkewMs: number): void {
     // Until the first decree, allow for the largest skew of any clock. A new cluster takes its time from its first

@@ -25,12 +25,12 @@ export interface WatcherOptions {
 /** A connection to a node. It either delivers messages in order or breaks. */
 interface Connection {
   readonly machine: Machine
-  /** When the most recently sent message will arrive. Used to keep later messages from overtaking that one. */
+  /** The arrival time of the last message sent. Later messages must not arrive before it. */
   arrivesAt: number
   heardAt: number
   /**
-   * Whether a batch has arrived on this connection. Responses report the revision up to which all changes have been
-   * sent, but that applies to a watch only after its first batch.
+   * Whether the first batch has arrived. Until then, a response's `revision` says nothing about the progress of our
+   * watch, so we ignore it.
    */
   hasBegun: boolean
   close: () => void
@@ -133,8 +133,8 @@ export class Watcher {
     this.#isResumed = this.#revision !== null
     this.#parts = []
     /**
-     * Runs `act` on the client after a network delay. A failed check in `act` therefore cannot throw into the sending
-     * node's code.
+     * Runs `act` on the client after a network delay. It runs as a separate event, so the sending node cannot catch the
+     * error from a failed check.
      */
     const arrive = (act: () => void): void => {
       connection.arrivesAt = Math.max(connection.arrivesAt, schedule.now + this.#random.between(0, 3))
@@ -226,8 +226,8 @@ export class Watcher {
     this.#recordCoverage(parts, before)
     this.#revision = revision
     const from = this.#steps
-    // A new watch may receive only future changes, without the existing entries. Later checks need those entries, so
-    // copy them from the expected state.
+    // If the watch asked only for future changes, it never receives the existing entries. Our checks need them, so copy
+    // them from the expected state.
     const isBeginning = before === null && !reset
     if (isBeginning) {
       if (changes.length > 0) this.#fail('received changes from before the watch began')
@@ -296,8 +296,8 @@ export class Watcher {
       else witness.saw(last?.merged === true ? 'watch resumed with latest states' : 'watch resumed from memory')
     } else if (last?.merged === true && parts.length > 1) witness.saw('slow watch got latest states')
     if (parts.length > 1 && last?.merged === false && !last.reset) witness.saw('transaction sent to a watch in parts')
-    // Record whether this run exercised catch-up for lagging watches. The node sends them their missed transactions as
-    // one shared batch. Its revision stays fixed across all parts, even while new decrees are chosen.
+    // A lagging watch receives its backlog as one merged batch. Record whether we hit the tricky case: the batch
+    // arrived in several parts, and stayed at one revision although the watched keys had changed again.
     const isFixed = parts.length > 1 && parts.every(({ merged, revision }) => merged && revision === last?.revision)
     const { watches } = this.#world.truth
     const steps = watches.countUpTo(last?.revision ?? 0)

@@ -18,9 +18,8 @@ interface StoredEntry {
 export function keyValue(key: string, { value, version, revision, created, owner }: StoredEntry): KeyValue {
   return {
     key: bytesOf(key),
-    // Older Decree versions did not record when a key was created. If the key was never updated, its current revision
-    // is the answer. Otherwise we report 1 as a stand-in: etcd clients would take 0 to mean "absent", and the current
-    // revision to mean "just created".
+    // Older Decree versions did not record `created`. If the key was never updated, it equals `revision`. Otherwise we
+    // have to make it up. We use 1, because etcd clients read 0 as "absent" and `revision` as "just created".
     createRevision: BigInt(created || (version === 0 ? revision : 1)),
     modRevision: BigInt(revision),
     version: BigInt(version + 1),
@@ -32,8 +31,8 @@ export function keyValue(key: string, { value, version, revision, created, owner
 /**
  * Decodes a result of `entry(key)`. Returns undefined if the key does not exist.
  *
- * Returning a deeply nested value inside the entry could exceed the nesting limit. Some programs therefore leave the
- * value out and fetch it with `get`. Pass the results of those `get`s as `reads`.
+ * If the entry has no value, we look it up in `reads`. Some of our programs fetch the value with a separate `get`,
+ * because wrapping it in the entry could exceed the nesting limit.
  */
 export function foundEntry(key: string, entry: WireValue | undefined, reads?: Reads): KeyValue | undefined {
   if (isNull(entry)) return undefined

@@ -81,7 +81,10 @@ export class FakeNodes {
   hasLeader = true
   /** The simulated number of bytes received from each node. */
   arrivedBytes = 0
-  /** The number of bytes received on the watch stream alone. Set this to simulate nodes behind a proxy. */
+  /**
+   * Set this to simulate a proxy. The client then counts these bytes, received on the watch stream alone, instead of
+   * `arrivedBytes`.
+   */
   proxiedBytes: number | undefined
 
   constructor(...addresses: readonly string[]) {

@@ -52,8 +52,8 @@ export async function setAside(directory: string): Promise<string | null> {
   const aside = join(place, DAMAGED_DIRECTORY)
   const lock = await lockDirectory(place)
   try {
-    // An earlier call may have crashed halfway, in which case we add to the files that it moved. If it finished, we
-    // replace them. The data file is moved last, so its presence shows that the call finished.
+    // Delete the files from an earlier call, but only if it finished. If it crashed halfway, we pick up where it left
+    // off. We move the data file last, so that file marks a finished call.
     if (existsSync(join(aside, DATA_FILE))) rmSync(aside, { recursive: true })
     mkdirSync(aside, { recursive: true, mode: OWNER_ONLY })
     syncDirectory(place)

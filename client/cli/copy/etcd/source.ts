@@ -49,9 +49,8 @@ export function openEtcd(text: string, patienceMs: number): DataSource {
     read: async function* (): AsyncGenerator<BackupPiece> {
       const { header } = await client.request(KVDefinition, KVDefinition.methods.range, { ...DEFAULTS, key: ZERO })
       const revision = header?.revision ?? 0n
-      // Verifying a copy reads the source a second time. By then, etcd may have granted or expired a lease without
-      // advancing its revision. Reuse the leases from the first read, so that such a change is not reported as a
-      // mismatch.
+      // Leases can come and go without changing etcd's revision. When we read the source again to verify the copy, they
+      // would show up as mismatches. So reuse the leases from the first read.
       if (examined?.state.revision !== Number(revision)) examined = await inspectRevision(client, revision)
       yield { state: examined.state, entries: [] }
       const pages = toSortableEntries(pagesOf(client, revision))
@@ -89,8 +88,8 @@ async function inspectRevision(client: EtcdClient, revision: bigint) {
     for (const lease of await Promise.all(asked)) leases.push(leaseEntry(lease, Date.now()))
   }
   const state: BackupState = {
-    // An interrupted copy may resume only if the source is unchanged. Leases can come and go without changing etcd's
-    // revision, so make them part of the source's identity.
+    // An interrupted copy may resume only if the source is unchanged. etcd's revision does not reflect changes to
+    // leases, so add the leases to the cluster id.
     cluster: [header?.clusterId, ...leases.map(({ key }) => key)].join(),
     slot: 0,
     revision: Number(revision),
