@@ -96,8 +96,8 @@ export async function startCluster(options: ClusterOptions = {}): Promise<Cluste
   const used = directory === undefined ? initial : addressesIn(directory)
   const isStored = directory !== undefined || storage !== undefined
   const addresses = isStored ? ((await storedMembers(used, placeOf, storage !== undefined)) ?? initial) : initial
-  // A removed node may have left data behind, so a new node must not reuse its address. In a directory, we find those
-  // addresses by listing it. Custom storage cannot be listed, so check each new address for existing data.
+  // A new node must not reuse the address of a removed node, whose data may still exist. With `directory`, those
+  // addresses are already in `used`. Custom storage cannot be listed, so we probe each new address for data.
   const isUsed = async (address: string) =>
     storage !== undefined && (await storedMembers([address], placeOf, false)) !== null
   const { network = createMemoryNetwork(), history = false } = options

@@ -53,8 +53,8 @@ export interface Step {
   readonly pauseMs: number
   readonly callMs: number
   /**
-   * How much of `pauseMs` was caused by a stall of the whole machine rather than by the cluster. It is estimated from
-   * the slowest call to an unrelated echo server during the pause.
+   * The part of `pauseMs` during which the whole machine was stalled. Such a stall also delays an unrelated echo
+   * server, so we use the slowest echo during the pause as an estimate.
    */
   readonly machineMs: number
 }

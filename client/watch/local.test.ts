@@ -46,7 +46,7 @@ describe('a watch on in-process nodes', () => {
       await cluster.remove(node)
       await count()
     }
-    // Every value arrives exactly once. No batches were merged, because the test waited for the watch after each put.
+    // We waited for the watch after each put, so it must have seen every value exactly once.
     expect(seen).toEqual(Array.from({ length: n }, (_, index) => index + 1))
   })
 

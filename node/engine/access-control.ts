@@ -14,7 +14,7 @@ export class AccessControl {
   /** The hash of the admin secret in each member's data directory. */
   readonly #localAdmins = new Map<NodeId, string>()
   #tokens: Tokens | null = null
-  /** The revision of the store entry that `#tokens` caches. We decode the entry again when its revision changes. */
+  /** The revision of the entry that `#tokens` was decoded from. Used to detect a stale cache. */
   #revision = 0
   /** Whether access control was enabled when the node began to shut down. Null while the node is running. */
   #wasSecured: boolean | null = null
@@ -26,8 +26,8 @@ export class AccessControl {
   }
 
   /**
-   * Called at shutdown, before the store becomes unreadable. From then on, calls still in progress are checked against
-   * the cached access rules.
+   * Call this before closing the store. Calls in progress still need access checks, so from now on we use the cached
+   * rules.
    */
   freeze(): void {
     this.#wasSecured ??= this.#view.isSecured

@@ -49,14 +49,11 @@ const RETRY_MS_MAX = 1_000
 const DEADLINE_FRACTION_MAX = 0.5
 
 /**
- * Rejects a new request that would probably wait too long. The wait is estimated from the leader's recent throughput,
- * and is too long in either of these cases:
+ * Returns a failure if a new request would probably wait too long, judging by the leader's recent throughput. Otherwise
+ * returns null. A rejected request has no effect.
  *
- * - Execution would not start within `waitMsMax`.
- * - The response would take more than half of the request's remaining time.
- *
- * A rejected request has no effect. Returns null if the request is accepted, which is always the case when no other
- * request is in progress.
+ * The request must be able to start within `waitMsMax`, and to finish within half of its remaining time. An idle leader
+ * accepts every request.
  */
 export function checkExpectedWait(
   term: Term,

@@ -23,10 +23,7 @@ export interface Execution {
   readonly writes: ReadonlyMap<string, Written>
   /** Upper bound for the size of the writes in an encoded patch. */
   readonly bytes: number
-  /**
-   * Deleting a key also deletes the keys that it owns, but there may be too many for one transaction. These are the
-   * owners whose deletion later transactions must finish.
-   */
+  /** Keys that own too many other keys to be deleted in one transaction. Later transactions finish deleting them. */
   readonly deferred?: ReadonlySet<string> | undefined
 }
 

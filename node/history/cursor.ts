@@ -4,7 +4,7 @@ import type { Change, HistoryWindow } from './window.ts'
 export interface Cursor {
   /** The cursor has passed all changes up to and including this revision. */
   readonly revision: number
-  /** How many changes of the next transaction the cursor has passed. 0 if it is between transactions. */
+  /** If the cursor stopped partway through a transaction, the number of its changes already visited. Otherwise 0. */
   readonly skipped: number
 }
 

@@ -17,13 +17,13 @@ export interface Page {
 }
 
 /**
- * A page is closed once it reaches this size. The limit is low enough that the page fits into a message even if its
- * last entry is as large as possible.
+ * A page is full once it reaches this size. Its last entry may overshoot, so this leaves room in the response for one
+ * entry of the maximum size.
  */
 const PAGE_BYTES = 1024 * 1024
 /** Per-entry overhead in a message, excluding key, owner and value. */
 const ENTRY_BYTES = 48
-/** Reading this many bytes of a value takes about as long as reading one small row, so it counts as one row of work. */
+/** Work is measured in rows. A large value counts as one extra row per this many bytes. */
 const ROW_BYTES = 1_024
 
 /**
@@ -55,8 +55,8 @@ export class PageReader implements Page {
   /**
    * Reads about `rowsMax` rows. First run `PastState.catchUp` to completion, in the same turn of the event loop.
    *
-   * Deleting a key also deletes the keys that it owns, which can take several transactions. The requested revision may
-   * fall between two of them. If the scan then reaches one of those keys, it returns `half deleted`.
+   * Deleting an owner and all its keys can take several transactions. Returns `half deleted` if the scan finds a key
+   * whose deletion was still in progress at the requested revision.
    */
   read(rowsMax: number): 'done' | 'later' | 'half deleted' {
     const marked = this.state.markedOwners()
@@ -68,7 +68,8 @@ export class PageReader implements Page {
         if (entry !== undefined && marked.has(entry.owner ?? key)) return 'half deleted'
         rows += entry === undefined ? 1 : this.#add(key, entry)
         if (this.more && !this.#query.count) return 'done'
-        // Pause after `rowsMax` rows. Once the page is full we only count keys, so restart the scan without values.
+        // Interrupt the scan after `rowsMax` rows, or when the page fills up. After a full page we only count keys, so
+        // we can resume with a cheaper scan that skips the values.
         if (rows < rowsMax && this.#isFull === wasFull) continue
         this.#ranges.push(isReverse ? [prefix, from, key, true] : [prefix, successorKey(key), to])
         break

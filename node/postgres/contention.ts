@@ -1,6 +1,6 @@
 /**
- * After a conflict, the next few batches of transactions take the exclusive lock. These constants bound how many.
- * Repeated conflicts push the number towards the maximum.
+ * Bounds on how many batches run under the lock after a conflict (see `Contention`). Each further conflict doubles the
+ * number.
  */
 const LOCKED_BATCHES_MIN = 8
 const LOCKED_BATCHES_MAX = 512

@@ -4,9 +4,7 @@ import { TICK_MS } from '../shared/tick.ts'
 /** The object that receives ticks from a `Ticker`. */
 export interface TickTarget {
   tick(): void
-  /**
-   * Returns how many ticks the ticker may sleep. 1 means that the next tick must be on time. See `Engine.restTicks`.
-   */
+  /** Returns the number of ticks until the next time-critical one, at least 1. See `Engine.restTicks`. */
   restTicks(): number
 }
 
@@ -65,8 +63,8 @@ export class Ticker {
   rest(): void {
     if (this.#isTicking) return
     const ticks = this.#target.restTicks()
-    // An overdue tick may mean that the event loop has stalled, and ticks missed in a stall must be dropped. If we
-    // started deferring now, they would be delivered with the next batch. So wait for one more regular tick.
+    // Do not start deferring while a tick is overdue. The event loop may have stalled, and we would mistake the missed
+    // ticks for deferred ones and deliver them all.
     this.#restFor(ticks > 1 && this.#restTicks === 1 && this.#dueTicks() > 0 ? 1 : ticks)
   }
 
@@ -98,8 +96,8 @@ export class Ticker {
   }
 
   /**
-   * Ensures that the alarm fires within `ticks` ticks of the latest tick. An earlier alarm can stay, because it sets
-   * the next alarm when it fires.
+   * Sets the alarm for `ticks` ticks after the latest tick, unless it is already set to fire sooner. Firing early is
+   * harmless, because `#onAlarm` sets it again.
    */
   #restFor(ticks: number): void {
     this.#restTicks = ticks

@@ -53,9 +53,9 @@ export function collectSettings(
   // A server that keeps its data in PostgreSQL has no peers, so supply defaults for `my-ip` and `node-ips`.
   const store = own.map(({ texts }) => texts('store')?.[0]).find((text) => text !== undefined)
   if (store !== undefined && isPostgresUrl(store)) own = [...own, gatewayDefaults(own)]
-  // Decree can replace DKV, another key-value store, so it understands DKV's environment variables. Ignore them if
-  // Decree has its own cluster settings. A real DKV may be running here too, and we must not take its ports and data
-  // path.
+  // Decree can stand in for DKV, another key-value store, so it accepts DKV's environment variables. But they may be
+  // meant for a real DKV on this machine, whose ports and data path we must not take. So use them only if Decree has no
+  // cluster settings of its own.
   const isClusterConfigured = REQUIRED_SETTINGS.every((name) => own.some(({ texts }) => texts(name) !== undefined))
   const dkv = isClusterConfigured ? null : readDkvVariables(environment)
   const sources = dkv === null ? own : [...own, { ...dkv.source, rank: 1 }]

@@ -17,11 +17,10 @@ export interface MergeProgress {
   readonly complete: number
   /** The highest slot whose changes may already be visible in the store's rows. */
   readonly shown: number
-  /** The body of the decree in slot `complete`. Null if no slot is merged yet or the node lacks that decree. */
+  /** The body of the decree in slot `complete`. Null if the node does not have it, e.g. after a snapshot. */
   readonly body: Uint8Array | null
   /**
-   * Whether the node knows the revision at slot `complete`. This is true if `body` is available or if no slot is merged
-   * yet.
+   * Whether we know the revision at slot `complete`. It is 0 before the first slot, and comes from `body` after that.
    */
   readonly isKnown: boolean
 }
@@ -38,11 +37,11 @@ export class WatchHub {
   readonly history: History | undefined
   readonly cache = new BatchCache()
   readonly mergedBatches: MergedBatches
-  /** The last dispatched revision. The hub has woken every watch affected by a change up to this revision. */
+  /** The hub has notified the watches of all changes up to this revision. */
   revision = 0
   ticks = 0
   readonly #soon: (run: () => void) => void
-  /** The node's latest progress report. The hub itself may be further behind, as large decrees are slow to decode. */
+  /** How far the node has merged. The hub can lag behind this while it decodes a large decree. */
   #merged: MergeProgress = { complete: 0, shown: 0, body: null, isKnown: false }
   /** The paused `#dispatchChanges` generator, or null if it has finished. */
   #steps: Steps | null = null
@@ -60,8 +59,8 @@ export class WatchHub {
   /** Whether the hub knows the current revision and can follow new decrees. False during catch-up from a snapshot. */
   isReady = false
   /**
-   * The highest slot that the node has reported as possibly visible in the store. This is not a strict bound: a
-   * snapshot can deliver newer rows, so readers must also check each row's own slot.
+   * The highest slot whose changes may be in the store, as last reported by the node. An incoming snapshot can add even
+   * newer rows, so readers must also check the slot of each row.
    */
   shown = 0
   #quietTicks = 0
@@ -86,17 +85,14 @@ export class WatchHub {
     return this.#watches.size
   }
 
-  /**
-   * Starts a watch (see `Watch`). `merged` tells the hub which decrees the node has merged so far. The caller must
-   * eventually pass the watch to `close`.
-   */
+  /** Starts a watch (see `Watch`). `merged` is the node's current progress. The caller must `close` the watch. */
   open(prefix: string, after: number | null, merged: MergeProgress, wake: () => void, detail: WatchDetail = {}): Watch {
     if (!this.isActive) {
       this.isActive = true
       this.#restart(merged)
     }
-    // The hub may not have decoded the newest decrees yet. They predate this watch, so a watch that wants only future
-    // changes must skip them.
+    // The hub may still have a backlog of decrees to decode. A watch that starts from "now" must not receive those, so
+    // pass it the revision at which the backlog ends.
     const unread = this.recent.slot < merged.complete && merged.body !== null ? revisionOf(merged.body) : 0
     const watch = new Watch(prefix, after, this, wake, detail, unread)
     this.#watches.add(watch)
@@ -144,8 +140,8 @@ export class WatchHub {
     if (slot <= this.recent.slot || this.#pendingDecrees.has(slot)) return
     this.#pendingDecrees.set(slot, body)
     this.#pendingBytes += body.length
-    // Decrees can pile up behind a missing slot or a large decree. Discard them if they use too much memory. The
-    // watches then catch up from the store's rows instead.
+    // The queue grows while we wait for a missing slot or decode a large decree. If it gets too big, drop it and let
+    // the watches catch up from the store.
     const isBehindGap = slot > this.recent.slot + 1
     if (isBehindGap && this.#pendingBytes > this.options.valueBytesMax) this.#clearPending()
   }
@@ -184,8 +180,8 @@ export class WatchHub {
     while (this.recent.slot < this.#merged.complete) {
       const slot = this.recent.slot + 1
       const body = this.#pendingDecrees.get(slot)
-      // Skip ahead if the decree is unavailable. Either the node received this slot as part of a snapshot, or the hub
-      // discarded the decree because too many were queued.
+      // The decree is missing if the slot arrived in a snapshot, or if `add` dropped the queue. Skip to the node's
+      // current slot.
       if (body === undefined) return this.#restart(this.#merged)
       const decree = yield* DecreeChanges.read(
         { slot, before: this.recent.revision, tick: this.ticks },
@@ -194,8 +190,8 @@ export class WatchHub {
       )
       if (this.#pendingDecrees.delete(slot)) this.#pendingBytes -= body.length
       this.recent.add(decree)
-      // Waking the watches can take several event loop turns. A watch that starts or catches up meanwhile looks for
-      // this decree in `recent`, which is why we added it first.
+      // The decree must be in `recent` by now. Waking can take several event loop turns, and a watch that starts or
+      // catches up during that time would otherwise miss it.
       yield* this.#wake(decree)
       this.revision = decree.revision
       this.#wakeWaiting()
@@ -236,8 +232,8 @@ export class WatchHub {
     this.shown = Math.max(this.shown, shown)
     const { slot, revision } = this.recent
     const wasReady = this.isReady
-    // We need the latest decree to learn the current revision. A node that caught up from a snapshot may not have it,
-    // so the hub stays idle until a decree arrives.
+    // We read the current revision from the latest decree. After a snapshot, the node may have only the data and not
+    // that decree. The hub must then wait for the next one.
     this.isReady = isKnown
     for (const early of this.#pendingDecrees.keys()) {
       if (early > complete) continue

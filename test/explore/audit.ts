@@ -6,8 +6,8 @@ import { messageText, writesText } from './texts.ts'
 import type { Worlds } from './world.ts'
 
 /**
- * The number of twins to check per node state; see `Audit`. We keep the first ones found, because they take the fewest
- * steps to reach.
+ * A twin is a node state that the explorer treats as equal to one that it has already seen. We check up to this many
+ * twins per state. We take the first ones found, because they have the shortest traces.
  */
 const TWINS_MAX = 3
 
@@ -92,8 +92,8 @@ export class Audit {
   }
 
   /**
-   * Serializes a transition's effects for comparison. A node may send a message and also queue a copy behind a disk
-   * write. We ignore that copy, because the network can duplicate messages anyway.
+   * Serializes a transition's effects for comparison. Omits a queued message if the transition also sent an identical
+   * one, because the network can duplicate messages anyway.
    */
   #serialize({ next, sent, violation, outcome }: Transition): string {
     const { votes, wins, answered, merges } = outcome

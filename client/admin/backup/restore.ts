@@ -91,12 +91,12 @@ export async function restoreBackup(
 }
 
 /**
- * Adds a hint to a `not_allowed` error on the last request: the restore has probably succeeded. `restored` is the
- * number of entries accepted before that request.
+ * The last request of a restore activates the backup's access tokens. If its response is lost, our retry fails with
+ * `not_allowed` even though the restore succeeded. This function adds a hint to that error. `restored` is the number of
+ * entries accepted so far.
  *
- * Completing a restore activates the backup's access tokens. If the last response is lost, those tokens lock out our
- * own retry. This is only a guess, though: the cluster may have required tokens all along, or someone may have undone
- * the restore and added tokens.
+ * We cannot be sure of success. The cluster may have required a token all along, or someone may have undone the restore
+ * and added tokens.
  */
 function explainFinalRejection(error: unknown, restored: number): unknown {
   const isDenied = error instanceof DecreeError && error.code === 'not_allowed'
@@ -132,8 +132,7 @@ export function createRestoreSender(leader: LeaderClient, timeoutMs = RESTORE_TI
   return (piece) =>
     retryRestoreRequest(async () => {
       const result = await leader.attempt<RestoreResponse>((client, ...rest) => client.restore(piece, ...rest))
-      // Treat an unreachable cluster as a temporary failure, so that a restore survives a brief loss of the majority.
-      // Other admin requests fail in that case.
+      // Unlike other admin requests, a restore should survive a brief outage. So retry if the cluster is unreachable.
       return 'error' in result && isUnreachable(result.error) ? { ...result, isTemporary: true } : result
     }, timeoutMs)
 }

@@ -7,7 +7,7 @@ import { UsageError } from '../usage.ts'
  */
 const NULL_MARK = /\\N(?<=(?:^|[\t,;|])..)(?=[\t,;|\n]|$)/m
 
-/** Whether the text contains a `\N` cell. An import rejects such a file as a database dump. */
+/** Whether the text contains a `\N` cell, which would make an import fail (see `withoutNullMarks`). */
 export function hasNullMark(text: string): boolean {
   return NULL_MARK.test(text)
 }
@@ -15,8 +15,8 @@ export function hasNullMark(text: string): boolean {
 /**
  * Passes CSV text through, but throws `UsageError` at the first `\N` cell. `name` is the file name for the error.
  *
- * A database dump in text format looks like CSV, but we would misread its escapes. We recognize a dump by its use of
- * `\N` for null.
+ * Such a cell means that the file is really a database dump in text format. Dumps escape characters differently, so
+ * importing one as CSV would corrupt the values.
  */
 export async function* withoutNullMarks(texts: AsyncIterable<string>, name: string): AsyncGenerator<string> {
   let lines = 0

@@ -39,8 +39,8 @@ async function* countKeys(prefix: string): Steps<number> {
 export class Counts {
   readonly #queries = new Map<string, LiveQuery<number>>()
   /**
-   * The distinct lengths of the tracked folder names, used to find the folders that contain a changed key. For example,
-   * if only `user/` and `order/` are tracked, it is enough to look up the key's first 5 and first 6 characters.
+   * The lengths of the tracked folder names. To find the folders that contain a key, we look up only the key's prefixes
+   * of these lengths.
    */
   readonly #lengths = new Set<number>()
 

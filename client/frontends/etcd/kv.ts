@@ -23,9 +23,8 @@ import type { Operation } from './txn-plan.ts'
 import type { Found } from './txn-responses.ts'
 import { checkKey, checkPut, checkRange, checkTransaction } from './validation.ts'
 
-// The two most frequent requests, a simple get and a simple put, have dedicated programs. Any other write runs as an
-// etcd transaction with one operation. Any other read uses the node's history of recent revisions. If the node keeps no
-// history, the read runs as a program instead.
+// Fast paths for a simple get and a simple put, the two most common requests. Other writes run as etcd transactions.
+// Other reads use the node's revision history, or a program if there is no history.
 
 const GET = 'get $key; e = entry($key); if e != null { e.value = null; } return e;'
 const PUT = 'put $key $value;'
@@ -37,15 +36,14 @@ export const keyValues = {
     if (request.rangeEnd.length === 0 && revision === 0 && !request.serializable) return readKey(call, request)
     try {
       const history = new History(call, request.serializable)
-      // Even for a read of an old revision, the response header must report the current revision. Such a read bypasses
-      // the leader, so we have to ask for the current revision separately.
+      // The response header must always report the current revision. Reading an old revision does not involve the
+      // leader, so ask the leader separately.
       const latest = revision > 0 && !request.serializable ? history.currentRevision() : 0
       const [{ entries, count, current }, confirmed] = await Promise.all([history.read(request, revision), latest])
       return { header: headerAt(Math.max(current, confirmed)), ...buildRangeResponse(request, entries, count) }
     } catch (error) {
-      // Fall back to reading without the history in two cases:
-      // - The server keeps no history.
-      // - The client asked for the current revision, but that revision was compacted partway through the read.
+      // The server may keep no history. Or the revision that was current when we began may have been compacted since.
+      // In both cases, retry without the history.
       const isCompacted = revision === 0 && error instanceof EtcdError && error.code === status.OUT_OF_RANGE
       if (!isCompacted && !lacksHistory(error)) throw error
       return rangeWithoutHistory(call, request)

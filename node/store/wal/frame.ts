@@ -93,7 +93,7 @@ export function frameSize(recordsBytes: number): number {
   return Math.ceil((FRAME_HEADER_BYTES + recordsBytes) / ALIGNMENT) * ALIGNMENT
 }
 
-/** Encodes and decodes the frames of one segment of one store. Frames from elsewhere fail the checksum. */
+/** Encodes and decodes the frames of one segment. A frame from another segment or store fails the checksum. */
 export class Framing {
   readonly #salt: number
 
@@ -142,8 +142,7 @@ export class Framing {
   /** Searches the segment from offset `at`, and returns whether it finds a valid frame numbered above `sequence`. */
   hasLaterFrame(segment: Uint8Array, at: number, sequence: number): boolean {
     const bytes = asBuffer(segment)
-    // This search runs at every startup and covers the unused tail of the segment, up to 16 MiB. The native `indexOf`
-    // is fast enough for that.
+    // Every startup searches the segment's unused tail, up to 16 MiB, so use the native `indexOf` for speed.
     const next = (from: number): number => bytes.indexOf(FRAME_MAGIC_BYTES, from)
     for (let from = next(at); from !== -1; from = next(from + 1)) {
       if (from % ALIGNMENT !== 0) continue

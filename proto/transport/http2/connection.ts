@@ -79,8 +79,8 @@ const WINDOW_BYTES = 2 ** 30
  */
 const UNWRITTEN_BYTES_MAX = 2 ** 20
 /**
- * A client cannot start another call while the socket's write buffer exceeds this size. Response headers are exempt
- * from flow control, so they would otherwise pile up if the client never read them.
+ * Flow control does not cover response headers, so a client could fill our memory by starting calls and never reading.
+ * We close the connection if a call arrives while the write buffer exceeds this size.
  */
 const UNWRITTEN_HEADERS_BYTES_MAX = 8 * 2 ** 20
 /**
@@ -117,8 +117,8 @@ export class Http2Connection implements StreamConnection {
   readonly #profile: ServerProfile
   readonly #table: HeaderTable
   /**
-   * Whether our header blocks must start with a table size update. If the client shrinks the dynamic header table,
-   * HPACK requires us to acknowledge it this way. The rule applies even though our encoder never uses the table.
+   * If the client shrinks the dynamic header table, HPACK requires us to confirm the new size, even though we never use
+   * the table. When this flag is set, our header blocks start with that confirmation.
    */
   #sendsTableSizeUpdate = false
   #socket: Socket | null = null
@@ -158,8 +158,8 @@ export class Http2Connection implements StreamConnection {
   }
 
   /**
-   * Starts using the socket. A client must already have sent the HTTP/2 connection preface. A server must have verified
-   * the preface, but left it unread in the socket.
+   * Starts using the socket. On a client, the caller must already have sent the HTTP/2 connection preface. On a server,
+   * it must have checked the preface without consuming it.
    */
   attach(socket: Socket): void {
     this.#socket = socket
