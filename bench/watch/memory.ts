@@ -13,7 +13,7 @@ const STREAM_COUNTS = [1, 1_000]
 const SAMPLES = 20
 const SAMPLE_INTERVAL_MS = 500
 
-/** A node's memory usage without and with the watches open. A byte count is null if it could not be measured. */
+/** A node's memory usage before and after opening the watches. A byte count is null if it could not be measured. */
 interface WatchMemory {
   readonly watches: number
   readonly calls: number

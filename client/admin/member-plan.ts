@@ -86,8 +86,8 @@ function removalWarning(
   members: readonly MemberStatus[],
 ): string | null {
   const rest = members.filter((member) => member !== leaving)
-  // Removing a member that is already down costs no fault tolerance, so it needs no warning. Neither does a removal
-  // that leaves no majority running, because the leader will reject it.
+  // Warn only if the removal leaves a bare majority running. With fewer, the leader will reject it anyway. Removing a
+  // member that is already down costs no fault tolerance, so it needs no warning either.
   if (rest.length === 0 || !isUp(servers, leaving) || toleratedFailures(servers, rest) !== 0) return null
   const needed = rest.filter((member) => isUp(servers, member)).map(({ address }) => address)
   if (rest.length === 1)
@@ -105,7 +105,7 @@ async function identifyNewNode(
   const node = await fetchNodeStatus(access, address, { timeoutMs: NEW_NODE_TIMEOUT_MS })
   const start = `\`${serverLine(address, [...members.map((member) => member.address), address])}\``
   if (!node.reached) {
-    // We cannot ask the node for its id, but the leader knows the id if it has already started adding the node.
+    // The node is unreachable, but the leader may already be adding it. If so, take the id from the leader's status.
     if (change?.add?.address === address) return change.add
     const isMember = wish.type === 'add' && members.some((member) => member.address === address)
     if (isMember) throw new AdminRejection(`${address} is already a member, but cannot be reached: ${node.why}.`)

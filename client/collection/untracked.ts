@@ -23,10 +23,7 @@ export class UntrackedUse {
     return this.#state === 'watching' ? this.#runWatched(work) : work()
   }
 
-  /**
-   * Emits the warning if the caller is inside a `transact` callback. Called whenever a collection from `db.collection`
-   * is used.
-   */
+  /** Called whenever a collection from `db.collection` is used. Warns if that happens inside a `transact` callback. */
   check(prefix: string): void {
     if (this.#state !== 'watching' || !this.#context.getStore()?.isRunning) return
     this.#state = 'warned'
@@ -35,8 +32,8 @@ export class UntrackedUse {
   }
 
   async #runWatched<T>(work: () => T | Promise<T>): Promise<T> {
-    // A timer that `work` starts inherits its async context, and may fire after `work` has finished. The flag prevents
-    // a false warning in that case.
+    // A timer started by `work` inherits its async context, even if it fires after `work` has finished. Without
+    // `isRunning`, the timer would still appear to be inside the transaction.
     const call = { isRunning: true }
     this.#running += 1
     try {

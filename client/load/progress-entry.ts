@@ -42,8 +42,8 @@ export async function openProgress(request: Request, key: string) {
       return stored
     },
     /**
-     * Writes a batch and records the progress in one transaction. The caller must be finished with all input before
-     * index `below`.
+     * Writes a batch and records the progress in one transaction. `below` is the index of the first input item that is
+     * still waiting to be written.
      *
      * If any of the batch is already stored, writes nothing and returns null. The `stored` property then shows which
      * ranges to skip.

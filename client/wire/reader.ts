@@ -30,8 +30,8 @@ export class ValueReader {
   }
 
   /**
-   * Returns the type of the selected value and narrows the selected byte range to its contents. `depth` is the value's
-   * nesting depth.
+   * Returns the type of the selected value, and selects its payload for decoding. `depth` is how deeply the value is
+   * nested.
    */
   kind(depth = 0): Kind {
     if (depth > DEPTH_MAX) throw malformed()

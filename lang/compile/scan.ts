@@ -24,8 +24,8 @@ export function compileScan(scan: Scan, compile: Compile): Evaluate {
 /**
  * Compiles a scan's clauses into a function that returns the key range and how many entries to read (`most`).
  *
- * `most` is normally the scan's `limit`, or null if it has none. The exception is `to ""`, which must select nothing. A
- * range treats "" as unbounded, so `most` is 0 in that case.
+ * `most` is normally the scan's `limit`, or null if it has none. A scan with `to ""` must select nothing, but in a
+ * `ScanRange`, "" means no upper bound. We get the empty result by setting `most` to 0 instead.
  */
 export function compileRange(
   scan: Scan,

@@ -46,8 +46,8 @@ export interface ApiHandler {
   /** Returns the node's monotonic time in ms. `Request.deadlineMs` uses the same clock. */
   nowMs(): number
   /**
-   * Clients should measure their round-trip times to these addresses, and report the results to this node. Empty if no
-   * reports are needed.
+   * The member addresses for which clients should report their round-trip times. The cluster uses the reports to move
+   * leadership close to its clients. Empty if that feature is off.
    */
   readonly measured?: readonly string[]
   /** The membership to report to clients; null or undefined if unknown. */

@@ -8,9 +8,9 @@ import { reasonOf } from '../shared/reason.ts'
 /**
  * Encodes a response without its request number.
  *
- * A result that is nested too deeply is replaced with an error. This should happen only to read-only programs, because
- * a program that writes would have failed earlier. We cannot verify that here, so the error for a committed program has
- * the outcome `unknown`.
+ * If a result is nested too deeply to encode, we send an error instead. Only read-only programs should get this far
+ * with such a result. Still, we cannot rule out a write here, so the error's outcome is `unknown` unless the program
+ * aborted.
  */
 export function encodeResponse(response: Response): Uint8Array {
   if (response.type === 'opened') {

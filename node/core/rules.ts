@@ -17,46 +17,44 @@ export interface Rules {
    */
   isMerged(marks: Marks, slot: number): boolean
   /**
-   * Given that the slot was decided in ballot `chosenIn`, whether `accepted` must be the chosen decree (rules A3, A4
-   * and F). From that ballot on, every proposal for the slot carries the chosen decree. An earlier ballot may have
-   * proposed a different one.
+   * Whether `accepted` is known to be the chosen decree (rules A3, A4 and F). Once a slot is decided in ballot
+   * `chosenIn`, every later ballot proposes the same decree. An earlier ballot may have proposed a different one.
    */
   isChosenOne(accepted: Accepted, chosenIn: Ballot): boolean
   /** Whether a vote counts for this node's accepted decree. Both the ballot and the slot must match (rule D). */
   isVoteFor(accepted: Accepted, ballot: Ballot, slot: number): boolean
   /**
-   * Whether a node may accept a decree for slot N without having the changes of slot N - 1. Rule A3 forbids this: the
-   * node must reply `missing`. True only in tests that break the rule.
+   * False except in tests. Under rule A3, a node needs the changes of slot N - 1 before it can accept a decree for slot
+   * N. Without them, it must reply `missing`.
    */
   mayAcceptWithoutPrevious(): boolean
-  /**
-   * Whether a node stores the proposed decree before it replies with a `missing` message. Rule A3 forbids any write in
-   * that case. Returns true only in tests that deliberately break the rule.
-   */
+  /** False except in tests. Under rule A3, a node must not write anything when it answers a proposal with `missing`. */
   writesBeforeMissing(): boolean
   /**
    * Whether an acceptor must refuse a `prepare` message (rule B). The ballot must be higher than the promised one,
-   * unless the owner of the promised ballot is repeating its request.
+   * unless the same candidate is repeating its request.
    */
   refusesPrepare(promised: Ballot, ballot: Ballot, isOwner: boolean): boolean
   /**
-   * Returns the slot up to which this node has merged all slots, with no gaps. Under rule C, a leader may execute
-   * programs only once it has merged every slot that precedes its first proposal.
+   * Returns the last slot that this node has merged with no gaps before it. Under rule C, a new leader that starts at
+   * slot N may not execute programs until this reaches N - 1.
    */
   completeThrough(marks: Marks): number
   /**
-   * Returns the slot up to which this node may drop tombstones. All members have merged every slot up to `collectable`,
-   * but the result is also limited by this node's own progress.
+   * Returns the slot up to which this node may drop tombstones. The leader allows up to `collectable`, but we never go
+   * past a slot that we have not merged. Otherwise that slot could arrive late and resurrect a deleted key.
    */
   floorOf(marks: Marks, collectable: number): number
   /**
-   * Whether an incremental sync could miss deletions. `after` is the slot up to which the receiver has merged all
-   * slots. `floor` is the slot up to which the source may have dropped tombstones.
+   * Whether a node is too far behind to sync incrementally. It needs all changes since slot `after`, including
+   * deletions, but the source may have dropped its tombstones up to slot `floor`.
    */
   isBelowFloor(after: number, floor: number): boolean
   /**
-   * Whether a sync may end after receiving a full snapshot of the slots up to `upTo`. The senders may have dropped
-   * tombstones up to slot `floor`. If that is beyond `upTo`, deletions may be missing and the sync must start over.
+   * Whether a node can finish syncing from a full snapshot, or must start over.
+   *
+   * A key may be deleted after the node has copied it, so the node still needs the tombstones after the snapshot's
+   * slot, `upTo`. The sources may have dropped theirs up to slot `floor`.
    */
   mayEnd(upTo: number, floor: number): boolean
   /**
@@ -65,8 +63,8 @@ export interface Rules {
    */
   isQuorum(config: Config, has: (id: NodeId) => boolean): boolean
   /**
-   * Whether a node is ready for a membership change in `slot`: it must have durably merged every slot up to `slot - 2`.
-   * A majority of the new configuration must be ready.
+   * Whether a node has durably merged enough slots for a membership change in `slot`. This must hold for a majority of
+   * the new members. Otherwise a series of changes could leave a majority whose nodes all miss the same old decree.
    */
   hasEnough(complete: number, slot: number): boolean
   /** Whether one decree may both add and remove a member. Always false: replacing a member takes two decrees. */

@@ -9,21 +9,21 @@ export class Interrupted extends Error {
   override readonly name = 'Interrupted'
 }
 
-/** Values smaller than 1/4096 of the byte budget are cheap to read, so they are neither counted nor cached. */
+/** Values smaller than 1/4096 of the byte budget are cheap to read, so they bypass both the budget and the cache. */
 const SMALL_ENTRIES_PER_BUDGET = 4_096
 /**
- * Cached keys are usually written soon afterwards, which evicts them. The rest would pile up, so the cache is cleared
- * when it exceeds this many entries.
+ * The cache is cleared when it exceeds this many entries. Normally only a write evicts a key, so keys that are never
+ * written would pile up.
  */
 const CACHED_MAX = 50_000
 
 /**
- * Reads entries for operations that need only their metadata: expiring owned keys, and overwriting keys that the caller
- * may not read.
+ * Reads the metadata of entries without blocking the node. Used to expire owned keys, and to overwrite keys that the
+ * caller may not read.
  *
- * Cost limits ignore the size of these values, but the store still has to checksum them. Thousands of large rows could
- * block the node for seconds. So each attempt gets a byte budget, and is interrupted when that runs out. We cache the
- * metadata read so far, so the next attempt gets further.
+ * These operations are not charged for the size of the old values, but the store still has to checksum each one. With
+ * thousands of large values, that could take seconds. So we interrupt an operation once it has spent a byte budget. The
+ * metadata is cached, so each retry gets further.
  */
 export class Heads {
   readonly #view: ReadView
@@ -46,8 +46,8 @@ export class Heads {
   }
 
   /**
-   * Returns a key's stored entry. A large value is replaced with the placeholder `true`. Throws `Interrupted` if the
-   * byte budget is spent.
+   * Returns a key's entry. Rely only on its metadata, because a large value is replaced with `true`. Throws
+   * `Interrupted` if the byte budget is spent.
    */
   get(key: string): PatchEntry | undefined {
     const cached = this.#cached.get(key)

@@ -9,7 +9,7 @@ import { LIMITS } from '../shared/limits.ts'
 import { reasonOf } from '../shared/reason.ts'
 import { LeaderStream, type PendingRequest, type RequestToForward } from './outgoing.ts'
 
-/** How many times this node forwards a request in search of the leader before it asks the client to retry. */
+/** The maximum number of redirects that we follow for one request. After that, we ask the client to retry. */
 const HOPS_MAX = 3
 /** How often forwarded requests are checked for expired deadlines and for a change of leader, in ms. */
 const CHECK_INTERVAL_MS = 50
@@ -22,14 +22,13 @@ const CLOSE_MS_MAX = 1_000
 export interface ForwardingNode extends Pick<ApiHandler, 'submit' | 'nowMs'> {
   readonly leader: { readonly address: string } | null
   /**
-   * This node's id and promised ballot, sent with each forwarded request. Before serving a read, the leader must
-   * confirm that a majority has not promised a higher ballot. Sending ours saves it from asking this node. See
-   * `Engine.backing`.
+   * This node's id and promised ballot. Before serving a read, the leader must check that a majority still follows it.
+   * We attach these to each forwarded request, so the leader can count us without asking. See `Engine.backing`.
    */
   readonly backing: Backing | null
   /**
-   * Waits for a forwarded request's result to appear in a chosen decree, which may happen before the leader replies. If
-   * it does, calls `respond` once. Returns a cleanup function that the caller must always call.
+   * Calls `respond` once if a forwarded request's result appears in a chosen decree. This can be faster than waiting
+   * for the leader's reply. The caller must always call the returned cleanup function.
    */
   watchForwarded(request: Request, respond: Respond): () => void
 }
@@ -190,8 +189,8 @@ export class Forwarder implements RequestForwarder {
         underWay.respond(failed('timeout', 'The leader did not answer within the deadline.', 'unknown'))
       }
       if (leader === null || leader.address === address) continue
-      // A leader that has just handed off may still send responses, so keep its stream open until the next check. Wait
-      // no longer than that, because it may be dead or partitioned.
+      // A former leader may still have responses on the way, but it may also be dead or partitioned. Wait one more
+      // check interval, and then close its stream.
       if (this.#staleStreams.has(stream)) stream.end()
       else doubted.add(stream)
     }

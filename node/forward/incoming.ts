@@ -18,9 +18,8 @@ const REDIRECT: Response = { type: 'redirect', leader: null, proposed: false }
  * Serves requests forwarded by other nodes. Call this before the server is bound. `handler` must not forward them
  * again, or they could loop.
  *
- * The sender can attach its promised ballot to show that it follows no newer leader. The leader counts this like a
- * heartbeat acknowledgement, so it must come from a real member. We therefore check the sender's certificate against
- * the member's address, which `memberAt` looks up. Without TLS, pass null to skip the check.
+ * A forwarded request can double as its sender's heartbeat acknowledgement, so we must verify who sent it. The sender's
+ * certificate must match the address that `memberAt` returns for its id. Without TLS, pass null to skip the check.
  *
  * After `close`, new requests are rejected, and each stream closes after its last response.
  */

@@ -31,8 +31,8 @@ export interface RowsRead {
 /** Number of rows read per step, which is about a millisecond of work. */
 const ROWS_PER_STEP = 1_000
 /**
- * How many changes can be undone for the cost of reading one row. A read undoes changes to reconstruct a past state.
- * This is cheap on average, because changes outside the queried prefix need very little work.
+ * A read reconstructs a past state by undoing later changes. Undoing this many costs about as much as reading one row,
+ * because changes outside the queried prefix need very little work.
  */
 const CHANGES_PER_ROW = 4
 /**
@@ -104,8 +104,8 @@ export class History {
   }
 
   /**
-   * Does one step of the store's outstanding merge work, and returns true if none remains. A scan would otherwise have
-   * to finish that work in one go, blocking the event loop.
+   * The store may have deferred the merging of some rows. A scan would merge them all in one go and block the event
+   * loop, so we merge a limited number per call beforehand. Returns true when none are left.
    */
   mergePending(): boolean {
     let rows = 0
@@ -154,8 +154,8 @@ export class History {
   }
 
   /**
-   * Runs one step of a read. Returns `later` if there is more to do. Returns `waiting` if no consistent state is
-   * available right now; the read then rejoins the queue and starts over.
+   * Runs one step of a read. Returns `later` if there is more to do. Returns `waiting` if the read must rejoin the
+   * queue and start over, e.g. because the stored rows do not currently match any single revision.
    */
   #step(query: RowsQuery, progress: Progress): Page | Failure | 'later' | 'waiting' {
     if (!this.mergePending()) return 'later'

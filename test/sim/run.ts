@@ -131,7 +131,7 @@ class Run {
     for (const machine of machines) schedule.after(this.#random.between(0, 300), () => machine.start())
     const setup = this.#workloads.flatMap((workload) => workload.setup)
     const begin = (): void => {
-      // A restore needs an empty store. These clients write data, so they must not start before the restore does.
+      // Start these clients here rather than earlier. They write data, and a restore can begin only on an empty store.
       this.#tenants?.begin()
       this.#moduleCallers?.begin()
       this.#runSequentially(setup, () => {
@@ -313,8 +313,8 @@ class Run {
     const { config } = truth
     if (config === null || !truth.isFormedEverywhere || !truth.areMembersSettled) return []
     const members = machines.filter(({ identity }) => config.members.some(({ id }) => id === identity))
-    // A running member can recreate its deleted files, but a pending fault may kill it first. To be safe, count such a
-    // member as lost.
+    // A member whose files were deleted keeps running, and will try to save its data again. It may crash before then,
+    // so count it as lost.
     const lost = truth.lostMembers.length + members.filter(({ disk }) => disk.isDeleted).length
     const spare = Math.floor((config.members.length - 1) / 2) - lost
     return members.slice(0, Math.max(0, spare))
@@ -415,8 +415,8 @@ function remainingMachines(machines: readonly Machine[], truth: Truth): readonly
     if (isRemoved) return false
     const known = engine?.core?.state.config.members
     if (known === undefined || config === null || config.members.some(({ id }) => id === identity)) return true
-    // Exclude a node that was removed long ago. It will never be notified of its removal, because members keep only the
-    // addresses of recently removed nodes.
+    // Members remember only recently removed nodes, so nobody will notify a node that was removed long ago. Treat it as
+    // having left.
     const wasMember = known.some(({ id }) => id === identity)
     if (wasMember && config.removed?.some(({ id }) => id === identity) !== true) return false
     return knowsMember(machine, truth)

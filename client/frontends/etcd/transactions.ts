@@ -17,8 +17,8 @@ import { type Found, type Outcome, responseTo } from './txn-responses.ts'
 export type ReadAtRevision = (request: RangeRequest) => Promise<Found>
 
 /**
- * The prefetched results of the range operations that specify a revision. Errors are stored too, and are reported only
- * if the transaction takes the branch that contains the failed read.
+ * The results of a transaction's reads at past revisions, which we fetch in advance. A failed read is stored as its
+ * error, because the transaction may never take that branch.
  */
 type PrefetchedReads = ReadonlyMap<Step, Found | EtcdError>
 
@@ -73,9 +73,9 @@ const ABORT_ERRORS = new Map<string, () => EtcdError>([
 ])
 
 /**
- * Makes one attempt to run the transaction as a Decree program. Returns undefined, having written nothing, if the
- * program exceeds a limit. The caller can then retry with another `ReturnMode`, or with `isDeep` to allow deeply nested
- * values.
+ * Makes one attempt to run the transaction as a Decree program. If the program exceeds a limit, writes nothing and
+ * returns undefined. The caller can then retry with other settings: `returned` controls how many entries the program
+ * returns, and `isDeep` allows deeply nested values.
  */
 async function execute(
   call: EtcdCall,

@@ -39,8 +39,8 @@ export function nodeChannel({ address, callNode, token, isEtcd = false, credenti
       if ('headers' in message) events.accepted(message.headers as Headers)
       else events.message(Buffer.from(message.buffer, message.byteOffset, message.length))
     })
-    // Report whether any request may have run. The node sends its headers before it reads any request, so nothing has
-    // run if it ended the call without responding.
+    // The second argument says whether a request may have run. The node always accepts a call (by sending headers)
+    // before it reads any request. So if it sent only a final status, nothing has run.
     port.on('close', () => events.ended(ending ?? OK_STATUS, hasResponded || ending === null))
     callNode({ method, token, isEtcd, port: port2 })
     return { write: (bytes) => port.postMessage(unshared(bytes)), cancel: () => port.close() }

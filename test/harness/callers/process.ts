@@ -2,8 +2,8 @@ import type { Driver, DriverOptions } from './driver.ts'
 import { type KeyOptions, Keys } from './keys.ts'
 import { Load, type ProcessIndex } from './load.ts'
 
-// Entry point of a load process. The parent invokes `Load` methods one at a time. The process exits when its parent
-// does.
+// Entry point of a child process that generates load. It runs `Load` methods one at a time at its parent's request, and
+// exits when the parent does.
 
 /** Drivers are loaded on demand. */
 const DRIVERS = {
