@@ -22,7 +22,10 @@ import { type Contestant, OVERLOAD_TIMEOUT_MS, type Stage } from './stage.ts'
 const SAMPLE_INTERVAL_MS = 250
 const RESTORE_MS_MAX = 30 * 60_000
 
-/** A measurement period lasts a tenth of the soak test, up to this limit. Each period becomes one row in the report. */
+/**
+ * A soak test is measured in periods, with one report row each. A period lasts a tenth of the test, but no longer than
+ * this.
+ */
 const SOAK_PERIOD_SECONDS_MAX = 60
 const PERIODS = 10
 /** Load during a soak, as a fraction of peak throughput. */
@@ -30,8 +33,8 @@ const SOAK_SHARE = 0.8
 /** A soak test fails if p99 latency grows by more than this factor between the second period and the last. */
 const SOAK_SLOWDOWN_MAX = 1.3
 /**
- * Returns how much a node's memory usage may grow by the end of a soak test, if the node used `bytes` in the second
- * period. Some growth is allowed because garbage collection makes the usage fluctuate.
+ * Returns how much a node's memory usage may grow during a soak test. `bytes` is the baseline, taken in the second
+ * measurement period. Some growth is allowed because garbage collection makes the usage fluctuate.
  */
 const soakGrowth = (bytes: number) => Math.max(bytes * 0.1, 16 * 1024 ** 2)
 

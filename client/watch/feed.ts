@@ -42,8 +42,8 @@ export interface FeedEvents {
 interface ActiveWatch {
   readonly fed: FeedConsumer
   /**
-   * The sequence number of the response that completed the watch's latest batch. Infinity while the watch is waiting
-   * for its first batch or for the rest of a batch.
+   * The sequence number of the response that last brought this watch up to date. Revisions that the server reports from
+   * then on also apply to this watch. Infinity while it awaits its first batch or the rest of a batch.
    */
   idleSince: number
   /** How many times the watch has been rejected since its last batch. */
@@ -60,8 +60,8 @@ export type Feed = ReturnType<typeof openFeed>
 export function openFeed(connection: Pick<Connection, 'routes' | 'renewed'>, events?: FeedEvents) {
   const servers = createServerPicker(connection)
   /**
-   * The connections that the latest stream was opened with. If the server rejects the token, they show whether the
-   * client has renewed it in the meantime.
+   * The connections in use when we opened the latest stream. Renewing the access token replaces `connection.routes`, so
+   * a mismatch means that the stream used an old token.
    */
   let { routes } = connection
   /** All active watches, keyed by id. */
@@ -195,17 +195,17 @@ export function openFeed(connection: Pick<Connection, 'routes' | 'renewed'>, eve
     credit(begun)
     begun.refusals = 0
     begun.idleSince = part.more ? Number.POSITIVE_INFINITY : responses
-    // A revision is meaningful only in the cluster that assigned it. The watch keeps its old revision until the batch
-    // is complete, so it must also keep the old cluster id.
+    // A revision is meaningful only in the cluster that assigned it. So update the cluster id when the watch updates
+    // its revision, at the end of the batch.
     if (!part.more) begun.fed.cluster = latestCluster
     begun.fed.received(part)
   }
 
   /**
-   * Reports the server's latest revision to a watch. The watch may still be missing changes up to that revision, so we
-   * skip it unless its last batch was complete when the revision arrived.
+   * Advances a watch to the latest revision that the server has reported. If the report arrived while the watch was
+   * waiting for a batch, we ignore it, because the watch could otherwise skip changes.
    *
-   * We do this lazily, because visiting every watch on every response would be slow.
+   * This runs on demand, since updating every watch on every response would be slow.
    */
   const credit = ({ fed, idleSince }: ActiveWatch): void => {
     if (progress.response >= idleSince) fed.progressed(progress.revision)
@@ -236,8 +236,8 @@ export function openFeed(connection: Pick<Connection, 'routes' | 'renewed'>, eve
   }
 
   /**
-   * Tries to recover from a rejection by renewing the access token, and calls `end` if it cannot. `about` counts the
-   * attempts for the rejected watch or stream.
+   * Handles a rejected watch or stream by renewing the access token and reconnecting. Calls `end` if that is not
+   * possible, or after too many rejections in a row.
    */
   const refused = (refusal: DecreeError, about: { refusals: number }, end: (error: DecreeError) => void): void => {
     if (connection.renewed === undefined || refusal.code !== 'not_allowed') return end(refusal)

@@ -473,8 +473,8 @@ describe('watches of the same prefix', () => {
         expect(formatBatch(await take(n))).toBe(`${last} k=${last} merged`)
         if (n === 0) write()
       }
-      // In round 2, all ten readers have the same backlog, so the client should merge it once, not ten times. The spy
-      // therefore sees `2 * watchBatchesMax` batches from that merge, plus the same number of newly written ones.
+      // In round 2, all ten readers have the same backlog, so the client should merge it only once. That merge accounts
+      // for half of the expected `add` calls. The other half come from the `write()` inside the loop.
       if (round === 2) expect(added).toHaveBeenCalledTimes(4 * LIMITS.watchBatchesMax)
       added.mockRestore()
     }

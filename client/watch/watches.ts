@@ -63,8 +63,8 @@ export class Watches {
   }
 
   /**
-   * Calls `end` when the connection closes. Returns a function that unregisters it. This class ends only the watches
-   * that it started, so code that subscribes directly to the feed must use this hook to clean up.
+   * Registers `end` to run when the connection closes, and returns an unregister function. Code that subscribes
+   * directly to the feed needs this hook, because this class ends only its own watches.
    */
   onClose(end: (error: DecreeError) => void): () => void {
     this.#onClose.add(end)

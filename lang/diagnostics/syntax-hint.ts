@@ -40,8 +40,8 @@ export function statementHint(word: string, isInModule: boolean): string {
   return nearest !== undefined && nearest[0] === lower[0] ? `did you mean ${nearest}?` : TOUR
 }
 
-// The tokens that the parser expected reveal where the error is. For example, if `abort` would have been valid, the
-// error is at the start of a statement. Each constant names a position by such a token.
+// We recognize where an error occurred by what the parser expected there. For example, it expects `abort` only at the
+// start of a statement, so that token stands for `STATEMENT`.
 const ANYWHERE = ''
 const STATEMENT = '"abort"'
 const DECLARATION = '"program"'

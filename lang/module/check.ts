@@ -13,7 +13,7 @@ export interface CheckedProgram {
   readonly callees: ReadonlyMap<string, CheckedProgram>
   /** The length of the longest call chain that starts at this program. A program without callees has depth 1. */
   readonly depth: number
-  /** The depth of this program's syntax tree, plus the largest `nesting` of its callees. It bounds stack usage. */
+  /** A bound on stack usage: the depth of this program's syntax tree, plus the largest `nesting` of its callees. */
   readonly nesting: number
 }
 

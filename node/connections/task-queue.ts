@@ -30,8 +30,8 @@ export class TaskQueue {
   #drain(begunAtMs: number): void {
     this.#waiting.shift()?.()
     if (this.#waiting.length === 0) return
-    // A task does most of its work in promise callbacks, and that time must count against the budget. Wait for them by
-    // calling `nextTick` from a microtask: its callback runs only once the microtask queue is empty.
+    // A task does most of its work in promise callbacks, so let those run before we check the time budget. A `nextTick`
+    // scheduled from a microtask fires only after all other microtasks have run.
     queueMicrotask(() => {
       process.nextTick(() => {
         if (!isOverBudget(begunAtMs)) this.#drain(begunAtMs)

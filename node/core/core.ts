@@ -68,8 +68,8 @@ export class Core {
   }
 
   /**
-   * Whether a membership change is waiting for the next decree. An idle cluster would never produce one, so the host
-   * must propose an empty decree if it has no client requests. It does so as soon as `canPropose` is true.
+   * Whether a membership change needs another decree to make progress. If so, the host must propose one as soon as
+   * `canPropose` is true, even if there are no client requests to put in it.
    */
   get wantsDecree(): boolean {
     const { phase, settledVersion } = this.#state
@@ -193,9 +193,9 @@ function receive(step: Step, { cluster, from, to, body }: Message): void {
   const { state } = step
   if (cluster !== state.config.cluster) return
   if (to !== state.id) {
-    // The message is for a node that used to have our address. The sender may have been away for so long that all the
-    // members it knows have been replaced. If everyone ignored it, it would never learn of its own removal. So send it
-    // the configuration if it is no longer in the cluster.
+    // The message is for a node that used to have our address. After a long absence, a removed node may know only
+    // members that have since been replaced. Send such a node the configuration, or it would never learn of its
+    // removal.
     const asks = body.type === 'preVote' || body.type === 'config'
     if (asks && !membersAndLearner(state.config).some(({ id }) => id === from)) sendConfig(step, from)
     return

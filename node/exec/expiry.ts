@@ -11,12 +11,11 @@ import { isRestoreInProgress, type Restore } from './restore-record.ts'
 const EXAMINED_MIN = 10
 const EXAMINED_MAX = 500
 /**
- * The number of extra sessions to examine for each session that is opened. It must be above 1, so that the scan
- * advances faster than the table grows. Otherwise the scan might never finish, and idle sessions would pile up without
- * limit.
+ * Each newly opened session makes the scan examine this many extra sessions. The number must be above 1, or the table
+ * could grow as fast as we scan it, and idle sessions would pile up without limit.
  */
 const EXAMINED_PER_OPENED = 2
-/** The limit on extra sessions per `findIdle` call: about 3 ms of work. Any excess carries over to later calls. */
+/** A `findIdle` call examines at most this many extra sessions (about 3 ms of work). Later calls do the rest. */
 const EXAMINED_FOR_OPENED_MAX = 5_000
 /** A full scan of the sessions is spread over this many `findIdle` calls, or more if there are very many sessions. */
 const CALLS_PER_SCAN = 500
@@ -38,8 +37,8 @@ export class SessionExpiry {
   #extraToExamine = 0
 
   /**
-   * Whether the leader should propose a decree just to drop idle sessions. Only `findIdle` sets this flag, which limits
-   * the rate of such decrees.
+   * Whether the leader should propose a decree just to drop idle sessions. It proposes at most one such decree per
+   * `findIdle` call, even if more sessions are waiting.
    */
   isDue = false
 
@@ -70,15 +69,15 @@ export class SessionExpiry {
   }
 
   /**
-   * Drops some idle sessions in the batch being built. A session is kept if an uncommitted batch uses it, or if it
-   * belongs to an unfinished restore.
+   * Adds the removal of some idle sessions to the batch being built. A session is kept if an uncommitted batch uses it,
+   * or if it belongs to an unfinished restore.
    */
   drop(layers: Layers, options: ExecutorOptions, restore: Restore | null): void {
     this.isDue = false
     const { building, view } = layers
     this.#extraToExamine += EXAMINED_PER_OPENED * building.opened
-    // We must be able to drop sessions faster than clients open them. A transaction opens at most one, so allow at
-    // least two drops per transaction.
+    // Every transaction in the batch may have opened a session. Allow twice as many drops, so that we remove sessions
+    // faster than clients can open them.
     let left = Math.max(options.dropsMax, 2 * building.count)
     for (let id = this.#idleIds.at(-1); id !== undefined && left > 0; id = this.#idleIds.at(-1)) {
       if (building.bytes + sessionBytes(id) > options.batchBytesMax) return

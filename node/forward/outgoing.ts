@@ -24,10 +24,7 @@ export interface PendingRequest extends RequestToForward {
    * dropped.
    */
   isAnswered: boolean
-  /**
-   * While a request is pending, this node also looks for its result in the chosen decrees. This function stops the
-   * search, and must be called once the request is no longer pending.
-   */
+  /** Stops watching the chosen decrees for this request's result. Must be called once the request is settled. */
   release: () => void
 }
 
@@ -78,7 +75,7 @@ export class LeaderStream {
     let polls = 0
     this.#timer = setInterval(() => {
       // After an event loop stall, a plain timeout could fire while the leader's reply sits unread in the socket. Count
-      // timer ticks instead, so that a stall costs only one tick.
+      // timer ticks instead, because even a long stall counts as just one tick.
       polls += 1
       if (polls >= OPEN_POLLS_MAX) this.end()
     }, POLL_MS)
@@ -95,8 +92,8 @@ export class LeaderStream {
   }
 
   /**
-   * Sends a request. `backing` shows that this node still follows the leader, which can save a heartbeat round on a
-   * read. Throws an Error if the request cannot be encoded.
+   * Sends a request. `backing` shows that this node still follows the leader, so the leader may be able to serve a read
+   * without exchanging heartbeats first. Throws an Error if the request cannot be encoded.
    */
   send(passed: RequestToForward, backing: Backing | null): PendingRequest {
     this.#lastId += 1

@@ -56,8 +56,8 @@ export function modulesTask(request: ModuleRequest, caller: Caller | undefined, 
  */
 export function restoreTask(piece: RestoreChunk | null, respond: Respond): Task {
   return {
-    // Reading a key that was not prefetched makes a task start over. A restore cannot safely do that once it has
-    // modified the batch, and it reads the backup's access tokens after that point. So always prefetch them.
+    // Always prefetch the backup's access tokens. Otherwise reading them would restart the task, which is unsafe
+    // because the restore has already modified the batch by then.
     keys: [...(piece === null ? [] : keysIn(piece)), RESTORED_ACCESS_KEY],
     restores: true,
     change: (term) => {

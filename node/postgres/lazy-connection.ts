@@ -20,8 +20,8 @@ export function lazyConnection(connector: Connector, mayWrite: boolean, connecti
      * Returns a usable connection. Call this before each transaction. Throws the same errors as `Connector.connect`.
      */
     get: async (): Promise<Connection> => {
-      // Never reuse a connection to a read-only server, because the data may be moving to a new server. Reconnecting
-      // every time picks up the new server as soon as the address points to it.
+      // Never reuse a connection to a read-only server, because that server may be about to be replaced. By
+      // reconnecting every time, we reach its replacement as soon as the address is switched over.
       if (held?.isUsable && held.acceptsWrites) return held
       void close()
       held = await connector.connect(mayWrite)

@@ -151,7 +151,7 @@ test.each([3, 600])('with %i owners, all owned keys are found after many lookups
   own(2, 'o0')
   const scan = vi.spyOn(node.tables, 'scan')
   for (let index = 0; index < 2_000; index++) expect([...node.entries.expiries.ownedBy(`k${index}`)]).toEqual([])
-  // Three owners fit in the owner cache, so most of the 2,000 lookups need no scan. 600 owners do not fit.
+  // Most lookups avoid a scan, but only if all owners fit in the cache. Three owners fit, and 600 do not.
   expect(scan.mock.calls.length < 600).toBe(count === 3)
   own(3, 'late')
   for (const owner of [...owners, 'late']) expect([...node.entries.expiries.ownedBy(owner)]).toEqual([`of ${owner}`])

@@ -52,8 +52,8 @@ export function recordLog(
     begin: (_, done) => {
       unread = []
       writer.drop(next)
-      // There is no need to wait for the deletion. A new store immediately commits its initial state, and that write
-      // makes the deletion durable.
+      // `drop` only schedules the old records for deletion, but we need not wait. A new store immediately commits its
+      // initial state, and that write also deletes them durably.
       setImmediate(() => done(openLog(writer, next - 1, 0)))
     },
   }

@@ -30,19 +30,19 @@ export class CatchUp {
   slot: number
   #revision: number
   /**
-   * Where to resume if a chunk ended in the middle of a decree. A decree's changes are split into blocks. `#index` is
-   * the position within the current block, counting only the watched keys.
+   * Where to resume if a chunk ended in the middle of a decree. `#block` selects one of the decree's blocks of changes,
+   * and `#index` selects one of that block's changes to watched keys.
    */
   #block = 0
   #index = 0
   /**
-   * The newest slot that may have affected the rows sent so far. The batch must continue at least to this slot.
-   * Otherwise the client could get only some of a transaction's writes.
+   * The rows sent so far may include writes from as late as this slot. The batch must not end before it, or the client
+   * could see only part of a transaction.
    */
   #visibleSlot = 0
   /**
-   * Lets us skip changes that the client no longer needs. For example, once we have sent a key's value as of slot 9, we
-   * can skip its changes in slots up to 9.
+   * Records how recent a state we have sent for each key. If we sent a key's value as of slot 9, we can skip its
+   * changes in slots up to 9.
    */
   readonly #slotBySentKey = new Map<string, number>()
   #isReset = false
@@ -51,8 +51,8 @@ export class CatchUp {
   #isRestart: boolean
 
   /**
-   * `known` says how far the client has got: the last slot that it has in full, and its latest revision, which may lie
-   * within the next slot. Pass null if the client needs all entries.
+   * `known` is the client's position: its last complete slot, and its latest revision, which may be partway through the
+   * next slot. Pass null if the client needs all entries.
    *
    * Set `isAgain` if the client holds part of an abandoned batch and must discard it.
    */
@@ -76,10 +76,10 @@ export class CatchUp {
   /** Returns the next chunk, of about `bytesMax` bytes. `more` is false in the last chunk. */
   read(bytesMax: number): Progress<Batch> {
     const { recent, rows } = this.#source
-    // If the decrees that we need are no longer in memory, scan the store for their changes. Never interrupt a running
-    // scan for this. The new scan looks only for newer changes, so the rest of the old scan's changes would be lost.
+    // If the decrees that we need are no longer in memory, scan the store for their changes. Any running scan must
+    // finish first, because it is sending older changes that the new scan would skip.
     if (this.#from === null && this.slot < recent.from) this.#beginScan(this.#revision)
-    // A scan finds deletions by their tombstones. If some that we need may be gone, start over and send all entries.
+    // A scan finds deletions by their tombstones. If those may have been dropped, start over and send all entries.
     if (this.#from !== null && this.#after !== null && this.#after < rows.collectedRevision) this.#beginFullScan()
     const changes = this.#from === null ? this.#readDecrees(bytesMax) : this.#scan(this.#from, bytesMax)
     const isWithinDecree = this.#index > 0 || this.#block > 0
@@ -97,9 +97,9 @@ export class CatchUp {
   /**
    * Whether ending the batch now could expose a half-finished deletion.
    *
-   * Deleting a lease or another owner also deletes its keys, which can take several decrees. Clients treat a batch of
-   * all entries as a consistent snapshot (e.g. for an export), so it must not end between those decrees. We can check
-   * only the store's current state, so we assume the worst for earlier slots.
+   * Deleting an owner, such as a lease, can take several decrees because its keys are deleted too. Clients use a batch
+   * of all entries as a snapshot (e.g. for an export), so it must not end midway. The store knows only whether a
+   * deletion is in progress right now, so the batch must first catch up with the store.
    */
   #mayShowHalfDeleted(): boolean {
     const { rows, shown } = this.#source
@@ -145,8 +145,8 @@ export class CatchUp {
   }
 
   /**
-   * Returns the next chunk of changes from the in-memory decrees after `slot`. For older decrees, we remember only
-   * which keys changed, so the values come from the store.
+   * Returns the next chunk of changes from the in-memory decrees after `slot`. Only the newest of these still hold
+   * their values. For the rest, we read the values from the store.
    */
   #readDecrees(bytesMax: number): readonly Uint8Array[] {
     const { recent, options } = this.#source
@@ -164,8 +164,8 @@ export class CatchUp {
         const block = decree.blocks[this.#block] as ChangeBlock
         const matching = block.matching(this.#prefix, work)
         for (; this.#index < matching.length; this.#index += 1) {
-          // Always process at least one change. Searching the block may have used up the whole work limit, and we would
-          // otherwise never make progress.
+          // The `matching` call alone may use up the work limit. Process at least one change anyway, so that every
+          // chunk makes progress.
           if (hasStepped && isFull()) return changes
           hasStepped = true
           const change = this.#changeAt(decree, block, matching[this.#index] ?? 0, work)
@@ -200,9 +200,9 @@ export class CatchUp {
     if (decree.hasValues && recent.slot - this.slot <= options.nearSlots) return block.change(index)
     work.rows += 1
     const latest = this.#readLatest(key)
-    // The key has since been deleted and its tombstone is gone, so we don't know the revision of the deletion. Send
-    // this change instead, as a deletion if its value is no longer in memory. We will reach the real deletion in the
-    // decrees, so the client ends up with the right revision.
+    // A later decree deleted the key, and the store has already dropped the tombstone. Only that decree has the
+    // deletion's revision, so keep replaying the key's changes until we reach it. If we no longer have a change's
+    // value, send a deletion in its place.
     if (latest === null) return decree.hasValues ? block.change(index) : encodeDeletion(key, revision)
     this.#slotBySentKey.set(key, recent.slot)
     return latest

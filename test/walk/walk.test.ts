@@ -42,8 +42,7 @@ describe('random walks over the core', () => {
         try {
           new Walk(seed, 3, rules).run(EVENTS[3])
         } catch (error) {
-          // Only a safety violation counts as catching the mutant. A stalled run does not show that the invariant
-          // checks work.
+          // We are testing the invariant checks, so a run that merely stalls does not count as catching the mutant.
           if (error instanceof Violation) caught += 1
           else if (!(error instanceof Stalled)) throw error
         }

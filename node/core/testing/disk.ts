@@ -134,8 +134,8 @@ export class Disk {
   }
 
   /**
-   * Whether the snapshot being received has already delivered `key` as of `slot` or later. If so, applying the write
-   * from `slot` could resurrect a deleted key.
+   * Whether the snapshot being received supersedes a write to `key` in `slot`. Such a write must be skipped. The
+   * snapshot may have omitted the key because it was deleted later, and the write would bring it back.
    */
   #isCoveredBySync(key: number, slot: number): boolean {
     return this.sync !== null && slot <= this.sync.upTo && key <= Number(this.sync.cursor)

@@ -62,8 +62,8 @@ export function verifyOrThrow(place: string, table: Table, key: Uint8Array, seal
 }
 
 /**
- * A row whose value is fetched and verified on first access. A scan never reads a value that has a newer version in
- * memory, so damage to the old value does not fail the scan.
+ * A row whose value is fetched and verified only on first access. A scan skips rows that have a newer version in
+ * memory, and should not fail just because such an obsolete row is damaged.
  */
 export class ChecksummedRow implements Row {
   readonly key: Uint8Array

@@ -64,7 +64,7 @@ export async function resumeOwnership(connection: Connection, instance: Instance
 
 /**
  * Marks the data as unusable if Redis was restarted with its append-only file disabled. Redis then loads its last
- * snapshot, which may be missing recent writes. Turning the file back on does not recover them.
+ * snapshot, so recent writes may be lost for good, even if the file is enabled again.
  */
 export async function invalidateIfStale(connection: Connection, { info, settings }: Instance): Promise<void> {
   if (settings.get('appendonly') === 'yes' || info.get('role') !== 'master') return

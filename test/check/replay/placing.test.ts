@@ -123,8 +123,8 @@ test('the search for positions of unknown-outcome programs agrees with brute for
     const { operations } = story(new Random(seed)).history()
     const expected = agrees(operations)
     const { valid, findings, counted } = judgeReplay(operations)
-    // The brute-force search does not check real-time order, so ignore findings about it. A corrupted value can cause
-    // them.
+    // A corrupted value can look like a violation of real-time order. Ignore those findings, because the brute-force
+    // search does not check that order.
     const replayed = findings.find(({ anomaly }) => anomaly !== 'revision-order')?.anomaly
     expect({ seed, valid: replayed === undefined, undecided: valid === 'unknown' }).toEqual({
       seed,
