@@ -7,8 +7,8 @@ import { join } from 'node:path'
 import { setTimeout } from 'node:timers/promises'
 
 /**
- * Holds the process id of the running build. Starting a server triggers a build, so without a lock, starting several
- * servers together would run concurrent builds.
+ * Prevents concurrent builds, e.g. when several servers start together and each triggers one. The file contains the
+ * holder's process id.
  */
 const LOCK_FILE = '.build.lock'
 const LOCK_RETRY_MS = 100
@@ -25,7 +25,7 @@ let holdsLock = false
  */
 export async function step({ stamp, inputs, force = false }, action) {
   const hash = hashFiles(inputs)
-  // The stamp is read again after each attempt to lock, because another build may have run this step meanwhile.
+  // Another build may run this step while we wait for the lock, so recheck the saved hash on every iteration.
   while (force || readIfExists(stamp) !== hash) {
     if (holdsLock) {
       await action()

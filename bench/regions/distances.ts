@@ -24,8 +24,8 @@ const MEASURE_MS = 5_000
 /** The measured round-trip times between the regions. */
 export interface Distances {
   /**
-   * How much each round trip in `ROUND_TRIPS_MS` overshot its target, in ms (the median, capped at `OVERHEAD_MS_MAX`).
-   * We shorten the injected delays by this much.
+   * The proxies' own latency for each round trip in `ROUND_TRIPS_MS`, in ms. We subtract it from the delay that we
+   * inject. Each value is a median, capped at `OVERHEAD_MS_MAX`.
    */
   readonly ownMs: readonly number[]
   /** The round-trip times measured after correcting for the overhead, in ms. */

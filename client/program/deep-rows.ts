@@ -17,10 +17,10 @@ export interface Statements {
 const ROW_VALUE_NESTING_MAX = limits.valueNestingMax - 2
 
 /**
- * Binds `rows` to the list parameter `$name` of the program `text`.
+ * Passes `rows` to the program `text` as the list parameter `$name`.
  *
- * A list of rows adds two levels of nesting, which can push a valid value over the limit for parameters. Such a value
- * is sent as a separate parameter. Variables have no nesting limit, so the program rebuilds the rows in a variable.
+ * A value may be within the nesting limit on its own, but exceed it inside a list of rows. We send that value as a
+ * separate parameter. The program then reassembles the rows in a variable, where the limit does not apply.
  */
 export function withRows(text: string, name: string, rows: readonly Row[]): Statements {
   const deep: Record<string, WireValue> = {}

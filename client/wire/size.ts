@@ -3,8 +3,8 @@ import type { WireValue } from '../../proto/wire/wire-value.ts'
 import { ValueReader } from './reader.ts'
 
 /**
- * Estimates how much a value counts toward the server's size limits, erring on the high side. The server charges a
- * fixed size per element, so the result can be several times the encoded length. Visits every element.
+ * Returns a value's size as the server counts it for its limits, erring on the high side. The server adds a fixed
+ * overhead per element, so this can be several times the encoded length. Visits every element.
  */
 export function countedBytes(wire: WireValue | undefined): number {
   return wire === undefined ? SCALAR_BYTES : count(new ValueReader(wire), 0)

@@ -9,10 +9,10 @@ export class RunNotes {
    */
   found: Map<number, string> | undefined = undefined
   /**
-   * The results of concatenations with null, such as `"user/" + null`.
+   * The strings that were built from a null. For example, `"user/" + null` adds `"user/"` to the set.
    *
-   * An unrelated `"user/"` matches too, and causes a false warning. Tracking variables as `NullJoins` does would slow
-   * down every program, whereas this set costs nothing until a null is concatenated.
+   * We compare by value, so an unrelated `"user/"` can cause a false warning. We accept that because the set costs
+   * nothing until it is needed. Tracking variables, as `NullJoins` does, would slow down every program.
    */
   #builtFromNull: Set<Value> | undefined = undefined
 
@@ -22,8 +22,8 @@ export class RunNotes {
   }
 
   /**
-   * Call this after computing `left + right`. If a null went into the resulting string, even indirectly, `usedAsKey`
-   * will warn about that string.
+   * Remembers `sum` if either operand is null or was itself built from a null, so that `usedAsKey` can warn about it.
+   * Call this after computing `sum = left + right`.
    */
   recordAddition(left: Value, right: Value, sum: Value): void {
     if (typeof sum !== 'string' || sum === '' || sum.length > limits.keyBytesMax) return

@@ -128,10 +128,7 @@ function measure(text: string, { tokens, nesting }: Scanned, kind: 'program' | '
 
 const ANY_KEYS = { keys: [], parameters: [], computed: true }
 
-/**
- * The worst-case behaviour, which is assumed for a call to a stored program. A real analysis is impossible, because
- * only the cluster has that program's source code.
- */
+/** We cannot analyse a call to a stored program, because only the cluster has the source. So assume the worst. */
 const UNKNOWN: Behaviour = {
   canWrite: true,
   reads: ANY_KEYS,

@@ -196,8 +196,8 @@ class Formatter {
     for (const { at, condition, body } of branches) {
       const isFirst = end === -1
       const layouts = new ExpressionLayouts(this.#lexemes, this.#literals)
-      // The previous block has already written the `}` before `else`, but the brace still takes up room on this line.
-      // So lay out the line with the brace, then remove the duplicate.
+      // The `}` in `} else if` counts toward the line width, so include it in the layout. Then strip it, because the
+      // previous block has already written it.
       const head = renderLine([isFirst ? 'if ' : '} else if ', indent(layouts.of(condition)), ' {'], level)
       text += isFirst ? head : head.trimStart().slice(1)
       const open = this.#findOpeningBrace(layouts.last + 1)

@@ -65,7 +65,7 @@ export class EventLog {
   tick(state: Core['state']): void {
     this.#tickLeader(state)
     const { knownChosen, marks, sync, phase } = state
-    // If this node is still the leader and no handoff is in progress, any planned handoff has failed.
+    // A handoff can fail and leave us as the leader. The next leader change must then not be logged as planned.
     if (phase.type === 'leading' && phase.stage === 'established' && phase.handoff === null) this.#isPlanned = false
     const behind = knownChosen - marks.complete
     if (!this.#isBehind && sync !== null && behind >= BEHIND_SLOTS_MIN) {

@@ -16,7 +16,7 @@ interface Sources {
   readonly watching: Watching
 }
 
-/** The cap on the cluster uptime (time since the last outage) that a node reports to its peers. */
+/** Ping responses report how long the cluster has run without an outage, up to this maximum. */
 const REPORTED_UPTIME_MS_MAX = 3_600_000
 /** How long after startup this node waits for a member's first ping response before it considers the member offline. */
 const PING_TIMEOUT_MS = 2_000
@@ -41,8 +41,8 @@ export class PeerStatusExchange {
   }
 
   /**
-   * Returns the status that this node adds to its ping responses. Pass null if the node has no consensus state yet, or
-   * if another process may have taken over its storage.
+   * Returns the status to include in this node's ping responses. `state` is null if the node has no reliable consensus
+   * state: either it has none yet, or another process may have taken over its storage.
    */
   localStatus(state: Core['state'] | null): PeerReport {
     const { capacity, time, watching } = this.#sources
@@ -70,11 +70,11 @@ export class PeerStatusExchange {
   }
 
   /**
-   * Returns a member that is not known to support feature level `level`, or null if there is none. Check this before
-   * using a feature, because a member shuts down when it sees one that it does not support.
+   * Returns a member that may not support feature level `level`, or null if all members do. Check this before using a
+   * feature, because an unsupported feature makes a member shut down.
    *
-   * An offline member cannot report its level, but must not block a feature forever. So we stop waiting for it
-   * `PING_TIMEOUT_MS` after startup, and mark it `isAway`. The caller decides whether to go ahead without it.
+   * An offline member never reports its level, so it could block the feature forever. If a member has not responded
+   * within `PING_TIMEOUT_MS` of our startup, we set `isAway`. The caller may then choose to go ahead.
    */
   findMemberBelow(level: number, config: Config, nowMs: number): LaggingMember | null {
     const members = membersAndLearner(config)

@@ -28,7 +28,7 @@ export interface LayerSession {
   dropped: boolean
   acked: number
   readonly results: Map<number, Uint8Array>
-  /** Total size of the results added to this layer, including those that the client has since acknowledged. */
+  /** Total size of the results added to `results`. It does not shrink when the client acknowledges one. */
   bytes: number
 }
 
@@ -44,27 +44,27 @@ export class Layer implements Patch {
   /** Number of transactions. */
   count = 0
   /**
-   * Upper bound on the number of sessions that the batch opens. Some kinds of session are opened implicitly by their
-   * first request, so every request in such a session is counted.
+   * How many sessions the batch may have opened. This sets the pace for cleaning up idle sessions. It can be too high:
+   * if a session needs no explicit open, we count each of its requests as if it were the first.
    */
   opened = 0
   /** Upper bound for the size of the encoded patch. */
   bytes = 2 * NUMBER_BYTES + FIELD_BYTES
   /**
-   * Reads are numbered in order of arrival, and those below this number arrived before the batch was proposed. Getting
-   * the batch chosen proves that we were still the leader then, so those reads need no heartbeat round.
+   * How many reads had arrived when we proposed the batch. If the batch is chosen, we were still the leader after they
+   * arrived, so they need no heartbeat round to confirm that.
    */
   readsBefore = 0
   revision: number
   timeMs: number
   readonly sessions: Map<string, LayerSession>
   /**
-   * Whether clients are watching. They need every write, so `replaced` then keeps entries that the batch overwrites.
+   * Whether any client has a watch open. Watches must see every write, so we save overwritten entries in `replaced`.
    */
   isWatched = false
   /**
-   * Whether every member receives the votes for this batch. A follower may then report a commit before the leader knows
-   * of it, so all reads on the leader must wait for the batch.
+   * Whether the votes for this batch go to every member. If so, a client may hear of its commit from a follower before
+   * the leader knows. That client's next read must see the commit, so the leader makes all reads wait for the batch.
    */
   isLearnedByAll = false
   /**
@@ -97,8 +97,8 @@ export class Layer implements Patch {
   }
 
   /**
-   * Sets the entry of a key. The caller must add its size to `bytes` even for an overwrite, because the batch may keep
-   * both entries.
+   * Sets a key's entry. The caller must add the entry's size to `bytes`, even when overwriting a key, because we may
+   * keep the old entry for watches.
    */
   put(key: string, entry: PatchEntry): void {
     const replaced = this.#entries.get(key)
@@ -227,10 +227,7 @@ export class Layers implements ProgramView {
     else if (this.#markedOwners.size > 0) this.#markedOwners.delete(key)
   }
 
-  /**
-   * The in-flight layer, or null if there is none. A layer is in flight from the time it is sealed until it is chosen
-   * in this leader's current ballot.
-   */
+  /** The layer that we have proposed but that is not yet chosen in our current ballot; null if there is none. */
   get flight(): Layer | null {
     return this.#flight
   }
@@ -253,8 +250,8 @@ export class Layers implements ProgramView {
   }
 
   /**
-   * A read must not reveal changes that may never be chosen. Returns the layer that the current read must wait for, or
-   * null if it has depended only on chosen data since `beginRead`. Scans are assumed to depend on every layer.
+   * The layer that must be chosen before we can answer the current read, or null if we can answer now. Answering
+   * earlier could reveal changes that never commit. A scan is assumed to depend on every layer.
    */
   get seen(): Layer | null {
     const mayDepend = [this.#building, this.#flight].some((layer) => layer?.changesRules || layer?.isLearnedByAll)
@@ -305,8 +302,8 @@ export class Layers implements ProgramView {
   }
 
   /**
-   * Returns the view for a program restricted by `guard`. The program may be allowed to write keys that it cannot read.
-   * For those keys, the view needs only the metadata.
+   * Returns the view for a program whose access is restricted by `guard`. If the program may not read a key, the view
+   * looks up only that key's metadata. That is enough for the program to overwrite the key.
    */
   guardedBy(guard: Guard): ProgramView {
     return {
@@ -317,7 +314,10 @@ export class Layers implements ProgramView {
     }
   }
 
-  /** Lists an owner's keys. Undefined if no key has an owner, so that deletes can skip the lookup. */
+  /**
+   * A function that lists the keys that belong to an owner. If there are no owners at all, this is undefined, so that
+   * deletes can skip the lookup.
+   */
   get owned(): ProgramView['owned'] {
     if (!this.view.expires && !this.fromTop.some(({ hasOwners }) => hasOwners)) return undefined
     return (owner, from) => (from === undefined ? this.#owned(owner) : this.#ownedFrom(owner, from))

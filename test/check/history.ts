@@ -55,13 +55,11 @@ export interface Operation {
   /** When the operation began and ended, as line numbers in the history. `completed` is infinite if it never ended. */
   readonly invoked: number
   readonly completed: number
-  /**
-   * A `committed` operation took effect. An `aborted` program and a `refused` request had no effect. An `unknown`
-   * operation may or may not have taken effect.
-   */
+  /** Whether the operation took effect: yes if `committed`, no if `aborted` or `refused`, and maybe if `unknown`. */
   readonly outcome: 'committed' | 'aborted' | 'refused' | 'unknown'
   /**
-   * The operation's steps. They include the values read only if it committed and reported them, as `sees` indicates.
+   * The operation's steps. Read steps include their values only if `sees` is true, which means that the operation
+   * committed and reported what it read.
    */
   readonly ops: readonly MicroOperation[]
   readonly sees: boolean

@@ -39,9 +39,9 @@ function exhaust(explorer: Explorer) {
 }
 
 /**
- * Counts the syncs that fall back to a whole snapshot, among nodes in the given role. A node falls back if its peer may
- * have dropped tombstones that it needs. `refused` counts the incremental syncs abandoned, and `taken` the whole
- * snapshots completed.
+ * Counts how often nodes in `role` fall back from an incremental sync to a whole snapshot. This happens when the
+ * sending peer may already have dropped the necessary tombstones. `refused` counts the fallbacks that start, and
+ * `taken` counts those that finish.
  */
 function countWholeSnapshots({ worlds: { nodes } }: Explorer, role: 'follower' | 'leading') {
   let refused = 0

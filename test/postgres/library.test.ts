@@ -173,8 +173,8 @@ describe('a store in PostgreSQL', () => {
       await stranger.query('BEGIN ISOLATION LEVEL SERIALIZABLE')
       await stranger.query('SELECT pg_current_xact_id()')
       const { revision } = await db!.put('k', 0)
-      // A new watch starts at the revision that a read would report. The unrelated transaction must not hold that
-      // revision back, or the watch would replay the `put` above.
+      // Reads must move past the revision of the `put`, even though `stranger` still has a transaction open. A new
+      // watch starts at the same revision as a read, so it would otherwise replay the `put`.
       await waitFor('the revision', async () => {
         const read = await other!.run('return 1;')
         return read.status === 'committed' && read.revision > revision
@@ -203,8 +203,8 @@ describe('a store in PostgreSQL', () => {
 
   describe('transact, while an older transaction on the store is still open,', () => {
     /**
-     * Creates a store with the accounts `a` and `c`, and leaves a SQL transaction open on it. A read never reports a
-     * revision beyond the oldest open transaction, so the store's revision appears frozen.
+     * Creates a store with the accounts `a` and `c`, and leaves a SQL transaction open on it. Reads derive their
+     * revision from the oldest open transaction, so they keep reporting the same revision even after new writes.
      */
     async function openStalledStore(): Promise<Database> {
       const [db] = await connections(1)
@@ -212,8 +212,8 @@ describe('a store in PostgreSQL', () => {
       await older.connect()
       onTestFinished(() => older.end())
       await db!.run('put "a" 100; put "c" 0;')
-      // Decree ignores transactions that do not use the store. Select from `meta` to take a lock that makes this one
-      // count.
+      // The transaction must hold a lock on one of the store's tables, or Decree would ignore it. So select from
+      // `meta`.
       await older.query(`BEGIN; SELECT pg_current_xact_id() FROM "store ${schemas}".meta`)
       return db!
     }
@@ -398,9 +398,8 @@ describe('with the statements for distributed databases', () => {
     for (let n = 0; n < 10; n += 1) {
       const { revision } = await both[n % 2]!.put(n < 5 ? 'same' : `other ${n}`, n)
       expect(revision).toBeGreaterThan(last)
-      // Session ids come from revisions, and must not collide with the ids that an earlier release assigns. Those come
-      // from the lower part of each block of 1,024 revisions, so we stay in the upper part. See
-      // `DISTRIBUTED_REVISION_OFFSET`.
+      // Each SQL transaction reserves 1,024 revisions. An older server may reserve the same ones, and use the low ones
+      // as session ids. We must skip those to keep session ids unique (see `DISTRIBUTED_REVISION_OFFSET`).
       expect(revision % 1_024n).toBeGreaterThan(514n)
       last = revision
     }
@@ -428,8 +427,8 @@ describe('with the statements for distributed databases', () => {
     server.query('UPDATE shared.entries SET revision = 5000 * 1024 + 1')
     expect((await db.put('k', 1)).revision).toBeGreaterThan(5_000n * 1_024n + 1n)
     expect(Number(server.query('SELECT last_value FROM shared.revisions'))).toBeGreaterThan(5_000)
-    // This release keeps the latest transaction number in `meta.base`, but earlier releases left it at 0. Simulate one
-    // of their stores.
+    // Reads derive their revision from `meta.base`, but earlier releases left that column at 0. Even on such a store, a
+    // read must not report a lower revision than the entry that it reads.
     server.query('UPDATE shared.meta SET base = 0')
     const read = await (await openAs('yugabyte', 'shared')).run('return revision "k";')
     expect(read.status === 'committed' && read.revision).toBeGreaterThanOrEqual(Number(read.value))

@@ -72,8 +72,8 @@ class Server {
   }
 
   /**
-   * Sends a random watch the next part of a batch, or possibly a progress report. One message may also serve other
-   * watches that are in the same state.
+   * Picks a random watch, and sends it either the next part of a batch or a progress report. Other watches in the same
+   * state may share the message.
    */
   send(): void {
     const [watch, sent] = this.#random.pick([...this.#sent]) ?? []
@@ -111,8 +111,8 @@ class Server {
   }
 
   /**
-   * Sends a progress report, unless it would make a watch skip changes. A report declares all watches up to date,
-   * except those that are in the middle of a batch or still waiting for their first.
+   * Reports that the watches are up to date, provided that this is true. The report does not apply to a watch that is
+   * midway through a batch or has not received one yet.
    */
   #progress(): void {
     for (const sent of this.#sent.values()) {

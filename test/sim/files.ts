@@ -22,8 +22,8 @@ export interface DiskUser {
   /** Called when bytes are written to the log. Returns a callback, which the disk calls once the write is durable. */
   wrote(bytes: Uint8Array): () => void
   /**
-   * Called when the process starts to recreate its deleted data files. Returns a callback, which the disk calls once
-   * the new files have been written.
+   * If the data files are deleted under a running process, it writes them again. This is called when that starts. The
+   * disk calls the returned function once the new files are written.
    */
   saving(): () => void
 }
@@ -41,8 +41,8 @@ interface Write {
   readonly bytes: Uint8Array
   readonly landed: () => void
   /**
-   * Whether the next sync will flush this write. After a failed sync, the operating system does not try the write
-   * again, even if it never reached the disk.
+   * Whether the next sync will flush this write. A failed sync clears the flag, because a real operating system does
+   * not retry the write either.
    */
   isDirty: boolean
 }
@@ -168,7 +168,10 @@ export class SimFiles {
     this.#notifyDurable(writes)
   }
 
-  /** Reports each write whose bytes are now on the disk, even if it was a later write that put them there. */
+  /**
+   * Reports the writes that have reached the disk. We compare the actual bytes, because a write may have failed and a
+   * later one may have stored the same data.
+   */
   #notifyDurable(writes: readonly Write[]): void {
     for (const { segment, offset, bytes, landed } of writes) {
       const there = this.#files.get(segment)?.subarray(offset, offset + bytes.length)

@@ -5,8 +5,8 @@ import type { ObservedResult, Workload, WorkloadCall } from './workload.ts'
 /** Calls operate on this many of the most recently created owner keys. */
 const RECENT = 3
 /**
- * The number of keys per owner. One transaction creates them all, so they must fit in the simulator's smallest batch.
- * We need several, so that their deletion can be spread over several decrees (see `ExecutorOptions.ownedMax`).
+ * The number of keys per owner. It is large enough that deleting them can take several decrees (see
+ * `ExecutorOptions.ownedMax`). It is small enough that creating them all fits in the simulator's smallest batch.
  */
 const SEATS = 4
 
@@ -33,7 +33,7 @@ export function ownersWorkload(): Workload {
   const saw = (group: Group, exists: boolean, begunAt: number): void => {
     if (exists && begunAt > group.goneAt) throw new Error(`a part of ${group.owner} exists after another was deleted`)
     if (exists) group.seenAt = Math.min(group.seenAt, moments.now)
-    // A missing key may just not have been created yet. It counts as deleted only if we knew that the keys existed
+    // A key can also be missing because it has not been created yet. So count it as deleted only if the group was seen
     // before this call began.
     else if (begunAt > group.seenAt) group.goneAt = Math.min(group.goneAt, moments.now)
   }

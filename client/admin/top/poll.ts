@@ -94,8 +94,8 @@ export class ClusterPoller {
   }
 
   /**
-   * Just after a peer exits, other nodes still report having heard from it recently, so it appears to be running.
-   * Returns the node's status without such peers.
+   * Removes exited peers from a node's status. The node may have heard from a peer just before the peer exited, which
+   * would make the peer look alive.
    */
   #withoutExitedPeers({ server, askedMs }: PolledNode): ServerStatus {
     if (!server.reached) return server

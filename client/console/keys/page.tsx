@@ -25,7 +25,7 @@ export function DataPage() {
   const { text, separator, folder, key: selected } = currentUrlState()
   const [isNew, setNew] = useState(false)
   const unsaved = unsavedKeys().filter((key) => key !== selected)
-  // A watch keeps the tree up to date, but it can miss changes. Count these gaps, so that each one rebuilds the tree.
+  // The tree goes stale if its watch misses changes. Incrementing `gaps` forces a rebuild.
   const [gaps, countGap] = useReducer((count: number) => count + 1, 0)
   const last = useRef<Tree>(undefined)
   const next = useMemo(

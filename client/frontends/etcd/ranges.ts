@@ -53,10 +53,10 @@ function spansBetween(from: Buffer, to: Buffer): readonly Span[] {
 }
 
 /**
- * Whether a prefix scan for `from` is equivalent to the range, as it is for the range from `a/` to `a0`.
+ * Whether we can read the range with a prefix scan. For example, the range from `a/` to `a0` is the prefix `a/`.
  *
- * The prefix must not end in the middle of a UTF-8 character. We would escape those bytes as invalid, and the scan
- * would miss keys that contain the whole character.
+ * This does not work if the prefix ends in a partial UTF-8 character. A partial character gets escaped, so it would no
+ * longer match the complete character in a key.
  */
 function isPrefixRange(from: Buffer, to: Buffer): boolean {
   const last = from.length - 1

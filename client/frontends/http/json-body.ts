@@ -39,7 +39,8 @@ export function mayBeJson(type: string): boolean {
  */
 export function parseBody(body: Uint8Array, valueDepth = Number.POSITIVE_INFINITY, advice = ''): Parsed | undefined {
   if (body.length === 0) return undefined
-  // A short body cannot have too many elements, so skip the extra pass. The parser catches deep nesting by itself.
+  // `checkShape` costs an extra pass, so skip it if the body is too short to have too many elements. The parser still
+  // enforces the nesting limit.
   if (body.length > LIMITS.bodyPartsMax) checkShape(body)
   try {
     return parseEncoding(decodeText(body).replace(/^\ufeff/, ''), valueDepth, LIMITS.bodyNestingMax)

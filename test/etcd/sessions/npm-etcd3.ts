@@ -62,8 +62,8 @@ for (const value of ['first', 'second']) {
 }
 
 heading('Software transactional memory')
-// The client reports a conflict if a key that it writes is newer than the oldest key that it read. Both keys must
-// therefore have the same revision, so write them in one transaction.
+// Write `from` and `to` in one transaction, so that they get the same revision. Otherwise `stm()` would see a false
+// conflict: it refuses to write a key that is newer than the oldest key it has read.
 const fill = (from: number) =>
   client.if('none', 'Create', '==', 0).then(client.put('from').value(from), client.put('to').value(0)).commit()
 await fill(10)
