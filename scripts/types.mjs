@@ -79,8 +79,8 @@ function referenceDirectives({ imports }) {
 }
 
 /**
- * Declares the CommonJS module in terms of the ES module, so that both have the same types and an application can mix
- * them. A CommonJS declaration file cannot re-export an ES module's values, so each value is declared separately.
+ * Generates the CommonJS declarations. They reuse the ES module's types, so that an application can mix `require` and
+ * `import`. CommonJS declarations cannot re-export an ES module's values, so we declare those one by one.
  * @param {string} module
  * @param {Record<string, unknown>} exported
  */

@@ -53,8 +53,7 @@ async function main({ run, output, logs }: Job): Promise<number> {
     return problems.length === 0 ? 0 : 1
   } finally {
     for (const [store, starting] of clusters) {
-      // If a cluster failed to start, there is nothing to do. It has stopped itself, and `start` has already thrown the
-      // error.
+      // Ignore a startup error here. `start` has already thrown it, and the failed cluster has cleaned up after itself.
       const cluster = await starting.catch(() => null)
       await cluster?.stop()
       if (logs === undefined) continue

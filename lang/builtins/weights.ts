@@ -56,7 +56,7 @@ export function entriesWeight(count: number): number {
 
 /**
  * Returns the extra weight of copying maps that have very long keys. V8 hashes a very long string by its length alone,
- * so these keys can collide. In the worst case, V8 compares every pair of long keys.
+ * so long keys of equal length collide. In the worst case, V8 compares each one with all the others.
  */
 export function collisionWeight(...maps: readonly ReadonlyMap<string, unknown>[]): number {
   let count = 0
@@ -76,8 +76,8 @@ const COMPARED_UNITS_PER_WEIGHT = 128
 const SMALL_ENTRIES = 2_000
 
 /**
- * Charges for operations that are too small to cost a whole unit each. It adds up their weights and carries the
- * remainder forward. Call `add` before doing the work.
+ * Charges for operations that cost less than one unit each, by adding up their weights until they reach a whole unit.
+ * Call `add` before doing the work.
  */
 export class Meter {
   readonly #spend: Spend

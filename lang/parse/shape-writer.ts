@@ -4,9 +4,9 @@ import { limits } from '../limits.ts'
 export const SEPARATOR = '\u0001'
 
 /**
- * The placeholder character for each type of literal. `lowest` stands for the literal 2^63, which fits in an int only
- * after a minus sign. `head`, `middle` and `tail` stand for the literal parts of a template string: `a`, `b` and `c` in
- * `$"a{x}b{y}c"`.
+ * The placeholder character for each type of literal.
+ * - `lowest` is the literal 2^63. It is valid only after a minus sign, where it forms the lowest int.
+ * - `head`, `middle` and `tail` are the text parts of a template string: `a`, `b` and `c` in `$"a{x}b{y}c"`.
  */
 export const MARKS = {
   string: '\u0002',

@@ -27,8 +27,8 @@ export interface Failure {
   /** For `not_allowed`, the key prefixes that the access token may read. Not stored in session records. */
   readonly readable?: readonly string[]
   /**
-   * What the error is about: the name of the exceeded limit or the rejected parameter, or `TOKEN_SUBJECT` if the access
-   * token itself was rejected.
+   * Names the limit that was exceeded or the parameter that was rejected. For a rejected access token, this is
+   * `TOKEN_SUBJECT`.
    */
   readonly subject?: string
 }
@@ -56,7 +56,10 @@ export type Result =
       /** The entries that the program read, in key order. */
       readonly reads: ReadonlyMap<string, Value>
       readonly value: Value
-      /** False if `reads` and `value` are missing. This happens on a retry if they were too large to store. */
+      /**
+       * False if `reads` and `value` are missing. A retry gets a stored copy of the original result, and that copy
+       * omits them if they are too large.
+       */
       readonly complete: boolean
       /** True if the read may also reflect writes that are newer than `revision`. This happens only with PostgreSQL. */
       readonly inexact?: boolean
@@ -115,7 +118,7 @@ type Committed = Extract<Result, { type: 'committed' }>
 type Aborted = Extract<Result, { type: 'aborted' }>
 
 /**
- * A placeholder request number, which protobuf omits because it is 0. The real number is prepended when the response is
- * sent.
+ * We encode results without a request number, and prepend it when we send the response. Passing 0 makes protobuf omit
+ * the field.
  */
 const NO_NUMBER = 0

@@ -58,8 +58,8 @@ class Leader {
         [C, complete.C],
       ] as const) {
         if (slot === undefined) continue
-        // Keep `applied` at 0. If a follower has applied a slot beyond the leader's own proposals, the leader assumes
-        // that it has been replaced and steps down.
+        // Report `applied: 0` so that the leader stays in charge. If we reported a slot that it has not proposed yet,
+        // it would assume that there is a newer leader and step down.
         this.receive(id, {
           type: 'heartbeatAck',
           ballot,

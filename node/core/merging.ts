@@ -7,8 +7,8 @@ import type { Decree, Marks } from './types.ts'
 export function merge(step: Step, slot: number, decree: Decree): void {
   const { state, rules, options } = step
   if (rules.isMerged(state.marks, slot)) {
-    // The slot's data may have come from a snapshot, which contains no decrees. Watches need the latest decree, so
-    // cache it even though there is nothing to merge.
+    // Watches get the current revision from the latest decree. If we caught up from a snapshot, we have the slot's data
+    // but not its decree, so cache the decree now.
     if (slot === state.marks.complete && options.recentSlotsMax > 0) cacheDecree(step, slot, decree)
     return
   }
@@ -20,8 +20,8 @@ export function merge(step: Step, slot: number, decree: Decree): void {
 }
 
 /**
- * Learns the cluster's configuration from a chosen decree. Each decree carries the configuration that it was chosen
- * under, and also the next one if it makes a change.
+ * Learns the cluster's configuration from a chosen decree. `header.config` is the configuration that chose the decree.
+ * If the decree changes the configuration, `header.next` is the new one.
  */
 export function learnConfigFromDecree(step: Step, { header }: Decree): void {
   const { state } = step
@@ -30,8 +30,8 @@ export function learnConfigFromDecree(step: Step, { header }: Decree): void {
 }
 
 /**
- * Records that a sync has merged all slots up to `slot`. The nodes that supplied the data may have dropped tombstones
- * up to slot `floor`.
+ * Records that a sync has merged all slots up to `slot`. The peers that sent the data may have dropped their tombstones
+ * up to slot `floor`. We may then be missing those tombstones too, so we raise our own floor to match.
  */
 export function completeUpTo(step: Step, slot: number, floor = 0): void {
   const marks = withComplete(step.state.marks, slot)
@@ -46,8 +46,8 @@ export function raiseFloor(step: Step): void {
 }
 
 /**
- * Persists the record of which slots are merged, if it has changed. We also raise the tombstone floor here if we can
- * (see `raiseFloor`), which saves a busy node a separate write.
+ * Updates and persists the marks, which record the slots that we have merged. The tombstone floor is stored with them,
+ * so we raise it at the same time. A busy node then needs no extra write for `raiseFloor`.
  */
 function setMarks(step: Step, merged: Marks): void {
   const { state, rules } = step
@@ -69,8 +69,7 @@ function cacheDecree(step: Step, slot: number, decree: Decree): void {
   if (state.recent.has(slot)) return
   state.recent.set(slot, decree)
   state.recentBytes += decree.body.length
-  // When the cache of recent decrees exceeds a limit, trim the cache to half that limit. This keeps trims infrequent,
-  // which matters because each one requires a write to the store.
+  // Trimming the cache costs a write to the store. To keep that rare, wait until the cache is full and then free half.
   if (state.recent.size <= options.recentSlotsMax && state.recentBytes <= options.recentBytesMax) return
   let through = 0
   for (const old of [...state.recent.keys()].sort((a, b) => a - b)) {

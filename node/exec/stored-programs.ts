@@ -67,8 +67,8 @@ export class StoredPrograms {
     if (deployment === undefined) return null
     const { revision, hash } = deployment
     const cached = this.#cache.get(call.name)
-    // Compare the hash as well as the revision. If a deployment's decree is never chosen, a different deployment can
-    // get the same revision.
+    // The revision alone does not identify a deployment. If a proposed deployment is never chosen, another one can
+    // reuse its revision. So compare the hash too.
     if (cached?.revision === revision && cached.hash === hash) return cached.program
     if (programIn(deployment, call) === undefined) return null
     const whole = state.layers.get(FULL_MODULE_PREFIX + call.module)?.value ?? null

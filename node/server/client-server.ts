@@ -58,9 +58,8 @@ export class ClientServer {
     const clients = this.#clients
     if (clients === null) throw new Error('a call arrived before its handler was registered')
     const call = new ServedThreadCall(threadCall)
-    // Pause the call until its access token has been checked. The check may have to wait until a new token has
-    // replicated to this node. Without the pause, the call's first frames could arrive before there is a handler for
-    // them.
+    // The token check may have to wait for a new token to replicate to this node. The call has no handler until the
+    // check passes, so hold back its messages until then.
     call.pause()
     this.#gate.enter(call, () => {
       clients.accept(threadCall.method, call)

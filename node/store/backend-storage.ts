@@ -8,9 +8,8 @@ import { TABLES, type Table } from './tables.ts'
 import { type QueuedWrite, type WriteLimits, writeQueue } from './write-queue.ts'
 
 /**
- * Many databases limit the size of an atomic write, so we cap the log records that one write adds and deletes. The same
- * write may also carry checkpoint rows, up to `RecorderOptions.sliceRows`. The total stays within the maximum
- * documented on `OpenBackend.write`.
+ * Many databases limit the size of an atomic write, so `OpenBackend.write` promises at most 500 pairs. We allow 100 for
+ * new log records and 200 for deleted ones. The other 200 are for checkpoint rows (`RecorderOptions.sliceRows`).
  */
 const LIMITS: WriteLimits = {
   waitingBytesMax: Number.POSITIVE_INFINITY,
@@ -40,8 +39,7 @@ export function createStorage(backend: Backend): Storage {
           log: recordLog(place, queue, range, records),
           measure: () => UNMEASURED,
           close: async () => {
-            // Do not wait for pending deletions of obsolete log records. Those records are deleted after the next
-            // startup.
+            // Some obsolete log records may still be waiting to be deleted. Leave them until after the next startup.
             queue.end()
             await Promise.allSettled([writing])
             await opened.close().finally(() => {

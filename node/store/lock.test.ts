@@ -65,8 +65,8 @@ describe('the directory lock', () => {
     })
 
     it('leaks no files or descriptors if it cannot be acquired', async () => {
-      // Make locking fail by creating a directory that is named like a lock file. It looks like a stale socket, but the
-      // attempt to remove it fails.
+      // Create a directory with the name of a lock socket. `lockDirectory` takes it for a stale lock, and fails when it
+      // tries to remove it.
       mkdirSync(join(directory, 'held-by-1-x'))
       const open = () => readdirSync('/proc/self/fd').length
       const openBefore = open()

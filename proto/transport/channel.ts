@@ -99,8 +99,8 @@ class NodeCredentials extends ChannelCredentials {
   /**
    * Starts TLS on a new connection to `address`, if TLS is enabled. Returns the socket to use.
    *
-   * `isAbandoned` returns true once the caller has cancelled the attempt. A handshake that fails after cancellation
-   * neither triggers the plaintext fallback nor calls `onInsecure`.
+   * A handshake can fail just because the caller cancelled it, which says nothing about the server. So if `isAbandoned`
+   * returns true, we do not fall back to plaintext or call `onInsecure`.
    */
   async secure(address: string, socket: Socket, isAbandoned = () => false): Promise<Socket> {
     const { tls, isTlsOptional = false, onInsecure } = this.#access
@@ -156,8 +156,8 @@ export function credentialsFor(access: Access): ChannelCredentials {
 }
 
 /**
- * Closes every connection whose certificates differ from those that `Access.tls` now returns. Both ends must then
- * authenticate again.
+ * Closes the connections that still use old certificates, so that both ends must authenticate again. `Access.tls`
+ * supplies the current certificates.
  */
 export function renewConnections(credentials: ChannelCredentials): void {
   if (credentials instanceof NodeCredentials) credentials.renew()

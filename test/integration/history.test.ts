@@ -18,8 +18,8 @@ import { type HttpNode, startHttpNode } from '../support/http-node.ts'
 const codeOf = async (call: Promise<unknown>) => (await failure(call)).code
 
 /**
- * Returns the changes in the first non-empty batch. A watch may start with an empty batch, because the node applies
- * writes to its store lazily.
+ * Returns the first changes that a watch delivers. The first batch may be empty, because a write can be acknowledged
+ * before the node has applied it to its store.
  */
 async function firstChanges(watch: AsyncIterable<WatchBatch>) {
   for await (const { changes } of watch) if (changes.length > 0) return changes

@@ -149,7 +149,7 @@ describe('the shape cache', () => {
           expectSame(other, parseStatements(scan(other).shape), tree)
         }
         accepted[outcome === 'refused' ? 'refused' : outcome.type === 'tree' ? 'parsed' : 'failed'] += 1
-        // Run each text twice, so that the second run hits the program cache even if the first one missed.
+        // Run each text twice, to be sure of testing a cache hit.
         for (const each of [text, other, text, other]) {
           expectSame(
             each,

@@ -20,8 +20,8 @@ export interface EtcdCall {
    */
   readonly reserve?: ((bytes: number) => void) | undefined
   /**
-   * Fails a read unless its result is known to match the reported revision exactly. On PostgreSQL, a read can also see
-   * newer writes.
+   * On PostgreSQL, a read may see writes that are newer than the revision it reports. Set this to make such a read
+   * fail.
    */
   readonly needsExactState?: boolean
 }
@@ -71,8 +71,8 @@ export async function run(
   const program = { ...encodeProgram(text, parameters, !reads), managesLeases: managesLeases || undefined }
   const isWrite = mayWrite(text)
   const answer = await withSession(call, ({ session }) => session.execute(program, isWrite, { timeoutMs, signal }))
-  // Other responses may have used up the connection's memory budget while the program ran. In that case, even an empty
-  // reservation throws and rejects this read. A write has already happened, so it is too late to reject it.
+  // The connection may have exceeded its memory budget while the program ran. `reserve(0)` throws if so. Check only
+  // reads, because it is too late to reject a write.
   if (!isWrite) call.reserve?.(0)
   if (call.needsExactState && !stateOf(answer).isExact) throw compacted()
   if (answer.$case === 'committed') noteRevision(call.sessions, answer.value.revision)
@@ -94,8 +94,8 @@ export function withSession<T>(
 const NEEDS_SESSION = { text: 'if false { delete "k"; }', parameters: [] }
 
 /**
- * etcd clients must never see revision 0, because etcd starts at 1 and uses 0 to mean "current". If the cluster is
- * still at 0, this function opens a session, which advances the revision.
+ * Moves a new cluster past revision 0 by opening a session, which consumes a revision. etcd clients must never see
+ * revision 0, because etcd starts at 1 and uses 0 to mean "current".
  */
 async function leaveRevisionZero(
   { sessions, timeoutMs, signal }: Omit<EtcdCall, 'token'>,

@@ -50,7 +50,7 @@ export function detectProtocol(socket: Socket, found: (isHttp2: boolean) => void
  */
 export function acceptCalls(socket: Socket, serve: (call: GrpcCall, disconnected: AbortSignal) => Promise<void>): void {
   const shared: ConnectionState = { socket, heldBytes: 0 }
-  /** The number of calls being served. Includes calls that the client has reset, because their work may continue. */
+  /** The number of calls being served. A cancelled call counts until its handler finishes. */
   let serving = 0
   const disconnected = new AbortController()
   const called = (headers: Headers, accept: (events: StreamEvents) => Stream): void => {

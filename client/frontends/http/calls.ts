@@ -41,13 +41,13 @@ export interface HttpProgram {
   readonly text: string
   readonly parameters: { readonly [name: string]: Parsed }
   /**
-   * Identifies a built-in program when we match a retry to its original request. The text would not do, because the
-   * retry may reach a Decree version with a different text.
+   * A stable name for a built-in program. We normally use `text` to check that a retry matches the original request,
+   * but a built-in program's text can change between Decree versions.
    */
   readonly name?: string
   /**
-   * Whether the HTTP client wrote the program. If not, errors leave out source positions and parameter names, which
-   * would mean nothing to the client.
+   * True if the client supplied the program, false if it is built in. The client never sees a built-in program, so we
+   * strip source positions and parameter names from its errors.
    */
   readonly isOfClient?: boolean
   /** Whether the `Idempotency-Key` header is honoured. Default true. */

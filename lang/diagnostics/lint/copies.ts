@@ -18,8 +18,8 @@ export function lostChanges(body: Block, { scope, variables, suspect }: Context)
     const { name, steps, at } = change.assignment
     if (reported.has(name)) continue
     const uses = flow.uses.get(name) ?? []
-    // A counter (`n = 0; … n += 1`) is often incremented once more after its last use. That is harmless, so report the
-    // lost increment only if the counter is never read.
+    // Programs often increment a counter (`n = 0; … n += 1`) one last time without using the result. That is harmless,
+    // so warn only if the counter is never read at all.
     if (steps.length === 0 && uses.length > 0 && sourceOf(change)?.type === 'literal') continue
     const observes = ({ from, to }: Use) => from < at && at <= to
     if (!uses.some(observes)) {
@@ -64,8 +64,9 @@ function sourceOf({ origin }: Change): Expression | undefined {
 }
 
 /**
- * Whether the assignment looks like an attempt to update a stored value, as in `u = get k; u.n += 1`. We exclude `u.n =
- * 1` and updates in loops, because programs often use those just to build a return value.
+ * Whether the author probably meant to update a stored value, as in `u = get k; u.n += 1`.
+ *
+ * Plain assignments (`u.n = 1`) and updates in loops do not count, because they often just build a return value.
  */
 function isUpdateOfStoredField(change: Change): boolean {
   const { name, steps, operator, value } = change.assignment
@@ -91,8 +92,8 @@ function isReturned({ statement }: Use): boolean {
 }
 
 /**
- * Whether another program may call this one. A helper may return a change without storing it, because its caller can do
- * the `put`.
+ * Whether other programs in the module may call this one. If so, it is fine to return a modified value without storing
+ * it, because the caller can do the `put`.
  */
 function isHelper({ declaration, programs }: ModuleScope): boolean {
   if (!declaration.isExported) return true
@@ -105,5 +106,5 @@ function isHelper({ declaration, programs }: ModuleScope): boolean {
   return called.has(declaration.name)
 }
 
-/** Caches the names called in each module, so that a module is walked once instead of once per program. */
+/** For each module, the names of the functions that it calls. Cached to avoid walking the module for every program. */
 const calledNames = new WeakMap<ReadonlyMap<string, Declaration>, ReadonlySet<string>>()

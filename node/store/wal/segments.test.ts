@@ -12,9 +12,7 @@ import { type SegmentFiles, type SegmentLogOptions, SegmentLogPlace } from './se
 const STORE = new Uint8Array(16).fill(7)
 const START: LogPosition = { segment: 1, offset: HEAD_BYTES, sequence: 0 }
 const SEGMENT_BYTES = HEAD_BYTES + 300
-/**
- * The byte offsets to damage. Only `npm run test:all` tries them all. Shorter runs skip most of the header's padding.
- */
+/** The byte offsets to damage. To save time, we skip most of the header's padding, except in `npm run test:all`. */
 const OFFSETS = Array.from({ length: SEGMENT_BYTES }, (_, at) => at).filter(
   (at) => at < 100 || at >= HEAD_BYTES - 10 || at % rounds(1, 64) === 0,
 )
