@@ -54,8 +54,8 @@ export function listOf(value: WireValue | undefined): readonly WireValue[] {
 export type Reads = ReadonlyMap<string, WireValue | undefined>
 
 /**
- * Returns the values that a program read, by key. Use this to fetch stored values. If the program returned them in a
- * list or map instead, the extra level could exceed the nesting limit.
+ * Returns the values that a program read, by key. This is safer than having the program return them in a list or map,
+ * which could push a deeply nested value over the nesting limit.
  */
 export function readsOf(answer: ProgramResult): Reads {
   return new Map(answer.value.reads.map(({ key, value }) => [key, value]))

@@ -48,7 +48,7 @@ export interface Bounds {
 
 /** The bounds of a scan that returns both keys and values. */
 export interface ScanRange extends Bounds {
-  /** Must be false or omitted in this type. To scan keys without transferring their values, use `KeysRange`. */
+  /** For a scan with `keysOnly: true`, which does not transfer the values, see `KeysRange`. */
   readonly keysOnly?: false | undefined
 }
 
@@ -115,10 +115,10 @@ return [found, revisions${includeExpiry ? ', ends' : ''}];
 }
 
 /**
- * Builds a fallback for a page program, or returns undefined if the program fetches no values.
+ * Rewrites a scan program so that it can fetch deeply nested values. Returns undefined if it fetches only keys.
  *
- * The normal program returns `[[[key, value], …], …]`. Those three extra levels can push a deeply nested value over the
- * nesting limit. The fallback calls `get` on each key instead, so the values arrive unwrapped in the result's `reads`.
+ * The program normally returns each value inside three lists, which can exceed the nesting limit. The rewritten program
+ * calls `get` on each key instead, so the values arrive unwrapped in the result's `reads`.
  */
 function withValuesInReads(text: string): string | undefined {
   if (!text.includes('found = scan ')) return undefined

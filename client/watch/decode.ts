@@ -5,13 +5,13 @@ import type { WatchBatch, WatchChange } from './options.ts'
 import type { WholeBatch } from './parts.ts'
 
 /**
- * Caches decoded batches, because several watches can receive the same batch. The application may modify the changes,
- * so it only ever gets copies.
+ * Several watches can receive the same batch, so we decode it only once. Each watch gets a copy, because the
+ * application may modify what it receives.
  */
 const DECODED = new WeakMap<WholeBatch, readonly WatchChange[]>()
 /**
- * Caches large changes individually. A lagging watch merges its backlog into a new batch, which misses the per-batch
- * cache above.
+ * A watch that falls behind combines its pending batches into a new one, which is not in `DECODED`. To avoid decoding
+ * large changes again, we also cache them individually.
  */
 const DECODED_LARGE = new WeakMap<KeyChange, WatchChange>()
 const LARGE_BYTES = 512

@@ -47,8 +47,8 @@ export class BatchAssembler {
     }
     if (more) return undefined
     const all = [...this.#changes.values()]
-    // If a key went from 1 to 2 to 3 in a combined batch, the reader never sees the 2. So do not report previous values
-    // for such a batch.
+    // A combined batch keeps only the last change to each key. That change's previous value may be one that the reader
+    // never saw, so leave it out.
     const latest = this.#merged || this.#reset ? all.map(withoutPrevious) : all
     const whole = {
       revision,

@@ -3,13 +3,13 @@ import type { Distances } from '../distance/index.ts'
 /** A period without a leader counts as an outage if it lasts longer than this many ms. Elections are shorter. */
 const LEADERLESS_MS_MAX = 1_000
 /**
- * If the cluster clock jumps forward by more than this, we assume that the machines were suspended and count an outage.
- * Clock corrections and the permitted skew cause smaller jumps.
+ * If the cluster clock jumps forward by more than this, the machines were probably suspended, which is an outage.
+ * Smaller jumps can come from clock corrections or permitted skew.
  */
 const CLOCK_JUMP_MS_MAX = 2_000
 /**
- * After a clock jump, a peer may take this long to notice it and reset its uptime. We ignore the peers' uptimes in the
- * meantime.
+ * How long a peer may take to notice a clock jump. Until then, it still reports the uptime from before the outage, so
+ * we ignore its reports.
  */
 const JUMP_DETECTION_MS = 2_000
 
@@ -56,8 +56,8 @@ export class ClusterTime {
   }
 
   /**
-   * Lets an in-process cluster skip ahead in time without the jump counting as an outage. Advance all clocks by `ms`
-   * first. The skipped time counts as uptime.
+   * Lets an in-process cluster skip ahead by `ms`. The skipped time counts as uptime rather than as an outage. The
+   * caller must already have advanced all clocks.
    */
   advance(ms: number): void {
     this.#clock.advance(ms, this.#nowMs())
@@ -66,8 +66,8 @@ export class ClusterTime {
   }
 
   /**
-   * Call this when the node becomes the leader of a new cluster. Key expiry normally waits after startup, so that
-   * clients can renew their keys. A new cluster has no keys, so we skip that wait.
+   * Skips the grace period that clients normally get to renew their keys after startup, since a new cluster has no
+   * keys. Call this when the node becomes the leader of a new cluster.
    */
   onClusterCreated(): void {
     this.#sinceMs = Number.NEGATIVE_INFINITY

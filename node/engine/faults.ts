@@ -11,7 +11,7 @@ export interface RecordFault {
   readonly at: string
   /** The peer that disagrees with this node about the record, or null if the local copy is unreadable. */
   readonly other: Member | null
-  /** The start of the range in which the fault was found. A recheck compares the rows from here again. */
+  /** Rows are checked one range at a time. This is the start of the record's range, so that we can check it again. */
   readonly cursor: string
 }
 
@@ -54,8 +54,8 @@ export class Faults {
   }
 
   /**
-   * Called after a range has been checked. Forgets its faults, except for the rows in `unequal`, which are still bad.
-   * `other` is the peer that we compared with, or null in a single-node cluster.
+   * Forgets the faults that have been repaired in a range that we just checked. `unequal` lists the rows that are still
+   * bad. `other` is the peer that we compared with, or null in a single-node cluster.
    */
   clearRepaired({ behind, through }: RowRange, other: NodeId | null, unequal: ReadonlySet<string>): void {
     for (const [name, fault] of this.#faults) {
@@ -85,7 +85,7 @@ function nameOf({ at, other }: RecordFault): string {
   return `${other?.id ?? ''} ${at}`
 }
 
-/** Identifies the record at a cursor: an entry by its key, or a session by its name. */
+/** Decodes a snapshot cursor, which is a one-letter prefix followed by an entry's key or a session's name. */
 export function recordAt(at: string): { readonly key: string } | { readonly session: string } {
   return at.startsWith('e') ? { key: at.slice(1) } : { session: at.slice(1) }
 }

@@ -268,7 +268,8 @@ function check(clients: Clients): void {
       const [response] = responses
       if (response === undefined || !isFinal(response)) continue
       if (response.type === 'failed' && response.code === 'settled') {
-        // A late duplicate is rejected once the client has acknowledged the response to another copy of the request.
+        // `settled` means that the client has already acknowledged a response, so another attempt must have received
+        // one.
         expect(sessions).toContain(request.session)
         expect(deliveries.some((other) => other.responses.some((one) => isFinal(one) && one !== response))).toBe(true)
         continue

@@ -2,8 +2,8 @@ import { expect, test } from 'vitest'
 import { createTestLeader } from './testing/lead.ts'
 
 /**
- * A shortened program from the etcd frontend before 0.2.0. Do not reformat it: `upgradeLegacyEtcdRequest` matches on
- * the exact text.
+ * An excerpt from a program that the etcd frontend sent before 0.2.0. Do not reformat it, because
+ * `upgradeLegacyEtcdRequest` looks for exact substrings.
  */
 const RELEASED = `
 holds = true;

@@ -27,10 +27,13 @@ export function after(ms: number, { later }: EventLoop = EVENT_LOOP): Promise<vo
 
 /** The pause after reading a snapshot or backup chunk, as a multiple of the read time. */
 const CHUNK_PAUSE_FACTOR = 5
-/** Maximum pause between chunk reads. With a longer pause, the requester would give up and switch to another node. */
+/** Caps the pause, so that whoever is waiting for the next chunk does not give up and switch to another node. */
 const CHUNK_PAUSE_MS_MAX = 250
 
-/** Returns how long to pause after a chunk read that took `tookMs`. The pause leaves time to serve clients. */
+/**
+ * Returns how long to pause after spending `tookMs` on reading a chunk of a snapshot or backup. The pause leaves time
+ * to serve clients.
+ */
 export function restMs(tookMs: number): number {
   return Math.min(CHUNK_PAUSE_MS_MAX, CHUNK_PAUSE_FACTOR * tookMs)
 }

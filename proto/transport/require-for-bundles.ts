@@ -1,8 +1,9 @@
 import { createRequire } from 'node:module'
 
 /**
- * ES modules have no `require`, but CommonJS packages still call it after esbuild has bundled them into one. We supply
- * a global `require` until `load-grpc.ts` removes it. It only loads Node.js built-ins, so any base path will do.
+ * CommonJS packages still call `require` after esbuild bundles them into an ES module, where it does not exist. So we
+ * install a global `require`, and `load-grpc.ts` removes it afterwards. The packages use it only for Node.js built-ins,
+ * so any base path will do.
  */
 export const scope: { require?: NodeJS.Require | undefined } = globalThis
 

@@ -90,8 +90,8 @@ const SCENARIOS: readonly Scenario[] = [
     name: 'expensive programs',
     alerts: ['DecreeBusyEventLoop'],
     happens: async () => {
-      // Node.js measures the delay from one event loop iteration to the next, and starts over after each scrape. It
-      // would miss a single blocked iteration, so block several.
+      // Each scrape resets Node's event loop monitor, which then needs two iterations to measure a delay. So block the
+      // loop several times, or the monitor would miss it.
       for (let turn = 0; turn < 4; turn += 1) {
         Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 150)
         await setImmediate()

@@ -53,8 +53,8 @@ function checkWin({ invariants, chosenIn }: History, node: NodeId, { ballot, vie
 }
 
 /**
- * Checks that a new leader's rows reflect every decree chosen before `slot`. The leader may or may not have merged
- * `proposed`, the decree for `slot` itself, so skip any key that this decree deletes.
+ * Checks that a new leader's rows reflect every decree chosen before `slot`. `proposed` is the decree for `slot`
+ * itself, and the leader may already have merged it. If that decree deletes a key, we therefore cannot check the key.
  */
 function checkRows(
   chosen: ReadonlyMap<number, string>,
@@ -63,8 +63,8 @@ function checkRows(
   slot: number,
   proposed: string | null,
 ): void {
-  // If the leader has merged a slot above `slot`, a newer leader must have got that slot chosen. This leader can no
-  // longer commit anything, so its rows do not matter.
+  // A merged slot above `slot` can only have come from a newer leader. In that case this leader can no longer commit
+  // anything, so its rows do not matter.
   if ([...merged.keys()].some((above) => above > slot)) return
   const deleted = new Set([...chosen].map(([below, body]) => (below < slot ? deletedBy(body) : null)))
   for (const [key, body] of chosen) {

@@ -440,8 +440,8 @@ class Layout {
   /**
    * Prints an optional scan clause.
    *
-   * Some operands need parentheses to keep them from swallowing the next clause. A nested scan would take that clause
-   * as its own. A variable named `expires` would parse as an operator applied to the clause's keyword.
+   * Two kinds of operand need parentheses in case another clause follows, such as `limit 5`. A nested scan would take
+   * the limit as its own. A variable named `expires` would be parsed as the operator of that name.
    */
   #clause(word: string, node: Expression | null): Expression | null {
     if (node === null) return null

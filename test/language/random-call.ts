@@ -2,7 +2,7 @@ import type { Expression } from '../../lang/ast.ts'
 import type { Choices } from './choices.ts'
 import type { Kind } from './naive-values.ts'
 
-/** A built-in function's result kind, name and usual argument kinds. Here, the kind `'null'` is a wildcard. */
+/** A built-in function's result kind, name and usual argument kinds. `'null'` stands for any kind. */
 type Signature = readonly [result: Kind, name: string, ...args: Kind[]]
 
 export const SIGNATURES: readonly Signature[] = [

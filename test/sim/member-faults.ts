@@ -8,8 +8,8 @@ const MACHINES_MAX = 9
 
 /** Returns the leader to send a membership change to, or undefined if there is none or the cluster is still forming. */
 export function leaderOf({ machines, truth }: World): Machine | undefined {
-  // Forming a cluster takes every founding member. Removing one too early could leave the others stuck until an
-  // operator recreates the cluster. So wait until they all know that it has formed.
+  // Wait until every founding member knows that the cluster has formed. If we removed one earlier, the others could be
+  // stuck waiting for it until an operator recreates the cluster.
   if (!truth.isFormedEverywhere) return undefined
   return machines.find(({ leads, isPaused }) => leads && !isPaused)
 }

@@ -36,8 +36,8 @@ export interface PrefixRestore extends PrefixDifferences {
    */
   readonly written: number
   /**
-   * The number of entries that an `exact` restore had to leave as they were. It cannot delete an entry that owns other
-   * keys, or replace an entry if the new owner does not exist.
+   * The number of entries that an `exact` restore could not delete or replace. An entry is not deleted if it owns other
+   * keys. It is not replaced if the backup assigns it an owner that does not exist.
    */
   readonly kept: number
 }
@@ -49,10 +49,10 @@ export interface PrefixMode {
   /** Also replace entries that are different, and delete those that the backup does not have. */
   readonly exact?: boolean | undefined
   /**
-   * Called before an `exact` restore replaces or deletes entries, if the backup may be the wrong one. A backup is
-   * suspicious if it comes from another cluster or has no entries under the prefix. Return true to proceed.
+   * Guards against an `exact` restore from the wrong backup. Called before entries are replaced or deleted, if the
+   * backup comes from another cluster or has no entries under the prefix. Return true to proceed.
    *
-   * Without this callback, only a backup with no entries under the prefix is rejected.
+   * By default, the restore accepts a backup from another cluster, but rejects one with no entries under the prefix.
    */
   readonly confirm?: ((warning: string) => boolean | Promise<boolean>) | undefined
 }
@@ -88,8 +88,8 @@ export async function restorePrefixFrom(
 }
 
 /**
- * An exact restore from the wrong backup would destroy data. If the backup looks suspicious and entries are at risk,
- * this function asks for confirmation (see `PrefixMode.confirm`). It throws if it gets none.
+ * An exact restore from the wrong backup would destroy data. So if the backup looks wrong and entries are at risk, we
+ * throw unless the caller approves (see `PrefixMode.confirm`).
  */
 async function confirmSuspiciousBackup(
   programs: BulkRunner,
@@ -178,8 +178,8 @@ export async function restorePrefix(
   for await (const { difference, write } of needsSecondPass ? compare() : []) {
     if (difference === null || write.owner === '') continue
     found[difference] += 1
-    // A real restore would have written this entry's owner by now, provided that the owner is under the prefix and has
-    // not expired. A dry run writes nothing, so it must not report such an owner as missing.
+    // In a dry run, the owner may be missing only because the first pass wrote nothing. So skip the owner check if a
+    // real run would have restored the owner.
     if (check && write.owner.startsWith(prefix) && !expired.has(write.owner)) continue
     if (difference === 'missing' || (exact && !check)) await ownedPuts.add(write)
   }

@@ -105,8 +105,8 @@ function docComment(doc: string): string {
 }
 
 /**
- * Converts a program's text to a template literal. The text is padded with empty lines so that its line numbers match
- * the module's source. We shorten long runs of them to a `repeat` call.
+ * Converts a program's text to a template literal. The text may contain many blank lines, which preserve the module's
+ * line numbers. To keep the output short, we emit them as a `repeat` call.
  */
 function templateLiteral(text: string): string {
   const escaped = text.replace(/[\\`]|\$\{/g, '\\$&').replaceAll('\r', '\\r')

@@ -32,7 +32,7 @@ interface EditorProps {
 export function Editor({ class: look, text, onChange, features, marks }: EditorProps) {
   const place = useRef<HTMLDivElement>(null)
   const editor = useRef<EditorView | null>(null)
-  /** The latest text, whether typed or passed in. It keeps a change from being echoed back to its source. */
+  /** The editor's current text. We compare against it to avoid a feedback loop between `onChange` and `text`. */
   const known = useRef(text)
   const latest = useRef(onChange)
   latest.current = onChange

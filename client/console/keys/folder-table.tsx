@@ -50,8 +50,8 @@ function Pages({ folder, filter, counts }: FolderTableProps & { readonly filter:
   /** The last key of each earlier page. */
   const [cursors, setCursors] = useState<readonly string[]>([])
   const after = cursors.at(-1) ?? null
-  // The table must reload if the console may have missed changes. The data page signals this by replacing `counts`, so
-  // list it as a dependency even though the query does not use it.
+  // `counts` is a dependency only to force a reload. The data page replaces it whenever the console may have missed
+  // changes.
   const query = useMemo(() => new LiveQuery(() => readPage(folder, filter, after)), [after, counts])
   useEffect(() => query.show(), [query])
   useEffect(() => query.skipCooldown(), [ownChanges.value])

@@ -2,9 +2,8 @@ import { follow } from '../api/follow.ts'
 import { read } from '../api/read.ts'
 
 /**
- * A watch can fall far behind, e.g. while the page is hidden. To catch it up, the node might have to resend all
- * entries. So after this many ms without an event, a watch that accepts gaps (see `onGap`) skips to the current
- * revision instead.
+ * After this many ms without an event, e.g. while the page is hidden, a watch skips ahead to the current revision.
+ * Resuming from so far back could make the node resend every entry. Only a watch with an `onGap` callback skips.
  */
 const SILENCE_MS_MAX = 60_000
 

@@ -54,8 +54,8 @@ export function addWatchRoute(app: Api, sessions: SessionPool, { limits }: HttpC
       const watching = watches.begin(prefix, { after: start, showsFirst: true, signal, previous })
       try {
         const first = watching.next()
-        // Once the event stream is open, we can no longer send an HTTP error status. So wait briefly in case the watch
-        // is rejected, which happens right away. If nothing arrives, e.g. because there is no leader, open the stream
+        // We cannot send an HTTP error status once the event stream is open, so first give the node a moment to reject
+        // the watch. Rejections come quickly. If there is no response, e.g. for lack of a leader, open the stream
         // anyway.
         await within(limits.watchOpenMs, first)
         // Prevent an unhandled rejection if the client disconnects before `first` is awaited.

@@ -16,8 +16,8 @@ export class Outage {
   #timer: NodeJS.Timeout | undefined
 
   /**
-   * Checks whether a call timed out because there is no leader. If so, the outage is dated from the start of that call.
-   * `startMs` comes from `performance.now()`.
+   * Call this when a call times out. If there is no leader, we assume that the outage began when the call did, at
+   * `startMs` (from `performance.now()`).
    */
   async onCallTimeout(startMs: number, isLeaderless: () => Promise<boolean>): Promise<void> {
     if (this.#sinceMs !== null || !(await isLeaderless())) return
@@ -26,8 +26,8 @@ export class Outage {
   }
 
   /**
-   * Throws `unreachable` if waiting for a leader looks hopeless: the outage has already lasted longer than the call
-   * would wait, and longer than a normal failover.
+   * Fails a call early with `unreachable` during a long outage. An outage is long once it has outlasted both the call's
+   * timeout and a normal failover.
    */
   check(timeoutMs: number): void {
     if (this.#sinceMs === null || performance.now() - this.#sinceMs < Math.max(timeoutMs, FAILOVER_MS)) return

@@ -14,8 +14,8 @@ export class NamespaceNetwork extends Network {
   readonly #rules = new Map<string, { readonly preference: number; readonly kind: string }>()
   #nextPreference = 100
   /**
-   * For each receiver, the senders whose traffic should be slow. We cannot throttle a single sender, so one entry slows
-   * all traffic to that receiver.
+   * For each receiver, the senders whose traffic should be slow. We cannot throttle by sender, so all of a receiver's
+   * incoming traffic is slow until its set is empty.
    */
   readonly #slowFrom = new Map<Party, Set<Party>>()
 
