@@ -67,15 +67,9 @@ export class SessionCall implements CallStart {
   session: number | undefined
   /** Whether the request was sent without a session. Older servers reject such requests. */
   isBare = false
-  /**
-   * The number of attempts that were sent and are not known to have been rejected. If it is 0, the call has had no
-   * effect.
-   */
+  /** The number of attempts that a server may have executed. If it is 0, the call has had no effect. */
   uncertain = 0
-  /**
-   * When the call started waiting for a response. A retry updates the timestamp, unless an earlier attempt is still in
-   * flight.
-   */
+  /** The time at which the request was sent. A retry resets it, unless an earlier attempt is still in flight. */
   sentAtMs = 0
   /** The number of redirects and retries. */
   tries = 0
@@ -114,8 +108,8 @@ export class SessionCall implements CallStart {
   }
 
   /**
-   * Records that one attempt was definitely not executed. If the same is true of all other attempts, the call can
-   * switch sessions without the risk of running twice.
+   * Records that one attempt was definitely not executed. Once no attempt is in doubt, the call can switch sessions
+   * without the risk of running twice.
    */
   forgetCopy(): void {
     this.uncertain = Math.max(0, this.uncertain - 1)
@@ -134,8 +128,8 @@ export class SessionCall implements CallStart {
 }
 
 /**
- * Returns what we can promise the application if the call fails now: `none` if it had no effect, otherwise `unknown`. A
- * failed query about an earlier request's outcome always returns `unknown`.
+ * Returns the outcome to report if the call fails now: `none` if it cannot have had any effect, otherwise `unknown`. If
+ * the call only asks what became of an earlier request, that request's outcome remains `unknown`.
  */
 export function outcomeOf(call: SessionCall): Outcome {
   if (call.kind.$case === 'outcome') return 'unknown'
@@ -215,11 +209,11 @@ export function convertFailure(
   code: ErrorCode,
   { message, position, unknown, notes, readable, subject = legacySubject(code, message) }: Failed,
 ): { readonly error: DecreeError; readonly isRecord: boolean } {
-  // An error usually means only that this attempt failed, and another attempt may have committed. Run-time errors in
-  // the program are the exception: the cluster records them as the final result for all attempts.
+  // Even though this attempt failed, another attempt may have committed. A run-time error in the program rules that
+  // out, because the cluster records the error as the result of all attempts.
   //
-  // Compile errors are not final. During a rolling upgrade, one leader may commit a program that uses new syntax. The
-  // retry may then reach a leader on the old version, which cannot parse it.
+  // A compile error does not. During a rolling upgrade, one leader may commit a program that uses new syntax. The retry
+  // may then reach a leader on the old version, which cannot parse it.
   const isRecord =
     !unknown &&
     (call.kind.$case === 'outcome'

@@ -9,17 +9,14 @@ import { Store } from './store.ts'
  */
 export type Trial = (db: Database, name: string) => Promise<unknown>
 
-/** Runs the trial on a server that executes programs but drops one response in two. Call `closeAll` afterwards. */
+/** Runs the trial on a server that executes programs but drops half of the responses. Call `closeAll` afterwards. */
 export async function withLostResponses(trial: Trial): Promise<void> {
   const store = new Store()
   const db = await join(await serve(store.handleWithLostResponses))
   for (let round = 0; round < 3; round += 1) await trial(db, `lost ${round}`)
 }
 
-/**
- * Tests the trials during failover. Each trial repeats in its own loop while this function forces two leader changes by
- * killing the current leader.
- */
+/** Runs the trials concurrently, over and over, and meanwhile kills the leader twice. */
 export async function withNewLeader(trials: readonly Trial[]): Promise<void> {
   await using cluster = await startCluster()
   await using db = await cluster.connect()

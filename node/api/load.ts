@@ -2,8 +2,8 @@ import type { LoadStatus } from '../../proto/gen/decree/v1/store.ts'
 import type { Request, Respond, Response } from '../exec/requests.ts'
 
 /**
- * The latency histogram has eight buckets per doubling, e.g. between 64 and 128 µs. It therefore overstates a latency
- * by at most 12.5%. The last bucket ends at 71 minutes.
+ * The latency histogram splits each power-of-two range, such as 64 to 128 µs, into eight buckets. It therefore
+ * overstates a latency by at most 12.5%. The last bucket ends at 71 minutes.
  */
 const BUCKETS_PER_POWER = 8
 const POWERS = 32

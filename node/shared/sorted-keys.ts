@@ -14,9 +14,8 @@ export function isInternalKey(key: string): boolean {
 }
 
 /**
- * Returns the immediate successor of `key` in sort order, by appending U+0000. The result is never a real key, because
- * keys can contain U+0000 only as their first character. The empty string stands for the start of the key space and is
- * returned unchanged.
+ * Returns the lower bound for a scan that resumes just after `key`. The bound is never a real key, because U+0000 can
+ * only be a key's first character. An empty `key` means "start at the beginning", and is returned unchanged.
  */
 export function successorKey(key: string): string {
   return key === '' ? '' : `${key}\0`

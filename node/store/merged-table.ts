@@ -43,14 +43,17 @@ export class MergedTable<T extends { readonly slot: number }> {
   readonly #overlay: Overlay<T>
   /** Tombstones created since the latest checkpoint began, roughly in slot order. */
   #dead = new Fifo<{ readonly slot: number; readonly key: string }>()
-  /** While a checkpoint runs, `dead` uses this count of tombstones, taken when the checkpoint began. Otherwise null. */
+  /**
+   * The tombstone count at the start of the running checkpoint, or null if none is running. The on-disk count is in
+   * flux until the checkpoint ends, so we report this one instead.
+   */
   #deadBefore: number | null = null
   /** Number of live rows. */
   living: number
   #floor: number
   /**
-   * All changes up to this slot are on disk, and some later ones may be too. Crash recovery replays the later decrees,
-   * so tombstones from later slots must stay on disk.
+   * The tables on disk contain every change up to this slot, and perhaps some later ones. Crash recovery replays the
+   * decrees after this slot. Their tombstones must not be swept yet, or a replayed write could revive a deleted row.
    */
   storedThrough: number
   /** The value that `storedThrough` will have once the running checkpoint completes. */
@@ -114,11 +117,10 @@ export class MergedTable<T extends { readonly slot: number }> {
   }
 
   /**
-   * Yields the rows in `range`, in the direction that `range` specifies. A row that is deleted but still on disk is
-   * yielded as undefined. The scan is lazy, so do not call `set` while iterating.
+   * Yields the rows in `range`. A deleted row shows up as undefined until a checkpoint removes it from disk. The scan
+   * is lazy, so do not call `set` while iterating. Throws a StoreError `corrupt` if a row is unreadable.
    *
-   * If `substitute` returns a row for a key, the scan yields that row without reading the one on disk. Throws a
-   * StoreError `corrupt` if a row is unreadable.
+   * To avoid reading a row that you do not need, return a placeholder for it from `substitute`.
    */
   scan(range: ScanRange, substitute?: (key: string) => T | undefined): IterableIterator<Keyed<T | undefined>> {
     return mergeScans<T | undefined>(
@@ -187,10 +189,10 @@ export class MergedTable<T extends { readonly slot: number }> {
   }
 
   /**
-   * Yields the encoded rows on disk whose keys are greater than `after`. An empty `after` selects all keys.
+   * Walks the keys on disk for an integrity check. Starts after the key `after`, or at the beginning if that is empty.
    *
-   * If a row has since been updated or deleted in memory, yields the new row or the tombstone instead. An unreadable
-   * row is yielded as null. Keys that exist only in memory are omitted.
+   * Yields each key's latest encoded row, which may be an update or a tombstone that is still in memory. Yields null
+   * for a damaged row instead of throwing.
    */
   *stored(after: string): Iterable<Keyed<Uint8Array | null>> {
     for (const row of this.#tables.scan(this.#kind.table, new Uint8Array(), Buffer.from(successorKey(after)))) {
@@ -221,13 +223,12 @@ export class MergedTable<T extends { readonly slot: number }> {
   }
 
   /**
-   * Deletes the local rows in a key range that are missing from another node's full snapshot. `rows` is the snapshot's
-   * content for that range.
+   * Deletes our rows that no longer exist in another node's full snapshot. `rows` is the snapshot's content for the
+   * given key range.
    *
-   * A tombstone in the snapshot may look older than the deletion really was, so we ignore its slot and treat the row as
-   * missing. This can happen in two ways:
-   * - The sender dropped a newer tombstone for the same key.
-   * - The sender created the tombstone with this method, which reuses the deleted row's slot.
+   * Just merging the snapshot's tombstones is not enough, because their slots can be too low to win over our rows. The
+   * sender may have dropped a newer tombstone for the key. Or the tombstone may come from this method, which reuses the
+   * deleted row's slot. So we treat a tombstone like a missing row.
    */
   dropAbsent({ behind: after, through, upTo }: KeyRange, rows: readonly Keyed<T>[]): void {
     const slots = new Map(rows.flatMap(([key, row]) => (this.#kind.isDead(row) ? [] : [[key, row.slot]])))
@@ -240,8 +241,8 @@ export class MergedTable<T extends { readonly slot: number }> {
   }
 
   /**
-   * Deleted rows slow down scans until a checkpoint removes them from disk. To trigger that checkpoint sooner, the
-   * store acts as if this many extra rows had changed.
+   * How badly this table needs a checkpoint to clear out deleted rows, which slow down scans. The store adds this
+   * number to its count of changed rows when it decides whether a checkpoint is due.
    */
   get urgency(): number {
     const isSweepDue = this.#tombstones.isWorthSweeping(Math.min(this.#floor, this.storedThrough))
@@ -264,8 +265,8 @@ export class MergedTable<T extends { readonly slot: number }> {
 
   *#changesOf(rows: Frozen<T>['inOrder'], floor: number): FrozenRows['changes'] {
     const { table, encode, isDead } = this.#kind
-    // `collect` may declare more tombstones obsolete while this checkpoint runs, but a crash could undo that. So use
-    // the `floor` from the start of the checkpoint, not the current `#floor`.
+    // Use the floor from the start of the checkpoint. `#floor` may have advanced since, but a crash could move it back.
+    // We would then be missing tombstones above the floor.
     const sweepable = Math.min(floor, this.storedThrough)
     for (const { key, value, isStored } of rows) {
       const isLiving = !isDead(value)
@@ -294,16 +295,14 @@ export class MergedTable<T extends { readonly slot: number }> {
 }
 
 /**
- * Only a checkpoint can remove unneeded tombstones from disk. Each counts as this many changed rows, so by default
- * 10,000 of them trigger a checkpoint.
+ * The weight of an obsolete tombstone in `urgency`. With the default settings, 10,000 of them trigger a checkpoint,
+ * which is the only way to remove them from disk.
  */
 const SWEEP_WEIGHT = 10
 
 /**
- * Scans have to skip deleted rows until a checkpoint removes them from disk. So each one counts as this many extra
- * changed rows, and by default 10,000 of them trigger a checkpoint.
- *
- * Removing that many takes about 20 ms, roughly what a single scan spends skipping them.
+ * The weight in `urgency` of a deleted row that is still on disk. With the default settings, 10,000 of them trigger a
+ * checkpoint. Removing that many takes about 20 ms, and a single scan wastes about as long skipping them.
  */
 const DELETED_ROW_WEIGHT = 9
 

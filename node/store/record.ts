@@ -17,7 +17,10 @@ import type { IdentityWrite } from './store.ts'
 // Encodes the Paxos core's writes for the write-ahead log. The core usually writes a decree twice: when it accepts the
 // decree, and when it merges it into the data. To save space, we log the decree only the first time.
 
-/** Encodes one write. The node's last accepted decree, `accepted`, is already stored, so it is not encoded again. */
+/**
+ * Encodes one write. Omits the write's decree if it is the same as `accepted`, the decree that the node last accepted
+ * and has therefore already stored.
+ */
 export function encodeWrite(write: Write | IdentityWrite, accepted: Accepted | null): LogWrite {
   switch (write.type) {
     case 'identity':
@@ -51,8 +54,8 @@ export function encodeWrite(write: Write | IdentityWrite, accepted: Accepted | n
 }
 
 /**
- * Decodes one write, or throws an Error if it is invalid. `encodeWrite` leaves out the node's last accepted decree, so
- * the caller must supply it as `accepted`.
+ * Decodes one write, or throws an Error if it is invalid. If `encodeWrite` omitted the decree, we take it from
+ * `accepted`. Both functions must therefore receive the same `accepted`.
  */
 export function decodeWrite({ write }: LogWrite, accepted: Accepted | null): Write | IdentityWrite {
   if (write === undefined) throw new Error('a write of an unknown type')

@@ -61,11 +61,10 @@ export interface ReadView {
   /** The timestamp of the latest decree merged into the store, in ms since 1970. It never decreases. */
   readonly timeMs: number
   /**
-   * Merges the writes of chosen decrees into the store until `budget` is spent. Returns true if nothing is left to
-   * merge.
+   * Merges chosen decrees into the store until `budget` is spent. Returns true if nothing is left to merge.
    *
-   * This normally happens in the background. But a scan or a record count (`held`) must finish the merge first, which
-   * can block the event loop. Call this beforehand to do the work in small steps.
+   * Merging normally runs in the background. But scans and record counts have to clear the whole backlog first, which
+   * can block the event loop. To avoid the stall, work off the backlog in small steps with this method.
    */
   mergePending?(budget: Pick<TimeBudget, 'isSpent' | 'charge'>): boolean
   /** Whether any chosen decrees are still waiting to be merged into the store. */
@@ -75,18 +74,18 @@ export interface ReadView {
 /** How many records a store holds. */
 export interface RecordCounts {
   readonly entries: number
-  /** The number of tombstones left by deleted keys. A tombstone is kept as long as a member may need it. */
+  /** The number of tombstones of deleted keys. They are kept so that lagging members can learn of the deletions. */
   readonly tombstones: number
   readonly sessions: number
-  /** The number of tombstones left by expired sessions. A tombstone is kept as long as a member may need it. */
+  /** The number of tombstones of expired sessions. */
   readonly expiredSessions: number
 }
 
 /** A store's space usage, in bytes. */
 export interface Usage extends StorageUsage {
   /**
-   * Space used by rows, including table overhead, and by log records that are not in the tables yet. Deletions reduce
-   * this number only at the next checkpoint.
+   * The size of the tables' rows and overhead, plus the log records that have not reached the tables yet. Deleted rows
+   * still count until the next checkpoint.
    */
   readonly usedBytes: number
   /**

@@ -9,8 +9,8 @@ export interface Change {
 }
 
 /**
- * The threshold for switching from linear scans to binary search. Sorting a block's keys pays off only if the block has
- * more than this many keys and is searched more than this many times.
+ * After this many linear searches, a block sorts its keys and switches to binary search. A block with at most this many
+ * keys is never worth sorting.
  */
 const SCANS_MAX = 16
 /** The cost of comparing a key with a prefix, relative to the cost of reading one row. */
@@ -24,8 +24,8 @@ export class ChangeBlock {
   readonly keys: readonly string[]
   readonly revisions: readonly number[]
   /**
-   * A batch of changes, usually one transaction, may be too large for one block. True if this block holds only part of
-   * one batch, and the next block continues it.
+   * Whether the next block continues the same batch of changes. A batch, usually one transaction, is split if it does
+   * not fit in one block.
    */
   readonly isContinued: boolean
   /**

@@ -24,10 +24,7 @@ interface Durable {
   promised: Ballot
   accepted: { readonly slot: number; readonly body: string } | null
   complete: number
-  /**
-   * Slots that the node has merged individually, possibly out of order. All slots up to `complete` are merged, whether
-   * or not they are listed here.
-   */
+  /** The slots whose decrees the node has merged. May omit slots up to `complete`, which are all merged anyway. */
   readonly merged: Set<number>
 }
 
@@ -105,8 +102,8 @@ export class Truth {
   }
 
   /**
-   * Checks that a removed node did not exit too early. An election may still need its promise until the new
-   * configuration has chosen a slot.
+   * Checks that a removed node did not exit too early. It must stay up until the new members have chosen a decree,
+   * because an election may need it until then.
    */
   checkRemovedNodeExit(node: NodeId): void {
     const latest = this.#configs.get(Math.max(1, this.slots))
@@ -114,8 +111,8 @@ export class Truth {
   }
 
   /**
-   * Records that `writes` have reached the disk of `node`. `view` reflects these writes, and may also reflect later
-   * ones.
+   * Records that `writes` have reached the disk of `node`. `view` is the node's current data, so it may already include
+   * later writes.
    */
   recordDurable(node: NodeId, writes: readonly (Write | IdentityWrite)[], view: ReadView): void {
     const durable = this.#diskOf(node)
@@ -149,9 +146,9 @@ export class Truth {
           break
         }
         case 'chunk':
-          // If absences never time out in this run, peers keep every tombstone that a member still needs. An
-          // incremental sync must then be enough. This holds only for nodes that have been members all along, because
-          // no tombstones are kept for non-members.
+          // A node should need a whole snapshot only if its peers have dropped tombstones that it missed. In some runs,
+          // peers keep tombstones for an absent member indefinitely, so that must not happen. Nodes that joined or left
+          // are exempt, because no tombstones are kept for non-members.
           if (write.whole !== null && this.#bounds.absentTicks >= LONG_TICKS && this.#isFounderAndMember(node)) {
             fail(`${node} needed a whole snapshot, although it was only briefly absent`)
           }
@@ -305,8 +302,8 @@ export class Truth {
   }
 
   /**
-   * Checks that any future leader can recover the decree chosen for `slot`. Fails if a majority of the members have
-   * neither merged nor accepted it. Members that lost their disks do not count towards that majority.
+   * Checks that any future leader can recover the decree chosen for `slot`: every majority must include a member that
+   * has accepted or merged it. Majorities that include a member with a lost disk are ignored.
    */
   #checkHeld(config: Config, slot: number): void {
     const body = this.#chosen.get(slot)

@@ -102,8 +102,8 @@ export class RivalNodes {
   /**
    * Makes `node` the leader and brings its state up to date.
    *
-   * A new leader may find a decree that an earlier leader proposed but never got chosen. `ghost` selects that decree,
-   * as an index into `#unchosen`. If the index is out of range, the leader finds none.
+   * The election may turn up an earlier leader's unfinished proposal. `ghost` is that proposal's index in `#unchosen`.
+   * Pass an index that is out of range to have the leader find none.
    */
   elect(node: number, ghost: number): void {
     const rival = this.#rival(node)
@@ -139,8 +139,8 @@ export class RivalNodes {
   }
 
   /**
-   * Proposes the node's next batch. This works even for a superseded leader, because nodes that have not promised a
-   * higher ballot may still accept its decree.
+   * Proposes the node's next batch. A superseded leader may propose too, because some nodes may not have heard of its
+   * successor and would still accept the decree.
    */
   propose(node: number): void {
     const rival = this.#rival(node)

@@ -11,8 +11,8 @@ export interface ReplayOptions {
   /** Compiles the programs. Default: a cache shared by all replays of this process. */
   readonly programs?: Programs
   /**
-   * The search budget, in program runs, for finding out when programs with an unknown outcome took effect. The first
-   * full replay does not count towards it. Default: 200,000.
+   * Limits the search that fits programs with an unknown outcome into the history. The search may run this many
+   * programs, not counting the first full replay. Default: 200,000.
    */
   readonly runsMax?: number
 }
@@ -22,19 +22,19 @@ export interface ReplayOptions {
  * their order must agree with real time. An aborted program must produce its result in some state that it could have
  * seen.
  *
- * A program with an unknown outcome may have committed in any gap between the reported revisions. A gap proves nothing,
- * though, because opening a session also uses a revision. We insert such a program only if a result cannot be explained
- * without it (see `place`).
+ * Programs with an unknown outcome are harder. If clients saw revisions 5 and 7, one of these programs may have
+ * committed at 6. But opening a session also uses up a revision, so we cannot be sure. We leave them out until a result
+ * does not match, and then search for a way to fit them in (see `place`).
  *
- * The verdict is undecided if that search takes too long, or if a committed program has no revision or cannot be
+ * The verdict is undecided if the search takes too long, or if a committed program has no revision or cannot be
  * replayed.
  */
 export function judgeReplay(operations: readonly Operation[], options: ReplayOptions = {}): Verdict {
   const { programs = CACHE, runsMax = RUNS_MAX } = options
   const findings = new Findings('replay')
   const entries = entriesOf(operations, programs)
-  // Some histories record no program texts at all. Do not report those as undecided, because we can still check the
-  // order of their revisions.
+  // A committed program that cannot be replayed normally makes the verdict undecided. But some histories record no
+  // program texts at all. For those, we just check the order of the revisions.
   const opaque = operations.some(({ program }) => program !== null) ? entries.opaque : []
   for (const { operation, why } of opaque) {
     const message = `cannot replay the history, because line ${operation.line} committed and ${why}`
@@ -86,8 +86,8 @@ function report(outcome: Outcome, entries: Entries, operations: readonly Operati
       // The mismatch is inconclusive if an unknown-outcome program uses randomness, because its writes cannot be
       // reproduced.
       const isByChance = entries.unknown.some(({ reach }) => reach.isRandom)
-      // We can only guess at which revision a program with an unknown outcome committed. A wrong guess could cause the
-      // mismatch if this program asks for a key's revision.
+      // The mismatch is also inconclusive if the replayed program reads a key's revision. An unknown-outcome program
+      // may have written that key, and we can only guess at which revision.
       const isGuessed = entry.reach.asksRevision && entries.unknown.length > 0
       const isDecided = outcome.type === 'disagrees' && !sequence.isAmbiguous && !isByChance && !isGuessed
       const where = answer.revision === undefined ? '' : ` at revision ${answer.revision}`
@@ -103,8 +103,8 @@ function report(outcome: Outcome, entries: Entries, operations: readonly Operati
 }
 
 /**
- * Checks that revisions agree with real time. If A completed before B began, B must read at or above A's revision, and
- * write above it.
+ * Checks that revisions agree with real time. If A completed before B began, B's revision must be at least A's. If B
+ * writes, its revision must be strictly greater.
  */
 function checkOrder(operations: readonly Operation[], writers: ReadonlySet<Operation>, findings: Findings): void {
   const floors = floorsOf(operations)

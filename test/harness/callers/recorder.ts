@@ -48,10 +48,7 @@ export class Recorder {
   readonly commitsMs: number[] = []
   readonly counts = { calls: 0, committed: 0, refused: 0, unknown: 0 }
   readonly #file: number
-  /**
-   * The calls whose outcome is unknown, by calling process. At the end of the run, we look for the key `mark` on disk
-   * to see whether the call took effect.
-   */
+  /** The calls whose outcome is unknown, indexed by process. `mark` is the call's unique marker key (see `MARK`). */
   readonly #unknown = new Map<string, { readonly mark: string | null; readonly code: string }>()
   #marks = 0
   readonly #beganMs = performance.now()
