@@ -165,8 +165,8 @@ describe('the outcome of a call that got no response', () => {
     const db = await join(server)
     const calls = Array.from({ length: LIMITS.doubtsMax + 500 }, () => failure(db.run(WRITE, {}, { timeoutMs: 200 })))
     await Promise.all(calls)
-    // We exceeded the limit by 500 calls, so the client has given up on the oldest 500. Its next request should
-    // acknowledge them, so that the cluster can discard their results.
+    // The client tracks at most `doubtsMax` unknown outcomes, so it has given up on the oldest 500 calls. Its next
+    // request should acknowledge them, so that the cluster can discard their results.
     await failure(db.run(WRITE, {}, { timeoutMs: 200 }))
     await vi.waitFor(() => expect(server.frames.at(-1)?.acked).toBeGreaterThanOrEqual(502), { timeout: 10_000 })
   })

@@ -12,15 +12,15 @@ export interface Write {
 }
 
 /**
- * The buffered writes of a transaction. A put is dropped if the key is written again. A delete is never dropped,
- * because deleting a key also deletes the keys that it owns.
+ * The buffered writes of a transaction. A later write to the same key replaces a put, but not a delete. The delete
+ * still has to run, because it also removes any keys that the deleted key owns.
  */
 export class WriteSet {
   readonly #ordered = new Set<Write>()
   readonly #latest = new Map<string, Write>()
   /**
-   * The first delete of each key. That delete also removes all the keys that it owns. The transaction cannot give it
-   * new ones, so repeating the delete has no further side effects.
+   * The first delete of each key. Only the first can cascade to owned keys, because a transaction cannot attach new
+   * keys to an owner.
    */
   readonly #deletes = new Map<string, Write>()
 
@@ -52,8 +52,8 @@ export class WriteSet {
   }
 
   /**
-   * Returns the position of `key` among the deleted keys, in order of first deletion, or undefined if it was not
-   * deleted. This shows whether an owner was deleted before or after a put of one of its keys.
+   * Returns how many other keys were deleted before `key`, or undefined if `key` was not deleted. Compare the result
+   * with a put's `deletesBefore` to find out whether the put or the delete came first.
    */
   deleteIndex(key: string): number | undefined {
     return this.#deletes.get(key)?.deletesBefore

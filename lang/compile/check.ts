@@ -83,15 +83,15 @@ export interface Facts {
    */
   readonly computedKeys: ReadonlySet<KeyUse['right']>
   /**
-   * The constant keys of each map that still needs a duplicate check. In `{"a": 1, "b": 2}` the keys are literals, so
-   * the check must wait until `bind` knows their values. `{a: 1, b: 2}` is checked right away and is not listed.
+   * The keys of each map that must still be checked for duplicates. Quoted keys, as in `{"a": 1, "b": 2}`, are
+   * literals, and this analysis does not see the values of literals. `bind` runs the check when it fills them in.
    */
   readonly mapKeys: readonly (readonly MapKey[])[]
   /** Whether there is a statement that writes, even in a branch that never runs. */
   readonly canWrite: boolean
   /**
-   * Whether the program has a `delete scan` that must be guarded against null at run time (see `NullJoins`). If `id` is
-   * null, an unguarded `delete scan ("user/" + id)` deletes every user.
+   * Whether the program has a `delete scan` and so needs the run-time check in `NullJoins`. Without that check, `delete
+   * scan ("user/" + id)` would delete every user if `id` were null.
    *
    * Always false in a module, where `"user/" + null` is already an error.
    */
@@ -103,8 +103,8 @@ export interface Facts {
 }
 
 /**
- * Runs all static checks that do not depend on literal values: names, argument counts, and constants used as keys.
- * Throws a TokenError if a check fails.
+ * Checks a program for static errors, such as an unknown name or a wrong argument count, and throws a TokenError if it
+ * finds one. Checks that need the values of literals run later.
  */
 export function check(program: { readonly body: Block }, module?: ModuleScope): Facts {
   return new Checker(module).facts(program.body)
@@ -133,11 +133,11 @@ class Checker {
     usesExpiry: false,
   }
   /**
-   * The token index of each variable's first use. The assignment may come later in the source, so we check the whole
-   * program before reporting a variable as unassigned.
+   * The token index of each variable's first use. If the variable turns out never to be assigned, the error points
+   * there.
    */
   readonly #uses = new Map<string, number>()
-  /** The tokens of variables that are used as a key or as the prefix of a scan. */
+  /** The token indexes at which a variable is used as a key or scan prefix. Used only to improve error messages. */
   readonly #keyUses = new Set<number>()
   readonly #module: ModuleScope | undefined
   /** The variables of the enclosing comprehensions, innermost last. */
@@ -295,8 +295,8 @@ class Checker {
 
   #ttl(ttl: Expression): void {
     this.#facts.usesExpiry = true
-    // The `keep` in `ttl keep` is parsed as a variable, but acts as a keyword unless the program assigns to it. Skip
-    // it, or we would report it as unassigned.
+    // The parser reads the `keep` in `ttl keep` as a variable. Do not report it as unassigned: if the program has no
+    // such variable, it is a keyword.
     if (!isKeep(ttl)) this.#expression(ttl)
   }
 

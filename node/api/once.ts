@@ -5,9 +5,11 @@ import { type ApiHandler, submitTo } from './handler.ts'
 import { STOPPING, timeoutMs } from './requests.ts'
 
 /**
- * Submits a unary call's request as the only request of `session`, and calls `answer` once with the response. If the
- * deadline passes first, the response is a `timeout` error with the outcome `unknown`. If the client disconnects first,
- * `answer` is not called. `allowedMs` is the client's timeout, or 0 if none was set.
+ * Runs a unary call in a single-use session, and passes the response to `answer`. `allowedMs` is the client's timeout,
+ * or 0 if none was set.
+ *
+ * If the deadline passes first, the response is a `timeout` error with the outcome `unknown`. If the client disconnects
+ * first, `answer` is not called.
  */
 export function submitOnce(
   call: ServerUnaryCall<Buffer, unknown>,

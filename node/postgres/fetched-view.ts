@@ -39,9 +39,8 @@ interface Page {
 const NOTHING_HELD: RecordCounts = { entries: 0, tombstones: 0, sessions: 0, expiredSessions: 0 }
 
 /**
- * The executor calls this to ask what prevents the use of a feature level. Returns a phrase for the error message, or
- * null if nothing does. PostgreSQL stops at level 1, because the tables do not store a key's owner or creation
- * revision.
+ * Makes the executor reject features above level 1, because our tables do not store a key's owner or creation revision.
+ * Returns this backend's name for the error message, or null if `level` is supported.
  */
 export function memberBelow(level: number): string | null {
   return level > 1 ? 'a cluster that keeps its data in PostgreSQL' : null
@@ -62,9 +61,9 @@ export class FetchedView implements ReadView {
   readonly isSecured = false
   readonly isTracked = false
   /**
-   * Before the first use of modules, the executor checks that all cluster members support them. This backend has no
-   * members, so claim that modules are already in use. `Statements.useModulesFormat` keeps outdated servers out
-   * instead.
+   * Always true, so that the executor allows modules without checking that every server supports them. This backend has
+   * no member list to check. Instead, storing the first module raises the database's format version, which locks out
+   * older servers (see `Statements.useModulesFormat`).
    */
   readonly hasModules = true
   readonly held = NOTHING_HELD
@@ -163,10 +162,7 @@ export class FetchedView implements ReadView {
     return this.#sessions.get(id)
   }
 
-  /**
-   * A restore records its progress in special sessions. Only the restore code calls this method, so it lists only
-   * those.
-   */
+  /** Lists only the sessions in which restores record their progress. In this backend, no caller needs the others. */
   sessionTimes(): Iterable<readonly [string, number]> {
     return this.#restores
   }

@@ -3,8 +3,8 @@ import type { Case, Entry, Outcome, Write } from './case.ts'
 import { expand, formatValue, parseValue, readValue } from './notation.ts'
 
 /**
- * Parses a case file in the format described in README.md. See `readValue` for the meaning of `revisions`. If the file
- * is invalid, throws an Error whose message begins with `file:line:`.
+ * Parses a case file in the format described in README.md. The placeholder `@n` in a value stands for `revisions[n]`.
+ * If the file is invalid, throws an Error whose message begins with `file:line:`.
  */
 export function parseCases(text: string, file: string, revisions: readonly number[] = []): readonly Case[] {
   const lines = text.split('\n')
@@ -68,8 +68,8 @@ class Draft {
   readonly #untouched = new Set<string>()
   #outcome: Outcome | undefined
   /**
-   * Whether the case must list reads or writes: `none` for the outcome `does nothing`, and `some` (at least one) for
-   * `commits`.
+   * How many reads and writes the case must list, given its outcome. For example, `commits` requires at least one, and
+   * `does nothing` allows none.
    */
   #effects: 'none' | 'some' | 'any' = 'any'
   #section: Kind = 'before'

@@ -4,8 +4,8 @@ import type { Patch } from '../../node/store/index.ts'
 import { Failure } from './failure.ts'
 
 /**
- * The prefix of the keys that stored programs write in the simulation. Each key is `call/<call id>`, and its value is
- * `<module version> <token hash>`.
+ * In the simulation, each call to a stored program leaves a record of how it ran. The record's key is `call/<call id>`,
+ * and its value is `<module version> <token hash>`.
  */
 export const CALL_PREFIX = 'call/'
 
@@ -47,7 +47,9 @@ export class ModuleTruth {
     return this.#written.has(CALL_PREFIX + id)
   }
 
-  /** Checks the calls in the next chosen decree, and records its changes to the module and the tokens. */
+  /**
+   * Processes the next chosen decree. Tracks deployments and token changes, and checks each call record against them.
+   */
   add(slot: number, { entries }: Patch): void {
     for (const [key, { revision, version, value }] of [...entries].sort(([, a], [, b]) => a.revision - b.revision)) {
       if (key === ACCESS_KEY) this.#history.push({ ...this.current, revision, tokens: Tokens.decode(value).all })

@@ -50,14 +50,14 @@ export class RestingTicks {
   sent({ body }: Message): void {
     if (!this.#isTicking || !URGENT.has(body.type)) return
     this.#urgent = body.type
-    // An idle node must set its timer to wake up for this message. If the timer is not due yet, some other event woke
-    // the node, and the message is on time only by luck.
+    // The node should have set its timer for the tick that sends this message. If the timer is not due yet, something
+    // else happened to wake the node. Left alone, it would have overslept.
     if (this.#restMs > ROUNDING_MS) this.#fail(`had set no timer for its ${body.type}`)
   }
 
   /**
-   * Checks that the node is not deferring ticks. Call this while a request is pending, because the node needs regular
-   * ticks to enforce the request's deadline.
+   * Checks that the node will wake up for its next tick. Call this while a request is pending, because a sleeping node
+   * cannot enforce the request's deadline.
    */
   checkNotDeferring(): void {
     if (this.#restMs > TICK_MS + ROUNDING_MS)
@@ -71,9 +71,9 @@ export class RestingTicks {
 
   #tick(engine: Engine): void {
     const { now } = this.#world.schedule
-    // A node that wakes up runs all its missed ticks at the same instant. All but the last are late, so they must not
-    // send anything time-critical. An overdue timer is the exception: the process was paused, which is not the node's
-    // fault.
+    // Two ticks at the same instant mean that the node slept through the first and is catching up. That is a bug if the
+    // first tick had an urgent message to send. But do not blame the node if its timer fired late, because then the
+    // process was paused.
     if (now === this.#tickedAt && now <= this.#timerDueAt) {
       this.#world.witness.saw('tick postponed')
       if (this.#urgent !== null) this.#fail(`deferred the tick for its ${this.#urgent}`)

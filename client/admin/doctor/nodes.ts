@@ -108,8 +108,8 @@ export const cutOffNodes: Rule = (view) => {
 }
 
 /**
- * Reports members that have not yet caught up to where the others were a second ago. Nodes that are joining or leaving
- * are covered by `stuckChange` instead.
+ * Reports members that are more than about a second behind the others. Nodes that are joining or leaving are covered by
+ * `stuckChange` instead.
  */
 export const laggingNodes: Rule = (view) => {
   const { servers, before } = view

@@ -5,8 +5,8 @@ import type { Input } from '../../value.ts'
 /** The default name of the column or field that contains the key. `--key` overrides it. */
 export const KEY = 'key'
 /**
- * The name of the column or field that contains the value. If a record has no other data fields, the value is not
- * wrapped in a map. For example, `{"key": "a", "value": 1}` stores 1 under the key `a`.
+ * The name of the column or field that contains the value: `{"key": "a", "value": 1}` stores 1 under the key `a`. If a
+ * record has any other data fields, all its data fields are stored together as a map.
  */
 export const VALUE = 'value'
 /** The name of the expiry column or field. The `$` makes a collision with the user's own field names unlikely. */

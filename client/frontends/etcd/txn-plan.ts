@@ -27,7 +27,7 @@ export interface Step {
  */
 export interface Plan {
   /**
-   * One condition per transaction, including nested ones. A condition holds that transaction's comparisons. The
+   * The comparisons, grouped into one condition for the outer transaction and one for each nested transaction. The
    * programs in txn-programs.ts receive this list as `$conditions`.
    */
   readonly conditions: readonly Input[]
@@ -77,8 +77,8 @@ function encodeKeys(keys: KeyRange): { readonly [name: string]: Input } {
 }
 
 /**
- * How many entries of a range the transaction's program returns. Returning a large range delays other programs, so we
- * try these modes in order:
+ * Controls whether the transaction's program returns the entries that it reads. Returning a large range delays other
+ * programs, so we start with `few` and fall back to the other modes in order:
  *
  * - `few`: return small ranges, and abort on a large one.
  * - `none`: only check read access. We then fetch the entries from the node's history of recent revisions.
@@ -101,8 +101,8 @@ export function encodeStep({ operation, keys, branch }: Step, returned: ReturnMo
     }
     case 'requestDeleteRange': {
       const { prevKv } = operation.value
-      // A delete has to count its keys, so it normally scans the whole range. It stops early only when it would have to
-      // return a large range in `few` mode.
+      // A delete reports how many keys it removed, so it normally scans the whole range. But with `prevKv`, the client
+      // also wants the deleted entries. In `few` mode we then abort on a large range, as for a read.
       const bound = prevKv && returned === 'few' ? scanMax : null
       return { ...common, does: 'delete', limit: wanted(prevKv ? Infinity : 0), scanMax: bound }
     }
@@ -117,8 +117,8 @@ export function encodeStep({ operation, keys, branch }: Step, returned: ReturnMo
         lease: lease === 0n ? null : leaseKey(lease),
         keepsValue: ignoreValue,
         keepsLease: ignoreLease,
-        // In `none` mode, we fetch the entries from the node's history after the commit. The history never sees a value
-        // that one transaction both puts and deletes. Abort if that happens, so that we retry in `all` mode.
+        // If the transaction later deletes this key, the value never reaches the node's history. But `none` mode
+        // fetches its results from that history. So the program aborts if the key is gone, and we retry in `all` mode.
         mustRemain: returned === 'none' && hasDeletes,
       }
     }

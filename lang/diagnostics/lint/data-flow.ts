@@ -6,8 +6,8 @@ import type { ModuleScope } from './rule.ts'
 export interface Change {
   readonly assignment: Assignment
   /**
-   * The nearest preceding statement that is certain to have overwritten the variable. Undefined if there is no such
-   * statement, for example because the value comes from a parameter.
+   * The statement that initialized the value, such as the `x = []` before `x = append(x, 1)`. Only statements that are
+   * certain to have run count. Undefined if there is none, e.g. for a parameter.
    */
   readonly origin: Assignment | For | undefined
   /**
@@ -17,7 +17,11 @@ export interface Change {
   readonly isRepeated: boolean
 }
 
-/** A read of a variable. It can only see assignments that start between the token indexes `from` and `to`. */
+/**
+ * A read of a variable. Only assignments between the token indexes `from` and `to` can affect the value that it sees.
+ * The range runs from the last overwrite to the read itself. If the value carries over between loop iterations, the
+ * range extends to the end of the loop.
+ */
 export interface Use {
   readonly statement: Statement
   readonly from: number
@@ -35,7 +39,10 @@ export class DataFlow {
   readonly #scope: ModuleScope | undefined
   /** A stack of the enclosing blocks. Each maps a variable to the statement that last overwrote it in that block. */
   readonly #blocks: Map<string, Assignment | For>[] = []
-  /** The enclosing loops. Each lists the variable reads that may see changes made in a previous iteration. */
+  /**
+   * The enclosing loops. A read in a loop may see a change that the previous iteration made further down. We collect
+   * these reads in `uses`, and extend their ranges when we reach the end of the loop.
+   */
   readonly #loops: { readonly at: number; readonly uses: Use[] }[] = []
   /** The position of the most recently visited statement, as a token index. */
   #position = 0
@@ -98,8 +105,8 @@ export class DataFlow {
   }
 
   /**
-   * Whether `node` calls another program in the module. That program might store its arguments, so `x = save(x)` counts
-   * as a real use of `x`.
+   * Whether `node` calls another program in the module. We normally ignore the read of `x` in `x = f(x)`, but a program
+   * might write its argument to the store.
    */
   #hasEffect(node: TreeNode | null): boolean {
     if (node === null || this.#scope === undefined) return false

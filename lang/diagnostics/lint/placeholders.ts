@@ -15,8 +15,8 @@ export function placeholders(nodes: readonly TreeNode[], { variables, scope }: C
     else if (node.type === 'call') mayFillIn ||= node.name === 'replace' || node.name === 'split'
   }
   const checks = nodes.filter((node) => node.type === 'template').map((node) => strayDollar(node, keys.has(node)))
-  // A plain string may contain braces on purpose, as in `replace(text, "{name}", name)`. To avoid false warnings, check
-  // only the keys if the program calls `replace` or `split`.
+  // A program that calls `replace` or `split` may use braces on purpose, as in `replace(text, "{name}", name)`. In such
+  // a program, we warn only about strings that are used as keys.
   const checksValues = names.size > 0 && !mayFillIn
   const candidates = nodes.filter((node) => node.type === 'literal').filter((node) => checksValues || keys.has(node))
   if (candidates.length === 0) return checks

@@ -56,8 +56,8 @@ async function openDirectory(
     checkDirectoryContents(path)
     restrictToOwner(path)
     await checkDigest(path)
-    // Remove any unfinished copy of the data file before checking for free space, because the copy may have filled the
-    // disk.
+    // An interrupted compaction may have filled the disk with a partial copy of the data file. Remove the copy before
+    // checking for free space.
     removeCopy(path)
     checkFreeSpace(path)
     const tables = await openLmdbTables(path, options.onCompaction, options.onConversion)
@@ -100,8 +100,8 @@ function createOpenStorage(
   const hasStableInode = inodeOf(data) === fstatSync(dataFile).ino
   let lock = firstLock
   /**
-   * If someone deletes the files of a running node, the node writes them out again. This flag is set once that has
-   * begun, so that a retry does not mistake our own new data file for another process's.
+   * Whether we have started to recreate our files after someone deleted them. If so, a data file in the directory comes
+   * from our own earlier attempt, and is safe to overwrite.
    */
   let isSaving = false
 
@@ -123,9 +123,9 @@ function createOpenStorage(
     if (!lock.isHeld()) {
       await lock.unlock()
       lock = await lockDirectory(path).catch((thrown: unknown) => {
-        // Someone may have deleted our files and started another node in the directory. Our open data file is then the
-        // only copy of the data, and a `locked` error would make the store close it. Throw `unusable` instead, so that
-        // the store keeps trying to save the data.
+        // Someone may have deleted our files and started another node, which now holds the lock. Our data then survives
+        // only as long as we keep the deleted file open. The store closes on a `locked` error but retries on
+        // `unusable`, so throw `unusable`.
         throw isDataFileInPlace() ? thrown : new StoreError('unusable', reasonOf(thrown), thrown)
       })
       isSaving = false

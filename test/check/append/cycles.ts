@@ -29,8 +29,8 @@ export function cyclesOf(graph: Graph): readonly Cycle[] {
 }
 
 /**
- * The cycle types to search for, from the most severe anomaly to the least. The search goes through this list twice,
- * and follows real-time edges only in the second pass.
+ * The cycle types to search for, most severe anomaly first. `mask` selects the kinds of edge to follow. We first try
+ * every type without real-time edges, and add those only if we find no cycle.
  */
 const LEVELS: readonly { readonly mask: number; readonly readsOverwritten: 'none' | 'one' | 'any' }[] = [
   { mask: WW, readsOverwritten: 'none' },
@@ -124,8 +124,8 @@ class Search {
     let current = [from]
     while (current.length > 0) {
       const following: number[] = []
-      // Passing through a helper node is free, so its successors join the current level. `current` therefore grows
-      // during this loop.
+      // Helper nodes do not count toward the path length. So their successors are at the same distance, and we append
+      // them to `current` while iterating over it.
       for (const node of current) {
         this.visits += 1
         for (let edge = first[node] ?? 0; edge < (first[node + 1] ?? 0); edge += 1) {

@@ -45,8 +45,9 @@ function addListEdges(graph: GraphBuilder, { list, appends, reads }: Order, unse
 }
 
 /**
- * Returns the last defined element before each index, up to and including index `appends.length`. For example, `[a,
- * undefined, b]` yields `[undefined, a, a, b]`.
+ * Returns an array whose element i is the last known append in `appends.slice(0, i)`.
+ *
+ * For example, `[a, undefined, b]` yields `[undefined, a, a, b]`.
  */
 function nearest(appends: readonly (Append | undefined)[]): (Append | undefined)[] {
   const found: (Append | undefined)[] = [undefined]
@@ -102,10 +103,10 @@ class UnseenAppends {
   }
 
   /**
-   * Creates a helper node with an edge to the operation `node`.
+   * Creates one link of a chain: a helper node that points to the operation `node`.
    *
-   * Some cycle searches ignore certain kinds of edge, but all of them follow write-write edges. So edges from helpers
-   * use that kind. Only the edge that enters the chain carries the real kind of the dependency.
+   * A path through a chain stands for a single dependency, whose kind is on the first edge. The remaining edges must
+   * not block a search that filters by kind. So we make them write-write, the kind that every search follows.
    */
   #helper(node: number): number {
     const helper = this.#graph.helper()
@@ -140,7 +141,8 @@ function addRealTimeEdges(
     if (operation.completed !== Number.POSITIVE_INFINITY) events[operation.completed] = operation
   }
   let moment: number | undefined
-  // `moment` is the latest node of the timeline. Operations that end can share it until another operation begins.
+  // Whether the next operation to end can reuse `moment`, the timeline's latest node. It cannot if another operation
+  // has begun since, because the two overlap and must stay unordered.
   let isShared = false
   for (const [line, operation] of events.entries()) {
     if (operation === undefined) continue
