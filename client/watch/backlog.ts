@@ -19,7 +19,7 @@ class Link {
   arrivedMs = 0
   /** Where to continue reading if the readers have switched to another list (see `Backlog.join`). */
   forward: Link | undefined
-  /** A lagging reader merges its unread batches into one. This caches the result for other readers at this link. */
+  /** The cached result of merging the batches that start here. Other lagging readers can reuse it. */
   merged: Span | undefined
   /** Whether a merged batch ends here. Other readers try to end theirs here too (see `mergeFrom`). */
   isBoundary = false
@@ -83,8 +83,10 @@ export class Backlog {
   }
 
   /**
-   * Switches this reader to `list`. The reader finishes the old list first, and then reads the batches that were added
-   * to `list` after the switch. All readers of the old list must switch together.
+   * Switches this reader to `list` when two subscriptions are combined. The reader keeps its unread batches.
+   *
+   * We link the end of the old list to the end of the new one. That redirects every reader of the old list, so they
+   * must all call `join` together.
    */
   join(list: BatchList): void {
     this.#list.end.forward = list.end
@@ -93,8 +95,8 @@ export class Backlog {
   }
 
   /**
-   * Copies this reader's unread batches to `list`, and moves the reader there. `list` must be empty. The reader drops
-   * all references to the old list, so it does not keep the old list's future batches in memory.
+   * Moves this reader and its unread batches to `list`, which must be empty. We copy the links, because a reference
+   * into the old list would keep every later batch in memory.
    */
   moveTo(list: BatchList): void {
     const first = list.end
@@ -120,8 +122,8 @@ function isOverdue({ span, arrivedMs }: Link, nowMs: number): boolean {
 /**
  * Merges a lagging reader's unread batches into one, starting at `first`.
  *
- * Readers can share this work only if they are at the same link. To line them up, we stop where another reader recently
- * stopped, or else at the end of the list.
+ * Readers at the same position can share one merged batch. So if another reader's merge recently ended somewhere ahead
+ * of us, we stop there too. The two readers can then share their next merge.
  */
 function mergeFrom(first: Link, nowMs: number): Span | undefined {
   if (first.merged !== undefined && !isOverdue(follow(first.merged.next), nowMs)) return first.merged

@@ -17,8 +17,8 @@ import { formatType } from './signature.ts'
 type Arguments = ReadonlyMap<string, Value>
 
 /**
- * The entry point of a module that exports exactly one program. That program is compiled together with its callees. The
- * methods of this class report errors by throwing a TokenError.
+ * A module compiled to run as a transaction. The module must export exactly one program, which is where execution
+ * starts. Methods throw a TokenError on failure.
  */
 export class EntryPoint {
   /** The qualified name, such as `bank.transfer`. */

@@ -40,18 +40,15 @@ export interface TokenGuard extends Guard {
   /** Whether the token has write access to at least one key. */
   readonly canWrite: boolean
   /**
-   * Whether the cluster stores this holder's sessions. Only writers need stored sessions, so this requires a `write` or
-   * `call` grant. Any `call` grant counts, because a read-only program may later be changed to write.
+   * Whether the cluster records this holder's results, so that a retry cannot write twice. Read-only tokens do not need
+   * this. We treat any `call` grant as write access, because a read-only program may later be changed to write.
    */
   readonly mayRecord: boolean
   /** Whether the holder may call a stored program such as `bank.transfer`. */
   mayCall(name: string): boolean
   /** The serialized rights, for equality comparison. */
   readonly rights: string
-  /**
-   * The guard for etcd's Lease service, which also needs to scan and write lease keys. Set only for clients of the etcd
-   * API.
-   */
+  /** A more permissive guard that lets etcd's Lease service scan and write lease keys. Set only for etcd clients. */
   readonly forLeases?: Guard
 }
 

@@ -178,8 +178,8 @@ const PROBES: Readonly<Record<Traffic, number>> = { liveness: 0xffffffff, bulk: 
 class Endpoint {
   readonly messages: Uint8Array[] = []
   /**
-   * Each message's number, copied on arrival. If the network later overwrites a delivered buffer, `messages` will no
-   * longer match these numbers.
+   * The number that each message contained when it arrived. Comparing these with `messages` reveals whether the network
+   * overwrote a buffer after delivering it.
    */
   readonly numbers: number[] = []
   readonly unreachable: string[] = []

@@ -7,8 +7,8 @@ import { markedForDeletion } from './owner-deletion.ts'
 import { entryBytes } from './size.ts'
 
 /**
- * A key counts as about to expire if it expires within this many ms. This must exceed the interval between
- * `findExpired` calls on an idle leader, so that the leader notices the key before it expires.
+ * How far ahead `findExpired` looks, in ms. An idle leader checks less often unless a key is about to expire. We must
+ * look further ahead than its next check, or it could delete a key late.
  */
 const SOON_MS = 200
 
@@ -40,8 +40,8 @@ export class KeyExpiry {
   }
 
   /**
-   * Whether we know that no key is about to expire. Any write may set an expiry time, so the result of `findExpired`
-   * holds only until the revision changes.
+   * Whether the leader can afford to check less often, because no key is about to expire. Any write could set a short
+   * TTL, so we trust the last check only until the revision changes.
    */
   isQuiet(view: ReadView): boolean {
     return !view.expires || view.revision === this.#quietRevision
@@ -51,13 +51,13 @@ export class KeyExpiry {
    * Deletes expired keys and the keys that they own, as the last transaction of the current batch. Stops when `budget`
    * is spent, and leaves the rest for a later batch.
    *
-   * Programs may be waiting for a partly deleted owner to disappear (see `owner-deletion.ts`). Returns true if this
-   * call completed such a deletion, so that the caller can wake them.
+   * Deleting an owner with many keys can take several batches. Meanwhile, programs that touch those keys must wait (see
+   * `owner-deletion.ts`). Returns true if the caller should now wake them.
    */
   delete(layers: Layers, options: ExecutorOptions, budget: TimeBudget): boolean {
     const dueMs = this.#dueMs
-    // The store must merge all chosen decrees before it can list the expired keys. A large backlog would block the
-    // event loop, so merge only what the budget allows. If that is not enough, try again in a later call.
+    // The store merges chosen decrees into its rows in the background. Listing the expired keys would force it to
+    // finish, which could block the event loop. So first help it catch up, a little on each call.
     if (dueMs === null || layers.view.mergePending?.(budget.renew()) === false) return false
     this.#dueMs = null
     const { building, markedOwners } = layers
@@ -92,8 +92,8 @@ function deleteExpired(
   }
   for (const key of view.expiring(dueMs, isOutdated)) {
     const toDelete = ownedBy(key, layers, ownedMax)
-    // An expired key, such as a lease, may own more keys than one decree can delete. Delete the owner last, so that
-    // later decrees still find it in the expiry index and finish the job.
+    // An expired key, such as a lease, may own more keys than one decree can delete. In that case, keep the expired key
+    // for now, so that a later decree finds it again and finishes the job.
     if (toDelete.size <= ownedMax) toDelete.add(key)
     let allBytes = 0
     for (const each of toDelete) allBytes += entryBytes(each, null)
@@ -113,9 +113,10 @@ function deleteExpired(
 }
 
 /**
- * Marks an owner key as being deleted. Programs that access the owner or its keys then wait, so they never see a
- * half-finished deletion. Call this before starting a deletion that may span several decrees. Returns false if the
- * batch is full.
+ * Marks `owner` as being deleted. Returns false if the batch has no room for the mark.
+ *
+ * Deleting all the keys that it owns may take several decrees. Programs must not see the job half done, so the mark
+ * makes them wait.
  */
 function markOwner(owner: string, layers: Layers, revision: number, batchBytesMax: number): boolean {
   const { building } = layers

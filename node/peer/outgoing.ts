@@ -48,8 +48,8 @@ export function outgoingStream(
   let onClosed: (() => void) | null = null
 
   /**
-   * Creates a send queue. Each connection attempt gets a new one. Otherwise, writes stuck on the old connection would
-   * count against the limit on unfinished writes.
+   * Creates the send queue for one connection attempt. A queue allows only so many unfinished writes. If we reused it,
+   * writes stuck on the old connection could block the new one.
    */
   const newQueue = (): FrameQueue =>
     new FrameQueue(
@@ -133,8 +133,8 @@ export function outgoingStream(
     send: (part: Uint8Array): void => {
       if (state === 'failing' || state === 'closed') return
       if (queue.bytes + part.length > bufferBytesMax) return
-      // A small frame is a slice of a larger buffer, and keeps that whole buffer in memory. Behind a backlog, the frame
-      // may wait a long time, so queue a copy instead.
+      // A small frame is a slice of a larger buffer. If the queue is long, copy the frame, so that it does not pin the
+      // whole buffer while it waits.
       queue.add(queue.bytes > BACKLOG_BYTES ? unshared(part) : part)
       if (state !== 'open') return
       if (isLiveness) queue.flush()

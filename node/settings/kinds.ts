@@ -44,7 +44,7 @@ export const ADDRESS_WITH_PORT: Kind<string> = {
   range: 'one address with its port, such as 127.0.0.1:9464',
   read: (texts) => {
     const address = ADDRESS.read(texts)
-    // If the port was missing, `ADDRESS.read` has appended the default one. Detect that by comparing with the input.
+    // `ADDRESS.read` fills in a missing port, so reject any address that it changed.
     return address === texts.join(' ').trim() ? address : undefined
   },
 }

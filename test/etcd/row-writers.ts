@@ -47,8 +47,8 @@ export class RowWriters {
     if (timeline === null) return
     const newest = this.#newest
     if (timeline > newest.timeline) this.#newest = { server, timeline }
-    // A primary on an old timeline means split brain. But a promotion may have happened while our query was in flight,
-    // so judge "old" by what we knew before the query.
+    // PostgreSQL starts a new timeline at each promotion, so a primary on an older timeline means split brain. Compare
+    // with the timeline from before our query, because a promotion during the query proves nothing.
     else if (timeline < before.timeline || (timeline === newest.timeline && server !== newest.server)) {
       this.rivals.push(`${server} on timeline ${timeline}, after ${newest.server} on ${newest.timeline}`)
     }

@@ -25,7 +25,7 @@ export interface Bounds {
    * contain no deletions.
    */
   readonly collects: number
-  /** How many times a newly elected leader may ask its peers for missing data. A restarted node counts from 0 again. */
+  /** How many times a newly elected leader may ask its peers for missing data. The count resets on restart. */
   readonly questions: number
   /**
    * How many recently chosen decrees a node keeps in order to send them to lagging peers. If this is less than `slots`,
@@ -49,9 +49,9 @@ export interface Bounds {
 /**
  * Whether the search must model the progress that followers report in their heartbeat responses.
  *
- * During a membership change, the leader must know how far each follower has caught up. With only two slots, votes are
- * enough: a vote for slot 2 proves that the follower has applied slot 1. But a follower that votes for slot 3 may still
- * be missing slot 1.
+ * During a membership change, the leader must know how far each follower has caught up. A vote for slot n proves that
+ * the follower has slot n - 1, but says nothing about earlier slots. So votes alone are enough only if there are at
+ * most two slots.
  */
 export function needsFollowerProgress({ change, slots }: Bounds): boolean {
   return change !== '' && slots > 2

@@ -118,8 +118,8 @@ export class Tree {
       const [search] = level.searches
       if (readsBefore === 0 && search?.text === '') await this.#findFolders(level, search)
     } catch (problem) {
-      // When the server denies access, its error may list the prefixes that the token can read. The page then rebuilds
-      // the tree from those prefixes, so there is no need to display the error.
+      // An "access denied" error may list the prefixes that the token can read. The console then rebuilds the tree from
+      // those prefixes, so the user need not see the error.
       if (!this.#stop.signal.aborted && !learnReadablePrefixes(problem))
         this.#change(level, { isLoading: false, problem })
     }
@@ -218,8 +218,8 @@ export class Tree {
   }
 
   /**
-   * Whether the top level shows one folder for each prefix that the access token may read. A restricted token cannot
-   * scan the whole store to find the top-level folders.
+   * Whether the top-level folders are simply the prefixes that the access token may read. We use those for a restricted
+   * token, because it cannot scan the whole store for folders.
    */
   get #startsAtRoots(): boolean {
     return this.text === '' && !this.#roots.includes('')

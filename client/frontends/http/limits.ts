@@ -32,7 +32,10 @@ export const LIMITS = {
   unreadMs: 60_000,
   /** Interval at which connections are checked for slow senders. */
   checkMs: 1_000,
-  /** How long a watch request waits for its first batch of changes before it opens the event stream anyway. */
+  /**
+   * How long a watch waits for its first batch before opening the event stream. Until the stream is open, we can still
+   * reject the watch with an HTTP error status.
+   */
   watchOpenMs: 2_000,
   /** The interval at which an idle watch sends an event-stream comment as a heartbeat. */
   heartbeatMs: 10_000,

@@ -5,8 +5,9 @@ import type { Source } from './source.ts'
 /**
  * The part of a lint rule that looks at literal values.
  *
- * A rule runs once per syntax tree, but `get "a";` and `get "b";` share the same tree. A `Check` runs for every new
- * program text instead, so it must be fast when there is nothing to report.
+ * Programs that differ only in their literals, such as `get "a";` and `get "b";`, share a syntax tree. Most of a rule
+ * runs just once per tree. This part runs for every new program text, so it must be fast when there is nothing to
+ * report.
  */
 export type Check = (source: Source) => void
 
@@ -28,8 +29,8 @@ export interface Context {
   /** The variables that are indexed or iterated over. */
   readonly containers: ReadonlySet<string>
   /**
-   * Registers a possible warning at token `at`. `describe` is called once the literal values are known, and returns the
-   * warning message, or undefined if there is nothing to report.
+   * Registers a possible warning at token `at`. The syntax tree holds no literal values, so `describe` makes the final
+   * decision later, for each program text. It returns the warning message, or undefined if all is well.
    */
   suspect(at: number, describe: (literals: readonly Value[], source: Source) => string | undefined): void
 }

@@ -26,15 +26,9 @@ export const COPY_DIRECTORY = 'compacted.tmp'
 const MIB = 1024 ** 2
 /** Do not compact to save less than this, because the file would grow back within a few commits. */
 const REUSABLE_BYTES_MIN = 4 * MIB
-/**
- * A file with up to this much data is compacted more eagerly. It takes only a fraction of a second, which we can afford
- * on every startup.
- */
+/** Files with up to this much data take only a fraction of a second to copy, so we compact them more eagerly. */
 const SMALL_FILE_BYTES_MAX = 128 * MIB
-/**
- * The disk space that must remain free after the file is copied. Below this, the node starts rejecting writes that add
- * data.
- */
+/** Compaction must leave this much disk space free. With less, the node would reject writes that add data. */
 const FREE_BYTES_MIN = 256 * MIB
 
 /**

@@ -88,10 +88,10 @@ export class SegmentLogPlace implements LogPlace {
   }
 
   /**
-   * Creates an empty log for existing tables, starting at the `position` that they have recorded.
+   * Replaces the log with an empty one that starts at `position`, where the store's tables expect replay to begin.
    *
-   * If the tables are ever lost, only the segments show that the store is damaged rather than new. A crash must
-   * therefore never leave us without a segment, so we create the new one before removing the old ones.
+   * We create the new segment before removing the old ones, so that a crash always leaves at least one. Without any
+   * segment, a store that had lost its tables would look new rather than damaged.
    */
   beginAt(storeId: Uint8Array, position: LogPosition, done: (log: WriteAheadLog) => void): void {
     const { segment } = position
@@ -173,8 +173,8 @@ export class SegmentReading implements LogReading {
     for (;;) {
       const { segment, offset, sequence } = this.#position
       const found = framing.decode(bytes, offset)
-      // An invalid frame ends the log. Frames are written one at a time, so a crash can tear only the last one. If a
-      // later valid frame follows, the log is corrupt.
+      // An invalid frame normally marks the end of the log. But we write one frame at a time, so a crash can tear only
+      // the last one. A valid frame after this point therefore means corruption.
       if (found === null || found.frame.sequence !== sequence + 1) {
         if (framing.hasLaterFrame(bytes, offset, sequence)) this.#throwCorrupt('is damaged before its last record')
         this.isTorn = found === null && frameStartsAt(bytes, offset, sequence + 1)
@@ -285,8 +285,8 @@ function openLog(means: LogContext, position: LogPosition, bytes: number, last: 
       position = { segment, offset: offset + encoded.length, sequence: frame.sequence }
       done()
     }
-    // New records can arrive during a background write, so a busy log might never become idle. If anyone is waiting for
-    // it to become idle, use a blocking write.
+    // A busy log might never become idle, because new records arrive during each background write. If someone is
+    // waiting for an idle log, use a blocking write, so that nothing can arrive in the meantime.
     files.write(segment, offset, encoded, written, quiet.length > 0)
   }
 

@@ -69,8 +69,8 @@ export class GraphBuilder {
     const source = new Int32Array(edges)
     const kind = new Uint8Array(edges)
     const key = new Int32Array(edges)
-    // This is a counting sort by source node. `first[n + 1]` starts at node n's first position and advances with each
-    // of its edges. It therefore ends up at the first position of node n + 1, as `Graph.first` requires.
+    // Group the edges by source node with a counting sort. `first[n + 1]` serves as the write cursor for node n. It
+    // stops where the edges of node n + 1 begin, which is exactly the value that `Graph.first` needs.
     for (let edge = 0; edge < edges; edge += 1) {
       const from = this.#source[edge] ?? 0
       const at = first[from + 1] ?? 0
