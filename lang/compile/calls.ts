@@ -33,8 +33,8 @@ export function compileRoutineCall({ args, at }: CallExpression, routine: Routin
 /**
  * Checks an argument's type.
  *
- * A loop may pass the same large list or map on every iteration, so each call site caches its last check. Comparing by
- * identity is safe: once a value has been passed as an argument, it is copied on write.
+ * A loop may pass the same large list or map on every iteration, so we skip the check if this call site passed the same
+ * object last time. The object cannot have changed: once a value has been passed as an argument, updates go to a copy.
  */
 function checkArgument(value: Value, expectation: Expectation, frame: Frame): Value {
   if (typeof value !== 'object' || value === null) return conform(value, expectation, frame.spend)

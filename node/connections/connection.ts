@@ -65,8 +65,8 @@ export class Connection {
   }
 
   /**
-   * On a slow link, a client's pings can get stuck behind its own large upload. It then gets no replies and considers
-   * this node dead. So send a keepalive if we have received data but sent none since the last check.
+   * Sends a keepalive if we have received data but sent none since the last check. On a slow link, a client's pings can
+   * get stuck behind its own large upload. Without the keepalive, the client would hear nothing and consider us dead.
    */
   sendKeepaliveIfNeeded(): void {
     const { bytesRead, bytesWritten } = this.socket

@@ -4,8 +4,8 @@ import type { PeerMessage } from '../peer/index.ts'
 import type { Measurements } from './exporter.ts'
 
 /**
- * After a restart, we may get the response to a ping that the previous process sent. Its timestamp is from a different
- * clock, so we discard round trips that are implausibly long.
+ * Round trips this long are discarded as bogus. A peer may answer a ping that we sent before a restart, and the old
+ * process's send time means nothing on our new clock.
  */
 const ROUND_TRIP_MS_MAX = 60_000
 

@@ -55,11 +55,12 @@ export const LIMITS = {
    */
   peerBufferBytesMax: 16 * MiB,
   /**
-   * The number of extra revisions to skip when a restore begins. A very busy cluster uses about this many in a day.
+   * A safety margin that a restore adds to its starting revision. A very busy cluster uses about this many revisions in
+   * a day.
    *
-   * A restored cluster must not reuse any revision of the original cluster. The restore therefore estimates the
-   * original's latest revision from the age of the backup. That estimate can be too low if the original's clocks ran
-   * ahead, so the extra revisions provide a safety margin. The jump also lets watches detect the restore.
+   * The original cluster may have kept running after the backup, and we must not reuse any of its revisions. We
+   * estimate how far it got from the age of the backup, but the estimate can be too low if its clocks ran ahead. The
+   * large jump also lets watches detect the restore.
    */
   restoreRevisions: 86_400_000_000,
   /** Maximum size of a stored row key. This is lmdb's limit with 4 KiB pages. */
@@ -75,13 +76,13 @@ export const LIMITS = {
    */
   clientFrameRequestsMax: 100_000,
   /**
-   * How many bytes of a client's frame are decoded on arrival. The remaining requests, and any request above this size,
-   * are queued for a later turn of the event loop.
+   * How many bytes of a client's frame are decoded on arrival. Requests that do not fit wait for a later turn of the
+   * event loop.
    */
   clientAtOnceBytesMax: 64 * KiB,
   /**
-   * How many bytes of queued client requests are decoded in one turn of the event loop. At least one request is always
-   * decoded. Each byte takes a few nanoseconds to decode, or up to 40 ns in a request with many small values.
+   * How many bytes of queued client requests are decoded in one turn of the event loop. This much normally takes a few
+   * ms, or up to about 20 ms with many small values. At least one request is always decoded.
    */
   clientTurnBytesMax: 512 * KiB,
   /**

@@ -26,7 +26,7 @@ export function mergeSession(id: string, held: Session | undefined, arriving: Se
   return isSame(held, merged) ? held : merged
 }
 
-/** Removes the results that are no longer needed: those below `acked`, or all results if the session was dropped. */
+/** Removes the results that the client has acknowledged. A dropped session keeps no results at all. */
 function pruneResults({ slot, timeMs, dropped, acked, results }: Session): Session {
   return { slot, timeMs, dropped, acked, results: dropped ? new Map() : unacknowledgedResults(acked, results) }
 }
@@ -47,8 +47,8 @@ function unacknowledgedResults(acked: number, ...parts: readonly Session['result
 }
 
 /**
- * Whether the merge changed nothing. With `acked` and `dropped` unchanged, a merge can only add results, so it is
- * enough to compare their number.
+ * Whether the merge left the session unchanged. We need not compare the results one by one. If the other fields match,
+ * the merge removed no results, so an equal count means that it added none either.
  */
 function isSame(held: Session, merged: Session): boolean {
   return (

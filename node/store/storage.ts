@@ -27,14 +27,16 @@ export interface OpenStorage {
    * Whether this process is certain that it still has exclusive access to the storage. Called often, so it must be
    * cheap. Defaults to true.
    *
-   * Another process could take over the storage and vote as this node, which would make our state stale. So while this
-   * returns false, the node does not help to confirm leadership for reads. `tables` must never show the other process's
-   * writes.
+   * Another process could take over the storage and vote for a new leader in our name. If we kept vouching for the old
+   * leader, it could serve stale reads. So the node vouches for no leader while this returns false.
+   *
+   * Even after a takeover, `tables` must never show the other process's writes.
    */
   isHeld?(): boolean
   /**
-   * Whether writes are slow. A read normally waits for all pending writes, but on slow storage it waits only for those
-   * that it saw. Called often, so it must be cheap. Defaults to false.
+   * Whether writes are slow. The leader normally delays a read's response until all pending writes have committed. On
+   * slow storage, it waits only for writes to the data that was read. Called often, so it must be cheap. Defaults to
+   * false.
    */
   isSlow?(): boolean
   /**
@@ -43,11 +45,12 @@ export interface OpenStorage {
    */
   isDeleted?(): boolean
   /**
-   * Rescues the data after the storage's files were deleted, by copying the tables to new files with an empty log.
-   * Called as soon as `isDeleted` returns true, and never before.
+   * Rescues the data by copying the tables to new files with an empty log. Called as soon as `isDeleted` returns true,
+   * and never before.
    *
-   * Capture the tables inside `checkpoint(act)`, which flushes all earlier writes to the tables and then runs `act`.
-   * Later writes to the log never become durable.
+   * The latest writes may exist only in the old log. So take your snapshot of the tables in a callback passed to
+   * `checkpoint`, which flushes those writes to the tables first. Later writes miss the snapshot and never become
+   * durable.
    *
    * Rejects with an Error if saving is currently impossible. A `locked` StoreError means that another process is using
    * the same data, so this process must shut down.

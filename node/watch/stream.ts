@@ -15,19 +15,16 @@ export interface WatchCall {
 }
 
 /**
- * The costs charged against the `SlicedWork` budget:
- * - Examining one chunk of rows (`WatchOptions.rowsAtOnce`) costs `ROWS_UNITS`.
- * - Each call to `Watch.read` costs `READ_UNITS`.
- * - Each byte sent costs one unit.
+ * A stream may do only so much work per turn of the event loop. Sending one byte counts as one unit of work. Examining
+ * a chunk of rows costs `ROWS_UNITS`, and polling a watch for changes costs `READ_UNITS`.
  */
 const ROWS_UNITS = 256 * 1024
 const READ_UNITS = 1_024
 /** Typical encoded size of a watch id. A shared batch carries one id for each watch that receives it. */
 const ID_BYTES = 2
 /**
- * When several watches need the same batches, a response carries each batch once, with a list of watch ids.
- * `SHARING_WATCHES_MAX` limits the length of that list. `SHARED_IDS_MAX` limits the total number of ids, which is the
- * number of watches times the number of batches.
+ * When several watches need the same batch, we send it once with a list of their ids. These limits keep the ids from
+ * bloating a response. The first applies to each list, and the second to all the lists in a run of shared batches.
  */
 const SHARING_WATCHES_MAX = 1_000
 const SHARED_IDS_MAX = 100_000
@@ -147,7 +144,8 @@ export class WatchStream<W extends StreamedWatch = Watch> {
     for (const open of this.#ready) {
       const last = parts.at(-1)
       const isFull = spent >= units || bytes >= bytesMax
-      // Even a full response can take another watch that needs the same batches, since that adds only the watch's id.
+      // Stop when the response is full, unless this watch may need the batches that we just added. Sharing them is
+      // almost free, because we only add the watch's id.
       if (isFull && (last === undefined || !mayShare(last, open))) break
       const batches = this.#read(open)
       spent += READ_UNITS + open.watch.effort * ROWS_UNITS

@@ -18,8 +18,8 @@ import { randomCase, randomCases } from './random-tree.ts'
  * The grammars of earlier releases. Existing programs must keep their meaning, so if an old grammar accepts a program,
  * the current grammar must produce the same tree.
  *
- * `newer` lists keywords that were added after the release, and are therefore ordinary identifiers in its grammar.
- * `words` lists keywords that the release already had, and that `renamed` must not replace.
+ * An old program may use a name that has since become a keyword. To test this, we replace identifiers with the keywords
+ * in `newer`. We leave `words` alone, because those were already keywords in that release.
  */
 const RELEASES = [
   { file: '1.ohm', newer: ['ttl', 'expires'], words: ['after', 'limit'] },
@@ -58,7 +58,7 @@ function parserFor(of: ohm.Grammar): (text: string) => Tree | null {
       return this.sourceString
     },
     _nonterminal(...children) {
-      // Older grammars use a literal `;` instead of the `Stop` rule. Return only the token, so that the trees match.
+      // The current grammar wraps `;` in a `Stop` rule, but older grammars do not. Unwrap it so that the trees match.
       if (this.ctorName === 'Stop') return this.sourceString
       // The names of lexical rules start with a lowercase letter.
       if (/^[a-z]/.test(this.ctorName)) return [this.ctorName, this.sourceString]
@@ -80,10 +80,10 @@ const parseCurrent = parserFor(grammar)
 const currentTrees = new Map<string, Tree | null>()
 
 /**
- * Asserts that the current grammar parses `text` to the same tree as the release did. Returns false instead if the
- * release could not parse it.
+ * Asserts that the current grammar parses `text` to the same tree as the release did.
  *
- * `expires(x)` is exempt too. It used to parse as a call to an unknown function, so no working program contained it.
+ * Skips the check and returns false if the release could not parse the text, or parsed `expires(x)` as a function call.
+ * There was no such function, so no working program is affected.
  */
 function keepsItsTree({ read }: Release, text: string): boolean {
   const tree = read(text)

@@ -91,9 +91,9 @@ function withReturningMember(swarm: Swarm): Swarm {
 }
 
 /**
- * A scenario in which several members return from a long absence and catch up from each other's snapshots. We want
- * session tombstones to be present at that point. Sessions therefore expire quickly, and checkpoints are rare because
- * they would remove the tombstones.
+ * A scenario in which several members return from a long absence and catch up from each other's snapshots. It also
+ * exercises session tombstones. We expire sessions quickly to create tombstones, and checkpoint rarely to preserve
+ * them.
  */
 function withAbsentMinority(swarm: Swarm): Swarm {
   const returns = withReturningMember(swarm)
@@ -132,8 +132,8 @@ function withEarlyLeaders(swarm: Swarm): Swarm {
 }
 
 /**
- * A scenario in which reads reach a leader that does not know it has been deposed. Disks are slow, because the leader
- * then takes a shortcut: it answers reads without waiting for its pending proposal.
+ * A scenario in which reads reach a leader that does not know it has been deposed. On a slow disk, a leader may answer
+ * reads without waiting for its pending proposal. We slow the disks down to test that shortcut.
  */
 function withStaleLeaders(swarm: Swarm): Swarm {
   const faults = FAULTS.filter(({ name }) => name === 'leader hears late' || name === 'disk taken over')
@@ -218,8 +218,8 @@ function drawAny(random: Random, hasModules: boolean): Swarm {
   // Some runs try to provoke stale reads. Clients read often, from random nodes and with short timeouts, so they are
   // likely to reach a leader that does not know it has been deposed.
   const isStale = random.chance(0.15)
-  // Some runs let a session hold only two unacknowledged results, so one unanswered call soon blocks it. Runs that
-  // provoke stale reads are exempt, because they need many calls.
+  // Some runs let a session hold only two unacknowledged results. Clients acknowledge in order, so one lost response
+  // soon fills the session. Skip this when provoking stale reads, which takes many calls.
   const sessionResultsMax = isStale ? 8_192 : random.stream('sessions').pick([8_192, 8_192, 2])
   const executor = { ...bounds, sessionResultsMax }
   const absence = random.stream('absence')

@@ -7,8 +7,7 @@ import type { SessionPool } from '../shared/session-pool.ts'
 const seen = new WeakMap<SessionPool, number>()
 
 /**
- * Records that a client is about to see `revision`. `sessions` serves only to identify the etcd port, which has a pool
- * of its own.
+ * Records that a client is about to see `revision`. Each etcd server is tracked separately, keyed by its session pool.
  */
 export function noteRevision(sessions: SessionPool, revision: number): void {
   if (revision > seenRevision(sessions)) seen.set(sessions, revision)

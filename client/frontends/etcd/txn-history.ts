@@ -22,9 +22,9 @@ const DEFAULT_RANGE_REQUEST = RangeRequest.fromJSON({})
  * An etcd transaction may read more entries than a program can return. This function fetches them afterwards from the
  * node's history.
  *
- * Each operation must see the writes of the operations before it, but the history has no states from the middle of a
- * transaction. So we read the state before the transaction, leave out the keys written so far, and take the ones that
- * were put from the state after it.
+ * The history has no states from the middle of a transaction, so we have to reconstruct them. Suppose that a
+ * transaction puts `a`, deletes `b` and then reads a range. We take `a` from the state after the transaction, omit `b`,
+ * and take all other keys from the state before it.
  */
 export async function withEntries(history: History, outcome: Outcome): Promise<Outcome> {
   const before = revisionBefore(outcome)
@@ -60,8 +60,8 @@ export async function withEntries(history: History, outcome: Outcome): Promise<O
       if (operation.$case === 'requestPut' && typeof keys === 'string') putKeys.push(keys)
     }
   } catch (error) {
-    // The transaction may have committed writes already. An ordinary error would suggest that it had no effect, so
-    // report an unknown outcome in that case.
+    // If the transaction wrote anything, it has already committed. Report an unknown outcome, because an ordinary error
+    // would suggest that nothing was written.
     throw before < outcome.revision ? resultLost() : asRetryable(error)
   }
   return { ...outcome, found }

@@ -28,7 +28,10 @@ export function operators(node: TreeNode, context: Context): void {
   }
 }
 
-/** Detects mistakes caused by the low precedence of `??`, as in `get "n" ?? 0 + 1` and `x in get "list" ?? []`. */
+/**
+ * Detects mistakes caused by the low precedence of `??`. For example, `get "n" ?? 0 + 1` means `get "n" ?? (0 + 1)`,
+ * and `x in get "list" ?? []` means `(x in get "list") ?? []`.
+ */
 function misplacedDefault({ operands: [left, right] }: Logic, context: Context): void {
   if (left === undefined || right === undefined) return
   if (left.type === 'comparison') {
@@ -43,8 +46,8 @@ function misplacedDefault({ operands: [left, right] }: Logic, context: Context):
   context.suspect(at, (literals) => {
     const value = first.type === 'literal' ? literals[first.slot] : first.type === 'constant' ? first.value : undefined
     const isPlain = value !== undefined || (first.type === 'list' && first.items.length === 0)
-    // Do not warn about expressions such as `name ?? "user " + id` and `isAdmin ?? "admin" in roles`, which make sense
-    // as written.
+    // `n ?? 0 + 1` is surely a mistake, since nobody adds to zero on purpose. But `name ?? "user " + id` and `isAdmin
+    // ?? "admin" in roles` make sense as written.
     const isPlausible = ['+', '-', 'in'].includes(operator) && Boolean(value)
     if (!isPlain || isPlausible) return undefined
     const [a, b] = [codeOf(left, literals), codeOf(first, literals)]
@@ -70,8 +73,8 @@ function leftmostOperation(node: Expression): Operation | undefined {
 }
 
 /**
- * Detects `if coupon ?? false` where `coupon` is a map or list. A condition must be a bool, so the author needs `coupon
- * != null`. We infer the type from other uses, such as `coupon.percent`.
+ * Detects `if coupon ?? false` where the author meant `if coupon != null`. A condition must be a bool, so the first
+ * form fails if `coupon` is a map or list. We infer its type from other uses, such as `coupon.percent`.
  */
 function truthiness(condition: Expression | null, operator: '==' | '!=', context: Context): void {
   if (condition?.type !== 'logic' || condition.operator !== '??') return

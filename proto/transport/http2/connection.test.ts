@@ -230,7 +230,7 @@ describe('a server with many calls on one connection', () => {
       await server.receive(opening(id), start, ...Array<Buffer>(mibs * 64).fill(part))
     }
     expect(server.why).toBe('HTTP/2 protocol error: too much data in incomplete messages')
-    // The limit is 256 MiB, but it is checked only every 4 MiB, so a little more gets through.
+    // Incomplete messages may use 256 MiB. The server checks only every 4 MiB, so a little more gets through.
     expect(server.streams.length).toBe(Math.ceil((256 + 4) / mibs))
   })
 

@@ -18,12 +18,11 @@ export interface Causes {
 /**
  * Finds the guesses that may have caused a replay mismatch.
  *
- * If a program's outcome is unknown, the checker must guess whether and where it belongs in the replay. A bad guess
- * leaves some key with the wrong value. Either a write is missing, or an inserted program ran at the wrong position or
- * on the wrong state.
+ * When a program's outcome is unknown, the checker has to guess. It either leaves the program out of the replay or
+ * inserts it at some position. A bad guess leaves a key with the wrong value.
  *
- * We trace each such key back to its last known write, and suspect the guesses made since then. A write is known if its
- * program committed and reported all of its reads.
+ * We trace that key back to the last write that we can trust, and suspect every guess since then. We trust a write if
+ * its program committed and reported all of its reads.
  */
 export function causesOf(mismatch: Mismatch, sequence: Sequence): Causes {
   return new CauseTracer(sequence).trace(mismatch)
@@ -33,7 +32,7 @@ class CauseTracer {
   readonly #sequence: Sequence
   readonly #places = new Map<string, Set<number>>()
   readonly #placed = new Set<Entry>()
-  /** The keys that remain to be traced back to their last write. `at` is the replay position to start from. */
+  /** Keys that may have the wrong value at replay position `at`. We have yet to find out who last wrote them. */
   readonly #waiting: { readonly key: string; readonly at: number }[] = []
   readonly #known = new Map<string, number>()
   #isEveryKeySuspect = false
@@ -43,8 +42,8 @@ class CauseTracer {
   }
 
   trace({ at, entry, keys, settled }: Mismatch): Causes {
-    // Only one program can write at each revision. If we inserted a program just before the mismatch, it may be
-    // occupying a committed program's revision.
+    // We may have guessed that some programs ran just before the mismatch. Suspect them whatever keys they use, because
+    // one of them may have taken a revision that belongs to a committed program.
     for (const placed of this.#sequence.placed[at] ?? []) this.#placed.add(placed)
     const looked = keys ?? entry.reach.keys
     const rival = this.#sequence.writers[at]
@@ -60,8 +59,8 @@ class CauseTracer {
     }
     const all = this.#sequence.placed.flat()
     if (this.#isEveryKeySuspect) return { places: null, placed: new Set(all) }
-    // We may also have inserted the right program in the wrong place. So suspect every inserted program that uses one
-    // of the suspect keys.
+    // We may have guessed correctly that a program ran, but put it at the wrong position. So check our guesses across
+    // the whole replay, and suspect any that touch a key that we traced.
     for (const placed of all) {
       for (const key of this.#known.keys()) if (mayAccess(placed.reach, key)) this.#placed.add(placed)
     }
@@ -106,9 +105,9 @@ class CauseTracer {
     }
     const places = this.#places.get(key) ?? new Set()
     this.#places.set(key, places)
-    // The key looked correct to the last committed program that used it, so the missing write probably came later. Try
-    // those positions first. In both directions, work outward from that program, to leave the most room for other
-    // insertions.
+    // Suppose that a committed program last used the key between positions 4 and 5. The key looked correct then, so the
+    // missing write probably came later. We try 5, 6, … and only then 4, 3, …. Staying close to that program leaves the
+    // most room to insert other missing writes.
     for (const at of [...recent.reverse(), ...earlier]) places.add(at)
   }
 }
