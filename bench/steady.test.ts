@@ -48,7 +48,7 @@ const GOOD: Overload = {
   p99Ms: 600.6,
   periods: Array.from({ length: 10 }, () => FINE),
   failures: new Map([['overloaded', 7]]),
-  doubts: 0,
+  unknownOutcomes: 0,
   leaderChanged: false,
 }
 
@@ -70,7 +70,7 @@ describe('overload verdict', () => {
   })
 
   test('fails if any call has an unknown outcome', () => {
-    expect(judgeOverload({ ...GOOD, doubts: 1 })).toEqual(['Calls failed with an unknown outcome: 1.'])
+    expect(judgeOverload({ ...GOOD, unknownOutcomes: 1 })).toEqual(['Calls failed with an unknown outcome: 1.'])
   })
 
   test('fails if the leader changed', () => {

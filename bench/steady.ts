@@ -121,7 +121,7 @@ export interface Overload {
   /** Number of failed calls by error code. */
   readonly failures: ReadonlyMap<string, number>
   /** Number of failed calls that may have taken effect. */
-  readonly doubts: number
+  readonly unknownOutcomes: number
   readonly leaderChanged: boolean
 }
 
@@ -145,7 +145,7 @@ export async function overload(stage: Stage, options: Options, say: ReportProgre
   await callers.stop()
   const peakPerSecond = (peakBefore + (await findPeak(side, short, say))) / 2
   await verify(side, say)
-  const { failures, doubts } = callers
+  const { failures, unknownOutcomes } = callers
   const sorted = concatenate(latenciesMs).sort()
   const done: Overload = {
     callers: count,
@@ -154,7 +154,7 @@ export async function overload(stage: Stage, options: Options, say: ReportProgre
     p99Ms: percentile(sorted, 0.99),
     periods,
     failures,
-    doubts,
+    unknownOutcomes,
     leaderChanged: before.term !== after.term,
   }
   return { tables: [periodsTable(periods)], notes: overloadNotes(done), failures: judgeOverload(done) }
@@ -162,13 +162,13 @@ export async function overload(stage: Stage, options: Options, say: ReportProgre
 
 /** Returns one message per failed check. */
 export function judgeOverload(done: Overload): readonly string[] {
-  const { peakPerSecond, periods, doubts, leaderChanged } = done
+  const { peakPerSecond, periods, unknownOutcomes, leaderChanged } = done
   const wrong: string[] = []
   // Use `!(a >= b)` instead of `a < b`, so that NaN counts as a failure. The peak is NaN if it was not measured.
   if (!(goodput(periods) >= peakPerSecond * GOODPUT_MIN)) {
     wrong.push(`Less than ${GOODPUT_MIN * 100} % of the peak was answered: ${formatShareOfPeak(done)}.`)
   }
-  if (doubts > 0) wrong.push(`Calls failed with an unknown outcome: ${doubts}.`)
+  if (unknownOutcomes > 0) wrong.push(`Calls failed with an unknown outcome: ${unknownOutcomes}.`)
   if (leaderChanged) wrong.push('The leader changed.')
   const half = Math.floor(periods.length / 2)
   const [was = [], is = []] = [periods.slice(0, half), periods.slice(half)].map(peakMemory)

@@ -55,8 +55,8 @@ export async function connect(...args: readonly ConnectArgument<ConnectOptions>[
 /** Connects with the token that `source` returns, and reconnects whenever the token changes. */
 async function connectRenewably(options: ConnectOptions, source: TokenSource): Promise<RenewableSession> {
   validateCallOptions(options, ARGUMENT_NAME)
-  const news = createServerListener(options)
-  const join = (given: ConnectOptions) => connectSession(given, undefined, undefined, undefined, news)
+  const listener = createServerListener(options)
+  const join = (given: ConnectOptions) => connectSession(given, undefined, undefined, undefined, listener)
   const ask = (waiting: CallOptions) => new Deadline(waiting).wait(() => tokenFrom(source))
   let token = await withCallerStack(ask(options))
   const session = await join({ ...options, token })

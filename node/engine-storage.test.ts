@@ -13,7 +13,7 @@ it("aborts the engine's step if it writes to a store that has already failed", a
   const open = async () => ({ pairs: [], write, close: async () => undefined })
   const store = await openStore(createStorage({ name: 'the disk', open }))
   const failures: string[] = []
-  const storage = storageOf(store, { isStopping: () => false, fail: (why) => failures.push(why), metDamage: () => {} })
+  const storage = storageOf(store, { isStopping: () => false, fail: (why) => failures.push(why), onDamage: () => {} })
   await new Promise<void>((durable) => storage.write([promised(1)], durable))
 
   // Make the store fail without the engine noticing, as it would in a failed checkpoint. This write bypasses `storage`,

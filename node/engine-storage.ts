@@ -8,7 +8,7 @@ export interface StorageOwner {
   /** Reports a fatal error. */
   fail(why: string, error: unknown): void
   /** Reports an unreadable record in the snapshot chunk that starts after `cursor`. */
-  metDamage(cursor: string): void
+  onDamage(cursor: string): void
 }
 
 /** Encoded sizes of the snapshot chunks sent to other nodes. */
@@ -56,7 +56,7 @@ export function storageOf(
       storedChunk(store, cursor, slotMin, sizes.bytes).then(done, (error: unknown) => {
         const isDamaged = error instanceof StoreError && error.code === 'corrupt'
         if (!isDamaged) failReading('the disk failed', error)
-        else if (!owner.isStopping()) owner.metDamage(cursor)
+        else if (!owner.isStopping()) owner.onDamage(cursor)
       })
     },
     measure: (isSettled, done) => {

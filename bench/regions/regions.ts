@@ -41,12 +41,12 @@ export function callersOf(region: number): string {
 /**
  * Delays traffic between the regions to match `ROUND_TRIPS_MS`. Returns a function that removes the delays.
  *
- * The simulated network has some latency of its own, so we add only the difference. `ownMs` holds that latency for each
+ * The simulated network has some latency of its own, so we add only the difference. `overheadMs` holds that latency for each
  * pair of regions.
  */
-export function injectRegionDelays(network: Network, ownMs: readonly number[]): () => void {
+export function injectRegionDelays(network: Network, overheadMs: readonly number[]): () => void {
   const mends = ROUND_TRIPS_MS.map(([one, other, roundTripMs], index) => {
-    const condition: Condition = { type: 'delayed', delayMs: (roundTripMs - (ownMs[index] ?? 0)) / 2 }
+    const condition: Condition = { type: 'delayed', delayMs: (roundTripMs - (overheadMs[index] ?? 0)) / 2 }
     const [here, there] = [partiesOf(network, one), partiesOf(network, other)]
     const paths = here.flatMap((from) =>
       there.flatMap((to): Path[] => [

@@ -160,8 +160,8 @@ export function administer(...args: readonly ConnectArgument<AdminOptions>[]): A
       const present = typeof token === 'function' ? credentialsOf({ tls, token: await tokenFrom(token) }) : credentials
       return act({ servers: addresses, credentials: present, signal })
     })
-  const change = (wish: () => RequestedChange, given: ChangeMembersOptions = {}) =>
-    call(given, (reach) => changeMembers(reach, wish(), given))
+  const change = (requestedChange: () => RequestedChange, given: ChangeMembersOptions = {}) =>
+    call(given, (reach) => changeMembers(reach, requestedChange(), given))
   return {
     status: (given) => call(given, async (reach) => statusOf(await fetchStatusAwaitingLeader(reach, given))),
     doctor: (given) => call(given, (reach) => examine(reach, given)),

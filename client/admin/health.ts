@@ -74,9 +74,9 @@ export function assessHealth(servers: readonly ServerStatus[]): Health {
       const why = 'and the other nodes cannot be queried: a token or a certificate is wrong'
       return unhealthy(`${empty} ${answers.length === 1 ? 'has' : 'have'} no data, ${why}`, 'no-access')
     }
-    const met = answers.find((node) => node.members.length > 0)?.members ?? []
-    if (met.length > 0) {
-      const cluster = `the cluster of ${listText(met.map(({ address }) => address).sort())}`
+    const knownMembers = answers.find((node) => node.members.length > 0)?.members ?? []
+    if (knownMembers.length > 0) {
+      const cluster = `the cluster of ${listText(knownMembers.map(({ address }) => address).sort())}`
       return unhealthy(
         `${empty} ${answers.length === 1 ? 'is' : 'are'} outside ${cluster}, which cannot be reached from here`,
         'no-answer',

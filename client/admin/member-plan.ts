@@ -98,16 +98,16 @@ function removalWarning(
 /** Asks the new node for its id. The node must be running and must not belong to another cluster. */
 async function identifyNewNode(
   access: ClusterAccess,
-  wish: Exclude<RequestedChange, { type: 'remove' }>,
+  requestedChange: Exclude<RequestedChange, { type: 'remove' }>,
   { cluster, members, change }: StatusResponse,
 ): Promise<MemberStatus> {
-  const { address } = wish
+  const { address } = requestedChange
   const node = await fetchNodeStatus(access, address, { timeoutMs: NEW_NODE_TIMEOUT_MS })
   const start = `\`${serverLine(address, [...members.map((member) => member.address), address])}\``
   if (!node.reached) {
     // The node is unreachable, but the leader may already be adding it. If so, take the id from the leader's status.
     if (change?.add?.address === address) return change.add
-    const isMember = wish.type === 'add' && members.some((member) => member.address === address)
+    const isMember = requestedChange.type === 'add' && members.some((member) => member.address === address)
     if (isMember) throw new AdminRejection(`${address} is already a member, but cannot be reached: ${node.why}.`)
     throw new AdminRejection(`${address} cannot be reached: ${node.why}. Start the new node there first: ${start}.`)
   }

@@ -20,8 +20,8 @@ export type Connect = (willWrite: boolean) => Promise<ClusterConnection>
  * `UsageError` if an option in `given` is invalid.
  */
 export function createConnector(given: SharedOptions, { stderr }: Streams): Connect {
-  const say = (what: string) => void stderr.write(`${what}\n`)
-  const note = given.verbose ? throttleRepeats(say) : undefined
+  const print = (what: string) => void stderr.write(`${what}\n`)
+  const note = given.verbose ? throttleRepeats(print) : undefined
   // Suppress the slow-connection notice in two modes: `--verbose` already prints every failure, and `--json` must print
   // only a single line.
   const isQuiet = given.verbose || given.json
@@ -33,7 +33,7 @@ export function createConnector(given: SharedOptions, { stderr }: Streams): Conn
       // Skip the notice if the timeout is short, because the user will see the timeout error soon anyway.
       if (isQuiet || timeoutMs <= NO_RESPONSE_NOTICE_DELAY_MS) return
       const why = failures.size === 0 ? `no answer yet from ${servers.join(', ')}` : [...failures].join('; ')
-      say(`${why}; trying for ${timeoutMs / 1_000} s`)
+      print(`${why}; trying for ${timeoutMs / 1_000} s`)
     }
     let isTrying = true
     let timer = setTimeout(reportDelay, NO_RESPONSE_NOTICE_DELAY_MS)
@@ -57,13 +57,13 @@ export function createConnector(given: SharedOptions, { stderr }: Streams): Conn
 }
 
 /** Limits each distinct message to once per second, because repeated connection attempts fail in the same way. */
-function throttleRepeats(say: (what: string) => void): (what: string) => void {
-  const saidAtMs = new Map<string, number>()
+function throttleRepeats(print: (what: string) => void): (what: string) => void {
+  const printedAtMs = new Map<string, number>()
   return (what) => {
     const nowMs = performance.now()
-    if (nowMs - (saidAtMs.get(what) ?? Number.NEGATIVE_INFINITY) < REPEAT_INTERVAL_MS) return
-    saidAtMs.set(what, nowMs)
-    say(what)
+    if (nowMs - (printedAtMs.get(what) ?? Number.NEGATIVE_INFINITY) < REPEAT_INTERVAL_MS) return
+    printedAtMs.set(what, nowMs)
+    print(what)
   }
 }
 

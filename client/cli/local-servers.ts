@@ -110,8 +110,8 @@ export class LocalServers {
   recentOutput({ address, dataDirectory }: LocalServer): string {
     if (dataDirectory === null) return (this.#recentOutput.get(address) ?? '').trim()
     try {
-      const said = readFileSync(logFiles(dataDirectory)[0]).subarray(this.#logStartOffsets.get(address) ?? 0)
-      return said.toString().trim().split('\n').slice(-RECENT_OUTPUT_LINES).join('\n')
+      const logged = readFileSync(logFiles(dataDirectory)[0]).subarray(this.#logStartOffsets.get(address) ?? 0)
+      return logged.toString().trim().split('\n').slice(-RECENT_OUTPUT_LINES).join('\n')
     } catch {
       return ''
     }

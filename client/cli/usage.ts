@@ -14,15 +14,17 @@ export class UsageError extends Error {
 
 /** Parses the arguments and runs the command. Throws `UsageError` for invalid arguments. */
 export async function parseArguments(command: Command, args: readonly string[]): Promise<void> {
-  const said: string[] = []
+  const printed: string[] = []
   for (const each of [command, ...command.commands, ...command.commands.flatMap(({ commands }) => commands)]) {
-    each.exitOverride().configureOutput({ writeOut: (text) => said.push(text), writeErr: (text) => said.push(text) })
+    each
+      .exitOverride()
+      .configureOutput({ writeOut: (text) => printed.push(text), writeErr: (text) => printed.push(text) })
   }
   try {
     await command.parseAsync(args, { from: 'user' })
   } catch (error) {
     if (!(error instanceof CommanderError)) throw error
-    const message = said
+    const message = printed
       .join('')
       .trim()
       .replace(/^error: /, '')

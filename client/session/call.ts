@@ -68,7 +68,7 @@ export class SessionCall implements CallStart {
   /** Whether the request was sent without a session. Older servers reject such requests. */
   isBare = false
   /** The number of attempts that a server may have executed. If it is 0, the call has had no effect. */
-  uncertain = 0
+  attemptsInDoubt = 0
   /** The time at which the request was sent. A retry resets it, unless an earlier attempt is still in flight. */
   sentAtMs = 0
   /** The number of redirects and retries. */
@@ -112,8 +112,8 @@ export class SessionCall implements CallStart {
    * without the risk of running twice.
    */
   forgetCopy(): void {
-    this.uncertain = Math.max(0, this.uncertain - 1)
-    if (this.uncertain === 0 && this.kind.$case !== 'outcome') this.session = undefined
+    this.attemptsInDoubt = Math.max(0, this.attemptsInDoubt - 1)
+    if (this.attemptsInDoubt === 0 && this.kind.$case !== 'outcome') this.session = undefined
   }
 
   /**
@@ -133,7 +133,7 @@ export class SessionCall implements CallStart {
  */
 export function outcomeOf(call: SessionCall): Outcome {
   if (call.kind.$case === 'outcome') return 'unknown'
-  return call.mayWrite && call.uncertain > 0 ? 'unknown' : 'none'
+  return call.mayWrite && call.attemptsInDoubt > 0 ? 'unknown' : 'none'
 }
 
 /** Builds the error for a failed call. The message states whether the call may have taken effect. */

@@ -90,10 +90,10 @@ export class Flow {
  * - A query for an earlier call's outcome. While that call is unresolved, the cluster cannot free the results of later
  *   calls.
  */
-export function isTooLate({ kind, uncertain, deadlineMs }: SessionCall, answerMs = 0): boolean {
+export function isTooLate({ kind, attemptsInDoubt, deadlineMs }: SessionCall, answerMs = 0): boolean {
   return (
     kind.$case !== 'outcome' &&
-    uncertain === 0 &&
+    attemptsInDoubt === 0 &&
     deadlineMs - performance.now() < Math.max(LIMITS.lastSendMs, answerMs)
   )
 }

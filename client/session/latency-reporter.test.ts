@@ -17,11 +17,11 @@ const EVERY_MS = 5
 
 /** Creates a latency reporter, as if the server at `address` had requested the round-trip times to `nodes`. */
 function createReporter(address: string, nodes: readonly string[]): LatencyReporter {
-  const nearness = new LatencyReporter(address, PLAIN_CREDENTIALS, EVERY_MS)
+  const reporter = new LatencyReporter(address, PLAIN_CREDENTIALS, EVERY_MS)
   const headers = new Metadata()
   headers.set(HEADERS.nodes, nodes.join())
-  nearness.onAccepted(headers)
-  return nearness
+  reporter.onAccepted(headers)
+  return reporter
 }
 
 const responses = (count: number): ServerFrame => ({
@@ -35,7 +35,7 @@ describe("a client's latency report", () => {
   let reports: NearRequest[]
   let asked = 0
   let onAsked: () => void
-  let nearness: LatencyReporter | undefined
+  let reporter: LatencyReporter | undefined
 
   beforeEach(async () => {
     reports = []
@@ -62,45 +62,45 @@ describe("a client's latency report", () => {
   })
 
   afterEach(() => {
-    nearness?.close()
+    reporter?.close()
     server.forceShutdown()
   })
 
   const told = (times: number) => expect.poll(() => reports.length, { interval: 5, timeout: 50_000 }).toBe(times)
 
   it('contains the latency to each reachable node and the number of calls since the last report', async () => {
-    nearness = createReporter(address, [address, '127.0.0.1:1'])
-    nearness.received(responses(3))
-    nearness.received(responses(4))
+    reporter = createReporter(address, [address, '127.0.0.1:1'])
+    reporter.received(responses(3))
+    reporter.received(responses(4))
     await told(1)
     expect(reports[0]?.calls).toBe(7)
     expect(reports[0]?.distances.map((node) => node.address)).toEqual([address])
     expect(reports[0]?.distances[0]?.ms).toBeGreaterThan(0)
     expect(reports[0]?.distances[0]?.ms).toBeLessThan(2_000)
-    nearness.received(responses(2))
+    reporter.received(responses(2))
     await told(2)
     expect(reports[1]?.calls).toBe(2)
   })
 
   it('is sent to the leader, even if the client is connected to a follower', async () => {
     // Simulate a connection to a follower at 127.0.0.1:1. The leader is at `address`.
-    nearness = createReporter('127.0.0.1:1', [address])
-    nearness.received(responses(1))
+    reporter = createReporter('127.0.0.1:1', [address])
+    reporter.received(responses(1))
     await told(1)
   })
 
   it('takes no more samples from a node that has left the cluster', async () => {
-    nearness = createReporter(address, [address])
-    onAsked = () => nearness?.received({ responses: [], members: { version: 2, addresses: ['127.0.0.1:1'] } })
-    nearness.received(responses(1))
+    reporter = createReporter(address, [address])
+    onAsked = () => reporter?.received({ responses: [], members: { version: 2, addresses: ['127.0.0.1:1'] } })
+    reporter.received(responses(1))
     await told(1)
     expect(asked).toBe(1)
   })
 
   it('is not sent while the client is idle or after it has closed', async () => {
-    nearness = createReporter(address, [address])
-    nearness.received(responses(1))
-    nearness.close()
+    reporter = createReporter(address, [address])
+    reporter.received(responses(1))
+    reporter.close()
     const other = createReporter(address, [address])
     other.received(responses(1))
     await told(1)

@@ -269,7 +269,7 @@ export class Session implements StreamOwner {
     this.#calls.assignNumber(call)
     const now = performance.now()
     if (!call.isInFlight) call.sentAtMs = now
-    call.uncertain++
+    call.attemptsInDoubt++
     if (!call.askedOn.includes(stream)) call.askedOn.push(stream)
     const leftMs = Math.max(1, Math.ceil(call.deadlineMs - now))
     const timeoutMs = isOpening(call) ? LIMITS.timeoutMs : Math.min(leftMs, LIMITS.serverTimeoutMsMax)
@@ -347,7 +347,7 @@ export class Session implements StreamOwner {
     if (call.isInFlight || this.#unknown.open.has(call)) return
     if (call.kind.$case === 'program' && outcomeOf(call) === 'unknown') return
     // No earlier attempt can have written anything, so it is safe to forget them all.
-    call.uncertain = 0
+    call.attemptsInDoubt = 0
     this.#calls.wait(call)
   }
 

@@ -54,7 +54,7 @@ export class Attempt implements Transaction {
   /** The `putComputed` calls that are still in progress. */
   readonly #pendingPuts = new Set<Promise<void>>()
   /** True if this attempt's reads have become stale, so the transaction must be retried. */
-  isChanged = false
+  hasConflict = false
   #isOver = false
 
   constructor(request: Request) {
@@ -140,7 +140,7 @@ export class Attempt implements Transaction {
 
   /** Validates the reads and applies the writes. If any read is stale, writes nothing and returns false. */
   async commit(): Promise<boolean> {
-    if (this.isChanged) return false
+    if (this.hasConflict) return false
     if (this.#pendingPuts.size > 0) {
       throw invalid('the function returned before a put of a collection had finished; await the put')
     }
@@ -238,8 +238,8 @@ export class Attempt implements Transaction {
   }
 
   #conflict(): DecreeError {
-    // Set `isChanged`, so that the attempt fails even if the application's callback catches this error.
-    this.isChanged = true
+    // Set `hasConflict`, so that the attempt fails even if the application's callback catches this error.
+    this.hasConflict = true
     return new DecreeError('conflict', 'another client changed data that this transaction read; it will be retried')
   }
 

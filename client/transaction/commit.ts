@@ -24,9 +24,9 @@ return expiring;
 /** Validates a transaction's reads and applies its writes in one request. The request aborts if any read is stale. */
 export async function commit(request: Request, reads: ReadSet['check'], writes: Writes): Promise<ProgramResult> {
   let latest = ''
-  const send = (keeping: string, isKept?: (key: string) => boolean) => {
-    latest = keeping
-    return request(buildCommitProgram(reads, writes, keeping, isKept))
+  const send = (preservingLoop: string, isKept?: (key: string) => boolean) => {
+    latest = preservingLoop
+    return request(buildCommitProgram(reads, writes, preservingLoop, isKept))
   }
   try {
     return await requireTtlSupport(writePreservingExpiry(PUT_PRESERVING_EXPIRY, '', send))
@@ -44,13 +44,13 @@ export async function commit(request: Request, reads: ReadSet['check'], writes: 
 /**
  * Builds a program that validates a transaction's reads and then applies its writes.
  *
- * @param keeping the variant of `PUT_PRESERVING_EXPIRY` to use, or an empty string to use plain puts instead
+ * @param preservingLoop the variant of `PUT_PRESERVING_EXPIRY` to use, or an empty string to use plain puts instead
  */
 function buildCommitProgram(
   reads: ReadSet['check'],
   writes: Writes,
-  keeping: string,
-  isKept = (_key: string) => keeping !== '',
+  preservingLoop: string,
+  isKept = (_key: string) => preservingLoop !== '',
 ) {
   const lasting: Row[] = []
   const kept: Row[] = []
@@ -72,7 +72,7 @@ function buildCommitProgram(
   const parts = [
     reads,
     withRows(PUT_WITHOUT_EXPIRY, 'lasting', lasting),
-    ...(kept.length > 0 ? [withRows(keeping, 'kept', kept)] : []),
+    ...(kept.length > 0 ? [withRows(preservingLoop, 'kept', kept)] : []),
     ...(timed.length > 0 ? [withRows(PUT_WITH_TTL, 'timed', timed)] : []),
   ]
   const parameters = Object.fromEntries(parts.flatMap((part) => Object.entries(part.parameters)))

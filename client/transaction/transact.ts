@@ -45,7 +45,7 @@ export async function transact<T>(
       if (await attempt.commit()) return value
     } catch (error) {
       // If `work` read stale values, ignore its error and retry.
-      if (!attempt.isChanged) throw error
+      if (!attempt.hasConflict) throw error
     } finally {
       attempt.end()
       turn?.end()

@@ -40,7 +40,7 @@ export interface FeedEvents {
 }
 
 interface ActiveWatch {
-  readonly fed: FeedConsumer
+  readonly consumer: FeedConsumer
   /**
    * The sequence number of the response that last brought this watch up to date. Revisions that the server reports from
    * then on also apply to this watch. Infinity while it awaits its first batch or the rest of a batch.
@@ -105,9 +105,9 @@ export function openFeed(connection: Pick<Connection, 'routes' | 'renewed'>, eve
 
   const write = (to: Line<WatchRequest>): void => {
     const begin = [...begins].flatMap((id): readonly WatchBegin[] => {
-      const begun = all.get(id)
-      if (begun === undefined) return []
-      const { prefix, after, cluster, exact, previous } = begun.fed
+      const watch = all.get(id)
+      if (watch === undefined) return []
+      const { prefix, after, cluster, exact, previous } = watch.consumer
       return [{ id, prefix, after, cluster, ...(exact && { exact }), ...(previous && { previous }) }]
     })
     for (let from = 0; from < begin.length || ends.length > 0; from += WATCHES_PER_REQUEST_MAX) {
@@ -186,19 +186,19 @@ export function openFeed(connection: Pick<Connection, 'routes' | 'renewed'>, eve
   }
 
   const deliver = (id: number, part: WatchBatch): void => {
-    const begun = all.get(id)
+    const watch = all.get(id)
     // The watch may have been cancelled while this part was in flight.
-    if (begun === undefined) return
+    if (watch === undefined) return
     if (part.refused !== '') {
-      return refused(new DecreeError('not_allowed', part.refused), begun, (error) => begun.fed.end(error))
+      return refused(new DecreeError('not_allowed', part.refused), watch, (error) => watch.consumer.end(error))
     }
-    credit(begun)
-    begun.refusals = 0
-    begun.idleSince = part.more ? Number.POSITIVE_INFINITY : responses
+    credit(watch)
+    watch.refusals = 0
+    watch.idleSince = part.more ? Number.POSITIVE_INFINITY : responses
     // A revision is meaningful only in the cluster that assigned it. So update the cluster id when the watch updates
     // its revision, at the end of the batch.
-    if (!part.more) begun.fed.cluster = latestCluster
-    begun.fed.received(part)
+    if (!part.more) watch.consumer.cluster = latestCluster
+    watch.consumer.received(part)
   }
 
   /**
@@ -207,8 +207,8 @@ export function openFeed(connection: Pick<Connection, 'routes' | 'renewed'>, eve
    *
    * This runs on demand, since updating every watch on every response would be slow.
    */
-  const credit = ({ fed, idleSince }: ActiveWatch): void => {
-    if (progress.response >= idleSince) fed.progressed(progress.revision)
+  const credit = ({ consumer, idleSince }: ActiveWatch): void => {
+    if (progress.response >= idleSince) consumer.progressed(progress.revision)
   }
 
   const lost = (server: Stream, ending: Ending): void => {
@@ -217,7 +217,7 @@ export function openFeed(connection: Pick<Connection, 'routes' | 'renewed'>, eve
     const refusal = servers.lost(server, ending)
     if (refusal !== undefined) {
       return refused(refusal, wholeStream, (error) => {
-        for (const { fed } of [...all.values()]) fed.end(error)
+        for (const { consumer } of [...all.values()]) consumer.end(error)
       })
     }
     const boundMs = Math.min(LIMITS.retryFirstMs * 2 ** Math.min(failures++, 10), LIMITS.watchRetryLastMs)
@@ -226,11 +226,11 @@ export function openFeed(connection: Pick<Connection, 'routes' | 'renewed'>, eve
 
   /** Closes the stream and queues all watches to be resumed on the next stream. */
   const interrupt = (): void => {
-    for (const [id, begun] of all) {
-      credit(begun)
-      begun.fed.interrupted()
+    for (const [id, watch] of all) {
+      credit(watch)
+      watch.consumer.interrupted()
       begins.add(id)
-      begun.idleSince = Number.POSITIVE_INFINITY
+      watch.idleSince = Number.POSITIVE_INFINITY
     }
     closeStream()
   }
@@ -239,10 +239,10 @@ export function openFeed(connection: Pick<Connection, 'routes' | 'renewed'>, eve
    * Handles a rejected watch or stream by renewing the access token and reconnecting. Calls `end` if that is not
    * possible, or after too many rejections in a row.
    */
-  const refused = (refusal: DecreeError, about: { refusals: number }, end: (error: DecreeError) => void): void => {
+  const refused = (refusal: DecreeError, rejected: { refusals: number }, end: (error: DecreeError) => void): void => {
     if (connection.renewed === undefined || refusal.code !== 'not_allowed') return end(refusal)
-    about.refusals += 1
-    if (about.refusals > RENEWALS_MAX) return end(refusal)
+    rejected.refusals += 1
+    if (rejected.refusals > RENEWALS_MAX) return end(refusal)
     connection.renewed(routes, refusal).then(
       () => {
         interrupt()
@@ -286,23 +286,23 @@ export function openFeed(connection: Pick<Connection, 'routes' | 'renewed'>, eve
      * first batch or for the rest of a batch.
      */
     credit(id: number): void {
-      const begun = all.get(id)
-      if (begun !== undefined) credit(begun)
+      const watch = all.get(id)
+      if (watch !== undefined) credit(watch)
     },
 
     /** Starts serving the watch. Returns an id for removing it. */
-    add(fed: FeedConsumer): number {
+    add(consumer: FeedConsumer): number {
       lastId += 1
-      all.set(lastId, { fed, idleSince: Number.POSITIVE_INFINITY, refusals: 0 })
+      all.set(lastId, { consumer, idleSince: Number.POSITIVE_INFINITY, refusals: 0 })
       begins.add(lastId)
       flushSoon()
       return lastId
     },
 
     remove(id: number): void {
-      const begun = all.get(id)
-      if (begun === undefined) return
-      credit(begun)
+      const watch = all.get(id)
+      if (watch === undefined) return
+      credit(watch)
       all.delete(id)
       const isOnServer = !begins.delete(id)
       if (all.size === 0) return closeStream()

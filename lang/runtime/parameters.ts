@@ -51,10 +51,12 @@ function missingParameterError(
 ): TokenError {
   const others = [...given.keys()].filter((other) => !named.has(other))
   const near = nearestName(name, others)
-  const told = near === undefined ? others : [near]
-  const verb = told.length === 1 ? 'was' : 'were'
+  const listedNames = near === undefined ? others : [near]
+  const verb = listedNames.length === 1 ? 'was' : 'were'
   const advice =
-    told.length === 0 ? '' : `; ${formatParameterNames(told)} ${verb} given, which the program does not use`
+    listedNames.length === 0
+      ? ''
+      : `; ${formatParameterNames(listedNames)} ${verb} given, which the program does not use`
   return new TokenError('missing_parameter', `the parameter $${abbreviate(name)} is missing${advice}`, at)
 }
 

@@ -36,7 +36,7 @@ export interface CostEstimate {
 export function estimateCost(body: Block, literals: readonly Value[]): CostEstimate {
   const estimator = new Estimator(literals, false)
   const estimate = estimator.program(body)
-  return estimator.hasOtherGets ? new Estimator(literals, true).program(body) : estimate
+  return estimator.hasNonLiteralGets ? new Estimator(literals, true).program(body) : estimate
 }
 
 /** Combines the estimates of several programs into one range that covers whichever program is run. */
@@ -115,7 +115,7 @@ class Estimator {
   /** Counts the calls analyzed so far whose callee can abort. */
   #abortingCalls = 0
   /** Whether the program has a `get` whose key is not a literal. */
-  hasOtherGets = false
+  hasNonLiteralGets = false
 
   /**
    * A program pays for `get "a"` even if that branch never runs (see `#readSetKeys`). We normally add such reads to the
@@ -130,9 +130,9 @@ class Estimator {
 
   program(body: Block): CostEstimate {
     const way = this.#block(body)
-    const spelled = [...this.#readSetKeys].filter((name) => !name.startsWith('$')).length * costs.get
+    const literalReadsCost = [...this.#readSetKeys].filter((name) => !name.startsWith('$')).length * costs.get
     const path = Math.min(way.least, way.ends ?? NEVER)
-    const least = this.#isPlain ? Math.max(path, spelled) : path + spelled
+    const least = this.#isPlain ? Math.max(path, literalReadsCost) : path + literalReadsCost
     const most = way.most + this.#readSetKeys.size * costs.get
     const dependsOn = REASON_ORDER.filter((reason) => this.#reasons.has(reason))
     return { least, most: Number.isFinite(most) ? most : null, dependsOn }
@@ -368,7 +368,7 @@ class Estimator {
   #get({ key }: Get): Cost {
     this.#reasons.add('values')
     const name = this.#nameOf(key)
-    if (name === null || key.type === 'parameter') this.hasOtherGets = true
+    if (name === null || key.type === 'parameter') this.hasNonLiteralGets = true
     const inner = this.#expression(key)
     this.#touch(name)
     // If the key is computed or we are in a module, a `get` costs a read only when it runs. Otherwise the key goes into

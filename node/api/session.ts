@@ -55,7 +55,7 @@ export class SessionStream implements AnswerStreamOwner {
    * A made-up session name for reads that have no session, since the leader queues all requests by session. Other nodes
    * forward reads to the same leader, so the name is random to avoid collisions.
    */
-  readonly #lane = sessionName('reads', randomInt(1, PLACEHOLDER_ID_MAX))
+  readonly #placeholderSession = sessionName('reads', randomInt(1, PLACEHOLDER_ID_MAX))
   /** Frames with unread requests. We pause the stream until they are read, so there is rarely more than one. */
   readonly #frames: FrameReader[] = []
   /** Whether reading is suspended until the client has read enough responses. */
@@ -111,7 +111,7 @@ export class SessionStream implements AnswerStreamOwner {
     if (this.#answers.isOver) return
     let frame: FrameReader
     try {
-      frame = new FrameReader(bytes, this.#lane, this.#caller, this.#handler.nowMs())
+      frame = new FrameReader(bytes, this.#placeholderSession, this.#caller, this.#handler.nowMs())
     } catch (error) {
       return this.#answers.refuse(status.INVALID_ARGUMENT, describeDecodeError(error))
     }

@@ -196,8 +196,8 @@ function receive(step: Step, { cluster, from, to, body }: Message): void {
     // The message is for a node that used to have our address. After a long absence, a removed node may know only
     // members that have since been replaced. Send such a node the configuration, or it would never learn of its
     // removal.
-    const asks = body.type === 'preVote' || body.type === 'config'
-    if (asks && !membersAndLearner(state.config).some(({ id }) => id === from)) sendConfig(step, from)
+    const needsConfig = body.type === 'preVote' || body.type === 'config'
+    if (needsConfig && !membersAndLearner(state.config).some(({ id }) => id === from)) sendConfig(step, from)
     return
   }
   if (from === state.id && body.type !== 'promise' && body.type !== 'voted') return

@@ -80,7 +80,7 @@ export interface State {
    * The highest slot whose tombstones any of our sync sources may have dropped. While we are behind this slot, an
    * incremental sync could miss deletes, so we need a whole snapshot.
    */
-  floorMet: number
+  highestPeerFloor: number
 
   phase: Phase
   sync: Sync | null
@@ -287,7 +287,7 @@ export function createState(id: NodeId, restored: DurableState, options: CoreOpt
     collectMax: Number.POSITIVE_INFINITY,
     collectors: new Set(),
     absentSince: new Map(),
-    floorMet: restored.sync?.floor ?? 0,
+    highestPeerFloor: restored.sync?.floor ?? 0,
     phase: { type: 'follower' },
     sync: null,
     behindSince: 0,

@@ -64,7 +64,7 @@ function sendSyncRequest(step: Step, source: NodeId, cursor: string, everything:
   const complete = rules.completeThrough(state.marks)
   // If another node has dropped tombstones that this node needs, an incremental sync would miss deletions. Request a
   // full copy (a whole snapshot), in which deleted keys can be recognized by their absence.
-  const whole = !everything && rules.isBelowFloor(complete, state.floorMet)
+  const whole = !everything && rules.isBelowFloor(complete, state.highestPeerFloor)
   const after = whole ? 0 : complete
   state.nonce += 1
   state.sync = { nonce: state.nonce, source, everything, whole, after, cursor, progressAt: state.tick }
@@ -128,7 +128,7 @@ export function onSyncChunk(step: Step, from: NodeId, message: Body<'syncChunk'>
   const { sync } = state
   if (sync === null || sync.nonce !== message.nonce || sync.source !== from || sync.after !== message.after) return
   if (state.phase.type === 'leading') state.phase.since = state.tick
-  state.floorMet = Math.max(state.floorMet, message.floor)
+  state.highestPeerFloor = Math.max(state.highestPeerFloor, message.floor)
   if (!sync.whole && rules.isBelowFloor(sync.after, message.floor)) return restartWithWholeSnapshot(step, from)
   if (sync.everything) onUnionChunk(step, from, message)
   else onSnapshotChunk(step, from, message, sync.whole ? sync.cursor : null)
@@ -167,7 +167,7 @@ function onUnionChunk(step: Step, from: NodeId, { chunk, cursor }: Body<'syncChu
  * `behind` is the cursor at the start of that range. It is null for an incremental snapshot, which contains only
  * changed rows.
  */
-function onSnapshotChunk(step: Step, from: NodeId, message: Body<'syncChunk'>, behind: string | null): void {
+function onSnapshotChunk(step: Step, from: NodeId, message: Body<'syncChunk'>, startCursor: string | null): void {
   const { state, rules } = step
   const { chunk, cursor } = message
   // Each chunk is current as of its own slot, `message.upTo`, and may even come from a different node. The snapshot as
@@ -176,15 +176,15 @@ function onSnapshotChunk(step: Step, from: NodeId, message: Body<'syncChunk'>, b
   const floor = Math.max(state.syncMark?.floor ?? 0, message.floor)
   const isLast = cursor === ''
   state.syncMark = isLast ? null : { cursor, upTo, floor }
-  const whole = behind === null ? null : { behind, through: cursor, upTo: message.upTo }
+  const whole = startCursor === null ? null : { behind: startCursor, through: cursor, upTo: message.upTo }
   step.persist({ type: 'chunk', after: state.marks.complete, chunk, sync: state.syncMark, whole })
   if (!isLast) return sendSyncRequest(step, from, cursor, false)
   // A key may have been deleted after we copied it, and we rely on the next sync to fetch its tombstone. If a source
   // may already have dropped that tombstone, start over. Otherwise we could keep the key forever.
-  if (behind !== null && !rules.mayEnd(upTo, floor)) return restartWithWholeSnapshot(step, from)
+  if (startCursor !== null && !rules.mayEnd(upTo, floor)) return restartWithWholeSnapshot(step, from)
   state.sync = null
   const hasHelped = upTo > rules.completeThrough(state.marks)
-  completeUpTo(step, upTo, behind === null ? 0 : floor)
+  completeUpTo(step, upTo, startCursor === null ? 0 : floor)
   if (!hasHelped) fallBackToLeader(step, from)
 }
 

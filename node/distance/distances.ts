@@ -52,7 +52,7 @@ export class Distances {
   }
 
   onPing(ping: PingMessage, config: Config, nowMs: number): void {
-    const ms = this.#roundTrips.hear(ping, config, nowMs)
+    const ms = this.#roundTrips.onPing(ping, config, nowMs)
     if (ms !== null) {
       this.clock.recordSample(ping.from, ping.clockMs, ms, nowMs)
       this.clock.compareClocks(config, nowMs)

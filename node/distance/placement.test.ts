@@ -32,7 +32,7 @@ function roundTrips(self: string): RoundTrips {
     const answer = CONFIG.members
       .filter((other) => other.id !== id)
       .map((other) => ({ node: other.id, ms: between(id, other.id) }))
-    trips.hear({ cluster: 'c', from: id, to: self, sentAtUs: 0, clockMs: 0, answer }, CONFIG, between(self, id))
+    trips.onPing({ cluster: 'c', from: id, to: self, sentAtUs: 0, clockMs: 0, answer }, CONFIG, between(self, id))
   }
   return trips
 }

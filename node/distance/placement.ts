@@ -26,7 +26,7 @@ const CALLS_MIN = 10
  */
 export class Placement {
   /** For each node, the total round-trip time of the recent calls if they had all been sent to that node. */
-  #sums = new Map<NodeId, number>()
+  #roundTripSums = new Map<NodeId, number>()
   #calls = 0
   #candidate: NodeId | null = null
   #checks = 0
@@ -45,7 +45,7 @@ export class Placement {
       return { id, ms: Math.min(...detours) }
     })
     if (!all.every(({ ms }) => ms >= 0 && Number.isFinite(ms))) return
-    for (const { id, ms } of all) this.#sums.set(id, (this.#sums.get(id) ?? 0) + ms * calls)
+    for (const { id, ms } of all) this.#roundTripSums.set(id, (this.#roundTripSums.get(id) ?? 0) + ms * calls)
     this.#calls += calls
   }
 
@@ -65,7 +65,7 @@ export class Placement {
     this.#checks = better !== null && better === this.#candidate ? this.#checks + 1 : 1
     this.#candidate = better
     this.#calls *= DECAY_FACTOR
-    for (const [id, sum] of this.#sums) this.#sums.set(id, sum * DECAY_FACTOR)
+    for (const [id, sum] of this.#roundTripSums) this.#roundTripSums.set(id, sum * DECAY_FACTOR)
     if (better === null || this.#checks < CHECKS_MIN) return null
     this.#checks = 0
     return better
@@ -76,7 +76,7 @@ export class Placement {
    * follower's numbers would be skewed.
    */
   reset(): void {
-    this.#sums.clear()
+    this.#roundTripSums.clear()
     this.#calls = 0
     this.#candidate = null
     this.#checks = 0
@@ -84,7 +84,7 @@ export class Placement {
 
   /** The mean call latency in ms if `node` were the leader; null if there is not enough data. */
   #cost(node: NodeId, config: Config, roundTrips: RoundTrips): number | null {
-    const sum = this.#sums.get(node)
+    const sum = this.#roundTripSums.get(node)
     const majorityMs = roundTrips.majority(node, config)
     return this.#calls < CALLS_MIN || sum === undefined || majorityMs === null ? null : sum / this.#calls + majorityMs
   }

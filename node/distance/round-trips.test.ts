@@ -31,8 +31,8 @@ describe('the round-trip tracker', () => {
       [B, null, 5_000],
       [C, null, 5_000],
     ])
-    trips.hear(pong(B, 5), CONFIG, 27)
-    trips.hear({ ...pong(B, 77), answer: null }, CONFIG, 30)
+    trips.onPing(pong(B, 5), CONFIG, 27)
+    trips.onPing({ ...pong(B, 77), answer: null }, CONFIG, 30)
     const answer = [{ node: B, ms: 22 }]
     expect(sent[2]).toEqual({ cluster: 'c', from: A, to: B, sentAtUs: 77_000, clockMs: 1_700, answer })
   })
@@ -43,9 +43,9 @@ describe('the round-trip tracker', () => {
       () => undefined,
       () => 0,
     )
-    for (const ms of [30, 22, 90]) trips.hear(pong(B, 0), CONFIG, ms)
+    for (const ms of [30, 22, 90]) trips.onPing(pong(B, 0), CONFIG, ms)
     expect(trips.between(A, B)).toBe(22)
-    for (let times = 0; times < 8; times += 1) trips.hear(pong(B, 0), CONFIG, 40)
+    for (let times = 0; times < 8; times += 1) trips.onPing(pong(B, 0), CONFIG, 40)
     expect(trips.between(B, A)).toBe(40)
   })
 
@@ -56,7 +56,7 @@ describe('the round-trip tracker', () => {
       () => 0,
     )
     expect(trips.silence(B, 100)).toBeNull()
-    trips.hear(pong(B, 0), CONFIG, 30)
+    trips.onPing(pong(B, 0), CONFIG, 30)
     expect([trips.silence(B, 100), trips.silence(C, 100)]).toEqual([70, null])
   })
 
@@ -67,11 +67,11 @@ describe('the round-trip tracker', () => {
       () => 0,
     )
     expect(trips.majority(A, CONFIG)).toBeNull()
-    trips.hear(pong(B, 0, { [C]: 189 }), CONFIG, 22)
+    trips.onPing(pong(B, 0, { [C]: 189 }), CONFIG, 22)
     expect(trips.between(C, B)).toBe(189)
     expect(trips.majority(A, CONFIG)).toBe(22)
     expect(trips.majority(C, CONFIG)).toBe(189)
-    trips.hear(pong(C, 0), CONFIG, 169)
+    trips.onPing(pong(C, 0), CONFIG, 169)
     expect(trips.majority(C, CONFIG)).toBe(169)
     expect(trips.majority(B, CONFIG)).toBe(22)
   })
@@ -82,10 +82,10 @@ describe('the round-trip tracker', () => {
       () => undefined,
       () => 0,
     )
-    trips.hear({ ...pong(B, 0), cluster: 'other' }, CONFIG, 1)
-    trips.hear(pong('000000000000000d', 0), CONFIG, 1)
-    trips.hear({ ...pong(B, 0), to: C }, CONFIG, 1)
-    trips.hear(pong(B, 1_000), CONFIG, 1)
+    trips.onPing({ ...pong(B, 0), cluster: 'other' }, CONFIG, 1)
+    trips.onPing(pong('000000000000000d', 0), CONFIG, 1)
+    trips.onPing({ ...pong(B, 0), to: C }, CONFIG, 1)
+    trips.onPing(pong(B, 1_000), CONFIG, 1)
     expect(trips.between(A, B)).toBeNull()
   })
 })

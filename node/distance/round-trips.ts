@@ -45,7 +45,7 @@ export function createRoundTrips(id: NodeId, send: (ping: PingMessage) => void, 
      * Replies to a ping request, or records a ping response. Returns the round-trip time in ms for a valid response,
      * and null for any other message.
      */
-    hear: (ping: PingMessage, { cluster, members }: Config, nowMs: number): number | null => {
+    onPing: (ping: PingMessage, { cluster, members }: Config, nowMs: number): number | null => {
       const { from, to, sentAtUs, answer } = ping
       if (ping.cluster !== cluster || to !== id || !members.some((member) => member.id === from)) return null
       if (answer === null) {

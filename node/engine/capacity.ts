@@ -122,10 +122,10 @@ export class Capacity {
     this.#ticks += 1
   }
 
-  #checkUsage(isSettled: boolean): void {
+  #checkUsage(forcesCheckpoint: boolean): void {
     this.#isMeasuring = true
-    if (isSettled) this.#checkpointedAt = this.#ticks
-    this.#measure(isSettled, (usage) => {
+    if (forcesCheckpoint) this.#checkpointedAt = this.#ticks
+    this.#measure(forcesCheckpoint, (usage) => {
       const room = spaceLimitOf(usage, this.#options.maxBytes)
       const fill = fillOf(usage, room)
       this.#isMeasuring = false
@@ -133,7 +133,7 @@ export class Capacity {
       this.#usage = usage
       // We may only appear to be running into `maxBytes`, because old rows still count until the next checkpoint. So
       // checkpoint and measure again before raising the alarm. A shortage of actual disk space is reported immediately.
-      if (!isSettled && room.leftBytes === null && SEVERITY[fill] > SEVERITY[this.#fill]) {
+      if (!forcesCheckpoint && room.leftBytes === null && SEVERITY[fill] > SEVERITY[this.#fill]) {
         if (this.#ticks - this.#checkpointedAt >= MEASURE_TICKS) this.#checkUsage(true)
         return
       }
@@ -164,30 +164,30 @@ const SEVERITY: Readonly<Record<Fill, number>> = { ample: 0, 'nearly full': 1, f
 /** The size to which the node's data may grow, and the reason for that limit. */
 interface SpaceLimit {
   readonly bytes: number
-  /** The remaining disk space, including the reserve (`keptBytes`). Null if `maxBytes` is the tighter limit. */
+  /** The remaining disk space, including the reserve (`reservedBytes`). Null if `maxBytes` is the tighter limit. */
   readonly leftBytes: number | null
   /** Space to be kept free on the file system. */
-  readonly keptBytes: number
+  readonly reservedBytes: number
   /**
    * Whether deleting data would help. It does not if the write-ahead log is out of disk space, because the freed pages
    * stay inside the data file.
    */
-  readonly growsByDeletes: boolean
+  readonly wouldDeletesHelp: boolean
 }
 
 function spaceLimitOf(usage: Usage, maxBytes = Number.POSITIVE_INFINITY): SpaceLimit {
   const { usedBytes, reusableBytes, freeBytes, diskBytes, logReserveBytes = 0 } = usage
-  const keptBytes = Math.min(CAPACITY.freeBytesMin, diskBytes / 4)
-  const growsByDeletes = freeBytes + logReserveBytes >= Math.min(CAPACITY.logBytesMin, keptBytes / 4)
-  const leftBytes = growsByDeletes ? freeBytes + reusableBytes : freeBytes
-  const spareBytes = leftBytes - keptBytes
+  const reservedBytes = Math.min(CAPACITY.freeBytesMin, diskBytes / 4)
+  const wouldDeletesHelp = freeBytes + logReserveBytes >= Math.min(CAPACITY.logBytesMin, reservedBytes / 4)
+  const leftBytes = wouldDeletesHelp ? freeBytes + reusableBytes : freeBytes
+  const spareBytes = leftBytes - reservedBytes
   // Even on a full disk, new data can go into the data file's free pages. We keep a quarter of the file in reserve,
   // because a commit writes new pages before it frees old ones. The reserve also absorbs writes that are still in
   // flight when the node becomes full.
   const pagesBytes = reusableBytes - (usedBytes + reusableBytes) / 4
-  const bytes = usedBytes + (growsByDeletes ? Math.max(spareBytes, pagesBytes) : spareBytes)
-  if (bytes >= maxBytes) return { bytes: maxBytes, leftBytes: null, keptBytes, growsByDeletes: true }
-  return { bytes, leftBytes, keptBytes, growsByDeletes }
+  const bytes = usedBytes + (wouldDeletesHelp ? Math.max(spareBytes, pagesBytes) : spareBytes)
+  if (bytes >= maxBytes) return { bytes: maxBytes, leftBytes: null, reservedBytes, wouldDeletesHelp: true }
+  return { bytes, leftBytes, reservedBytes, wouldDeletesHelp }
 }
 
 function fillOf({ usedBytes }: Usage, { bytes }: SpaceLimit): Fill {
@@ -199,12 +199,12 @@ function fillOf({ usedBytes }: Usage, { bytes }: SpaceLimit): Fill {
 function describe(
   fill: Fill,
   { usedBytes, limitedBy = 'its disk' }: Usage,
-  { bytes, leftBytes, keptBytes, growsByDeletes }: SpaceLimit,
+  { bytes, leftBytes, reservedBytes, wouldDeletesHelp }: SpaceLimit,
 ): string {
   const used = sizeText(usedBytes)
   if (leftBytes === null) {
     return `${fill}: its data takes ${used}, and --max-bytes allows ${sizeText(bytes)}; delete data, or raise the limit`
   }
-  const left = `${limitedBy} has ${sizeText(leftBytes)} left, and ${sizeText(keptBytes)} are reserved`
-  return `${fill}: its data takes ${used}, and ${left}; ${growsByDeletes ? 'delete data, or ' : ''}free up space there`
+  const left = `${limitedBy} has ${sizeText(leftBytes)} left, and ${sizeText(reservedBytes)} are reserved`
+  return `${fill}: its data takes ${used}, and ${left}; ${wouldDeletesHelp ? 'delete data, or ' : ''}free up space there`
 }

@@ -145,7 +145,7 @@ export class Comparison {
    * Records a member's last accepted slot from its ping response. We use these slots to work out how far to catch up
    * before a recheck.
    */
-  ponged(ping: PingMessage): void {
+  onPong(ping: PingMessage): void {
     if (this.#recheck !== null) this.#bound.onPong(ping)
   }
 

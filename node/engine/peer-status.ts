@@ -62,7 +62,7 @@ export class PeerStatusExchange {
     const { from, shortage = '', level = 0, localAdmin = '', watched, servedMs = 0, sentAtUs } = response
     const { access, capacity, comparison, time, watching } = this.#sources
     capacity.recordPeerShortage(from, shortage || null)
-    comparison.ponged(response)
+    comparison.onPong(response)
     watching.onPong(from, watched === true)
     this.#levels.set(from, level)
     access.recordPeerSecret(from, localAdmin)

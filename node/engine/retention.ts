@@ -22,7 +22,7 @@ interface Sample {
   readonly tick: number
   readonly slot: number
   /** The total number of tombstones created between startup and this sample. */
-  readonly made: number
+  readonly tombstonesCreated: number
 }
 
 /**
@@ -38,7 +38,7 @@ export class Retention {
   #samples: readonly Sample[]
   #watchedAt: number
   #through: number
-  #made = 0
+  #tombstonesCreated = 0
   /** Number of tombstones at the latest sample. */
   #tombstones = 0
 
@@ -47,7 +47,7 @@ export class Retention {
     this.#options = { keptTicks: RETENTION_TICKS, tombstonesMax: TOMBSTONES_MAX, ...options }
     this.#watchedAt =
       complete === 0 ? Number.NEGATIVE_INFINITY : Math.min(0, RECONNECT_GRACE_TICKS - this.#options.keptTicks)
-    this.#samples = [{ tick: 0, slot: floor, made: 0 }]
+    this.#samples = [{ tick: 0, slot: floor, tombstonesCreated: 0 }]
     this.#through = floor
   }
 
@@ -62,9 +62,9 @@ export class Retention {
   }
 
   #sample(tick: number, slot: number, tombstones: number): void {
-    this.#made += Math.max(0, tombstones - this.#tombstones)
+    this.#tombstonesCreated += Math.max(0, tombstones - this.#tombstones)
     this.#tombstones = tombstones
-    const samples = [...this.#samples, { tick, slot, made: this.#made }]
+    const samples = [...this.#samples, { tick, slot, tombstonesCreated: this.#tombstonesCreated }]
     const { keptTicks, tombstonesMax } = this.#options
     // Tombstones are retained back to the oldest sample, so discarding samples releases them. Normally we keep
     // `keptTicks` of history. If there are too many tombstones, we keep only the newest, up to half of `tombstonesMax`.
@@ -72,8 +72,10 @@ export class Retention {
     // Released tombstones stay in the `tombstones` count until the next checkpoint. So we go by the number created
     // since each sample instead.
     const old = samples.findLastIndex((sample) => tick - sample.tick >= keptTicks)
-    const isCut = tombstones > tombstonesMax
-    const half = isCut ? samples.findIndex(({ made }) => this.#made - made <= tombstonesMax / 2) : 0
+    const isOverLimit = tombstones > tombstonesMax
+    const half = isOverLimit
+      ? samples.findIndex(({ tombstonesCreated }) => this.#tombstonesCreated - tombstonesCreated <= tombstonesMax / 2)
+      : 0
     this.#samples = samples.slice(Math.max(0, old, half))
     this.#through = this.#samples[0]?.slot ?? slot
   }

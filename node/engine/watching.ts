@@ -113,7 +113,12 @@ export class Watching {
     if (state === null) return { complete: 0, shown: 0, body: null, isKnown: false }
     const { complete, applied } = state.marks
     const body = state.recent.get(complete)?.body ?? null
-    return { complete, shown: Math.max(applied, state.floorMet), body, isKnown: complete === 0 || body !== null }
+    return {
+      complete,
+      shown: Math.max(applied, state.highestPeerFloor),
+      body,
+      isKnown: complete === 0 || body !== null,
+    }
   }
 }
 
@@ -162,10 +167,10 @@ export class ContactMonitor {
   /**
    * Returns the reason why this node cannot serve watchers, or null if it can. Call this on every tick.
    *
-   * Watchers need to know the revision of the slot that this node has reached. Pass false for `isComplete` while that
+   * Watchers need to know the revision of the slot that this node has reached. Pass false for `isRevisionKnown` while that
    * revision is unknown, so that the slot does not count as reached yet.
    */
-  tick({ state }: Core, isComplete: boolean): string | null {
+  tick({ state }: Core, isRevisionKnown: boolean): string | null {
     const { tick, phase, marks, knownChosen } = state
     if (phase.type !== 'leading') this.#lastContactAt = Math.max(this.#lastContactAt, state.leaderHeardAt)
     else if (phase.confirmed !== this.#confirmed) {
@@ -179,7 +184,7 @@ export class ContactMonitor {
     // The node may have missed many slots while it was cut off. Backdate the first target, so that the node counts as
     // lagging until it has caught up.
     this.#target ??= { slot: knownChosen, at: Number.NEGATIVE_INFINITY }
-    if (isComplete && marks.complete >= this.#target.slot) this.#target = { slot: knownChosen, at: tick }
+    if (isRevisionKnown && marks.complete >= this.#target.slot) this.#target = { slot: knownChosen, at: tick }
     return tick - this.#target.at > LAG_TICKS_MAX ? 'This node is catching up with the other nodes.' : null
   }
 }

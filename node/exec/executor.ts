@@ -380,7 +380,7 @@ export class Executor {
   get wantsRound(): boolean {
     const term = this.#term
     if (term?.established !== true) return false
-    return term.wantsRound || (term.reads.hasFree && this.#context.isStorageSlow())
+    return term.wantsRound || (term.reads.hasReadAwaitingRound && this.#context.isStorageSlow())
   }
 
   /**

@@ -29,7 +29,7 @@ type Operation =
   | { readonly type: 'elect' | 'usurp'; readonly node: number; readonly ghost: number }
   | { readonly type: 'merge'; readonly node: number; readonly count: number }
   | {
-      readonly type: 'propose' | 'hear' | 'startRound' | 'hearRounds' | 'depose' | 'commit' | 'confirm'
+      readonly type: 'propose' | 'notifyChosen' | 'startRound' | 'notifyRounds' | 'depose' | 'commit' | 'confirm'
       readonly node: number
     }
   | { readonly type: 'parsed'; readonly node: number; readonly isWell: boolean }
@@ -55,7 +55,10 @@ const operation: fc.Arbitrary<Operation> = fc.oneof(
   { weight: 2, arbitrary: fc.record({ type: fc.constant('merge'), node, count: fc.nat(3) } as const) },
   {
     weight: 4,
-    arbitrary: fc.record({ type: fc.constantFrom('propose', 'hear', 'startRound', 'hearRounds'), node } as const),
+    arbitrary: fc.record({
+      type: fc.constantFrom('propose', 'notifyChosen', 'startRound', 'notifyRounds'),
+      node,
+    } as const),
   },
   { weight: 4, arbitrary: fc.record({ type: fc.constantFrom('commit', 'confirm'), node } as const) },
   { weight: 1, arbitrary: fc.record({ type: fc.constant('depose'), node } as const) },
@@ -144,15 +147,15 @@ class Clients {
       case 'commit':
         nodes.propose(operation.node)
         nodes.decide()
-        return nodes.hear(operation.node)
+        return nodes.notifyChosen(operation.node)
       case 'confirm':
         nodes.startRound(operation.node)
         nodes.passRounds()
-        return nodes.hearRounds(operation.node)
+        return nodes.notifyRounds(operation.node)
       case 'propose':
-      case 'hear':
+      case 'notifyChosen':
       case 'startRound':
-      case 'hearRounds':
+      case 'notifyRounds':
       case 'depose':
         return nodes[operation.type](operation.node)
       default:

@@ -6,7 +6,7 @@ interface WaitingRead {
   readonly respond: Respond
   readonly response: Response
   /** The newest pending batch that must be chosen before the response is sent; null if there is none. */
-  readonly saw: Layer | null
+  readonly dependsOn: Layer | null
   /** Approximate memory used by the response. */
   readonly bytes: number
   /** The number of reads that arrived before this read. */
@@ -54,13 +54,13 @@ export class WaitingReads {
     return this.#bytes
   }
 
-  add(respond: Respond, response: Response, saw: Layer | null, bytes = 0): void {
-    const read = { respond, response, saw, bytes, number: this.#arrived }
-    if (saw === null) this.#independent.push(read)
+  add(respond: Respond, response: Response, dependsOn: Layer | null, bytes = 0): void {
+    const read = { respond, response, dependsOn, bytes, number: this.#arrived }
+    if (dependsOn === null) this.#independent.push(read)
     else this.#dependent.push(read)
     this.#bytes += bytes
     this.#arrived += 1
-    if (saw === null) this.#lastIndependent = this.#arrived
+    if (dependsOn === null) this.#lastIndependent = this.#arrived
   }
 
   /** Called when a heartbeat round starts. The round can confirm only the reads that have already arrived. */
@@ -92,7 +92,7 @@ export class WaitingReads {
   }
 
   /** Whether some read is waiting only for a new heartbeat round. */
-  get hasFree(): boolean {
+  get hasReadAwaitingRound(): boolean {
     return this.#lastIndependent > Math.max(this.#confirmed, this.#started)
   }
 
@@ -127,7 +127,7 @@ export class WaitingReads {
   }
 
   #isReady(read: WaitingRead | undefined): boolean {
-    return read !== undefined && read.number < this.#confirmed && (read.saw === null || read.saw.chosen)
+    return read !== undefined && read.number < this.#confirmed && (read.dependsOn === null || read.dependsOn.chosen)
   }
 
   #confirm(count: number): void {

@@ -114,14 +114,14 @@ export class Forwarder implements RequestForwarder {
     }
   }
 
-  #track(underWay: PendingRequest): void {
+  #track(pending: PendingRequest): void {
     this.#count += 1
-    this.#bytes += underWay.bytes
+    this.#bytes += pending.bytes
     this.#timer ??= setInterval(() => this.#checkPending(), CHECK_INTERVAL_MS)
-    underWay.release = this.#node.watchForwarded(underWay.request, (response, encoded) => {
-      if (underWay.isAnswered) return
-      underWay.isAnswered = true
-      underWay.respond(response, encoded)
+    pending.release = this.#node.watchForwarded(pending.request, (response, encoded) => {
+      if (pending.isAnswered) return
+      pending.isAnswered = true
+      pending.respond(response, encoded)
     })
   }
 
@@ -134,16 +134,16 @@ export class Forwarder implements RequestForwarder {
     const stream: LeaderStream = new LeaderStream(
       connection,
       {
-        answered: (underWay, response, encoded) => {
-          if (!underWay.isAnswered) this.#handleResponse(underWay, response, address, encoded)
-          this.#settled(underWay)
+        answered: (pending, response, encoded) => {
+          if (!pending.isAnswered) this.#handleResponse(pending, response, address, encoded)
+          this.#settled(pending)
         },
         ended: (sent, unsent) => {
           this.#streams.delete(address)
           this.#staleStreams.delete(stream)
           if (!stream.isOpen) this.#disconnect(address)
-          for (const underWay of sent) this.#lost(underWay, true)
-          for (const underWay of unsent) this.#lost(underWay, false)
+          for (const pending of sent) this.#lost(pending, true)
+          for (const pending of unsent) this.#lost(pending, false)
         },
       },
       () => this.#node.nowMs(),
@@ -158,9 +158,9 @@ export class Forwarder implements RequestForwarder {
     this.#connections.delete(address)
   }
 
-  #lost(underWay: PendingRequest, proposed: boolean): void {
-    if (!underWay.isAnswered) underWay.respond(retryResponse(proposed))
-    this.#settled(underWay)
+  #lost(pending: PendingRequest, proposed: boolean): void {
+    if (!pending.isAnswered) pending.respond(retryResponse(proposed))
+    this.#settled(pending)
   }
 
   #settled({ bytes, release }: PendingRequest): void {
@@ -181,20 +181,20 @@ export class Forwarder implements RequestForwarder {
     }
     const { leader } = this.#node
     const nowMs = this.#node.nowMs()
-    const doubted = new Set<LeaderStream>()
+    const staleStreams = new Set<LeaderStream>()
     for (const [address, stream] of [...this.#streams]) {
-      for (const underWay of [...stream.waiting]) {
-        if (underWay.isAnswered || underWay.request.deadlineMs + DEADLINE_GRACE_MS > nowMs) continue
-        underWay.isAnswered = true
-        underWay.respond(failed('timeout', 'The leader did not answer within the deadline.', 'unknown'))
+      for (const pending of [...stream.waiting]) {
+        if (pending.isAnswered || pending.request.deadlineMs + DEADLINE_GRACE_MS > nowMs) continue
+        pending.isAnswered = true
+        pending.respond(failed('timeout', 'The leader did not answer within the deadline.', 'unknown'))
       }
       if (leader === null || leader.address === address) continue
       // A former leader may still have responses on the way, but it may also be dead or partitioned. Wait one more
       // check interval, and then close its stream.
       if (this.#staleStreams.has(stream)) stream.end()
-      else doubted.add(stream)
+      else staleStreams.add(stream)
     }
-    this.#staleStreams = doubted
+    this.#staleStreams = staleStreams
   }
 }
 

@@ -19,14 +19,14 @@ const REDIRECT: Response = { type: 'redirect', leader: null, proposed: false }
  * again, or they could loop.
  *
  * A forwarded request can double as its sender's heartbeat acknowledgement, so we must verify who sent it. The sender's
- * certificate must match the address that `memberAt` returns for its id. Without TLS, pass null to skip the check.
+ * certificate must match the address that `addressOfMember` returns for its id. Without TLS, pass null to skip the check.
  *
  * After `close`, new requests are rejected, and each stream closes after its last response.
  */
 export function serveForwarded(
   server: Server,
   handler: ApiHandler,
-  memberAt: ((id: string) => string | undefined) | null = null,
+  addressOfMember: ((id: string) => string | undefined) | null = null,
 ): { close(): void } {
   const streams = new Set<AnswerStream>()
   let isClosed = false
@@ -35,7 +35,7 @@ export function serveForwarded(
       call.emit('error', { code: status.UNAVAILABLE, details: 'This node is stopping.' })
       return
     }
-    const stream: AnswerStream = serveForwardStream(call, handler, memberAt, () => streams.delete(stream))
+    const stream: AnswerStream = serveForwardStream(call, handler, addressOfMember, () => streams.delete(stream))
     streams.add(stream)
   }
   // Bypass gRPC's serialization and handle raw frames, because this module needs to know their encoded sizes.
@@ -52,14 +52,14 @@ export function serveForwarded(
 function serveForwardStream(
   call: ForwardCall,
   handler: ApiHandler,
-  memberAt: ((id: string) => string | undefined) | null,
+  addressOfMember: ((id: string) => string | undefined) | null,
   ended: () => void,
 ): AnswerStream {
   /** The sender's member id. Empty until the id has been verified against the sender's certificate. */
   let proved = ''
   const isProved = (node: string): boolean => {
-    if (memberAt === null || node === proved) return true
-    const address = memberAt(node)
+    if (addressOfMember === null || node === proved) return true
+    const address = addressOfMember(node)
     if (address !== undefined && peerMatchesHost(call, address)) proved = node
     return node === proved
   }

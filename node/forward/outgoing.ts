@@ -99,7 +99,7 @@ export class LeaderStream {
     this.#lastId += 1
     const part = encodeForwarded(this.#lastId, passed.request, this.#nowMs(), backing)
     const { request, respond, hops } = passed
-    const underWay: PendingRequest = {
+    const pending: PendingRequest = {
       request,
       respond,
       hops,
@@ -107,14 +107,14 @@ export class LeaderStream {
       isAnswered: false,
       release: () => {},
     }
-    this.#pending.set(this.#lastId, underWay)
+    this.#pending.set(this.#lastId, pending)
     this.#queue.add(part)
     if (this.#isOpen && !this.#isFlushDue) {
       this.#isFlushDue = true
       // Defer the flush, so that all requests from this event loop turn share a frame.
       setImmediate(() => this.#flush())
     }
-    return underWay
+    return pending
   }
 
   /** Closes the stream and reports its unanswered requests through the `ended` event. Idempotent. */

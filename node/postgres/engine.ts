@@ -61,7 +61,7 @@ export interface EngineOptions extends ConnectorOptions {
   /** The `host:port` reported in the status; empty if there is none. */
   readonly address?: string
   /** Receives internal errors and non-retryable database errors. */
-  readonly troubled?: (error: unknown) => void
+  readonly onError?: (error: unknown) => void
   /** Logs failure details that were redacted from the response to the caller. */
   readonly logRedacted?: (failure: RedactedFailure) => void
   /** For tests: maximum number of requests in a batch. */
@@ -110,7 +110,7 @@ export class PostgresEngine implements ApiHandler, AdminHandler, Gatekeeper {
   }
 
   private constructor(options: EngineOptions, connector: Connector, connection: Connection, tokens: Tokens | null) {
-    const onError = (error: unknown) => options.troubled?.(error)
+    const onError = (error: unknown) => options.onError?.(error)
     this.#options = options
     this.#connector = connector
     this.#tokens = tokens
@@ -340,7 +340,7 @@ export class PostgresEngine implements ApiHandler, AdminHandler, Gatekeeper {
     try {
       respond(response, encoded)
     } catch (error) {
-      this.#options.troubled?.(error)
+      this.#options.onError?.(error)
     }
   }
 }

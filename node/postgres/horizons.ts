@@ -134,8 +134,8 @@ export async function sampleHorizon(connection: Connection, horizons: Horizons):
   if (horizon === null || floor === null) return
   const [row] = await connection.run(horizon)
   connection.check(row)
-  const isWaiting = horizons.add(horizons.from(row, horizons.floor))
+  const hasLongTransaction = horizons.add(horizons.from(row, horizons.floor))
   // Some transaction has been open for a while, and `ended` cannot advance past it. We may ignore it if it belongs to
   // another application. Finding that out takes an extra query, so we do not ask on every sample.
-  if (isWaiting) horizons.raiseFloor(Number((await connection.run(floor))[0]?.floor))
+  if (hasLongTransaction) horizons.raiseFloor(Number((await connection.run(floor))[0]?.floor))
 }

@@ -194,7 +194,7 @@ export class ServerRun {
       address: this.#settings.address,
       warn: (warning) => log.warn({}, warning),
       logRedacted: (failure) => log.warn(failure, 'a stored program failed'),
-      troubled: (error) => log.error({ err: error }, 'a database transaction failed'),
+      onError: (error) => log.error({ err: error }, 'a database transaction failed'),
     })
     releases.unshift(() => engine.stop())
     const clients = new ClientServer(log)

@@ -10,9 +10,9 @@ const NOTIFY_MS_MAX = 10_000
  * Notifies systemd once the node is serving requests. Does nothing unless the unit has `Type=notify`. Node.js cannot
  * write to systemd's socket, so we run `systemd-notify`.
  */
-export async function notifyReady(serves: Promise<void>, log: Log): Promise<void> {
+export async function notifyReady(untilServing: Promise<void>, log: Log): Promise<void> {
   if (!process.env.NOTIFY_SOCKET) return
-  await serves
+  await untilServing
   try {
     await promisify(execFile)('systemd-notify', ['--ready'], { timeout: NOTIFY_MS_MAX })
   } catch (error) {

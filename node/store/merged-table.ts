@@ -47,7 +47,7 @@ export class MergedTable<T extends { readonly slot: number }> {
    * The tombstone count at the start of the running checkpoint, or null if none is running. The on-disk count is in
    * flux until the checkpoint ends, so we report this one instead.
    */
-  #deadBefore: number | null = null
+  #deadAtCheckpointStart: number | null = null
   /** Number of live rows. */
   living: number
   #floor: number
@@ -71,7 +71,7 @@ export class MergedTable<T extends { readonly slot: number }> {
 
   /** Number of tombstones. */
   get dead(): number {
-    return this.#dead.length + (this.#deadBefore ?? this.#tombstones.size)
+    return this.#dead.length + (this.#deadAtCheckpointStart ?? this.#tombstones.size)
   }
 
   /**
@@ -246,7 +246,7 @@ export class MergedTable<T extends { readonly slot: number }> {
    */
   get urgency(): number {
     const isSweepDue = this.#tombstones.isWorthSweeping(Math.min(this.#floor, this.storedThrough))
-    return DELETED_ROW_WEIGHT * this.#overlay.hiding + (isSweepDue ? SWEEP_WEIGHT * this.#tombstones.size : 0)
+    return DELETED_ROW_WEIGHT * this.#overlay.deletedOnDisk + (isSweepDue ? SWEEP_WEIGHT * this.#tombstones.size : 0)
   }
 
   /** Number of changed rows since the last `freeze`. */
@@ -258,7 +258,7 @@ export class MergedTable<T extends { readonly slot: number }> {
   freeze(complete: number): FrozenRows {
     this.#frozenComplete = complete
     const { size, inOrder } = this.#overlay.freeze()
-    this.#deadBefore = this.dead
+    this.#deadAtCheckpointStart = this.dead
     this.#dead = new Fifo()
     return { size, changes: this.#changesOf(inOrder, this.#floor) }
   }
@@ -281,7 +281,7 @@ export class MergedTable<T extends { readonly slot: number }> {
   thaw(): void {
     this.storedThrough = this.#frozenComplete
     this.#overlay.thaw()
-    this.#deadBefore = null
+    this.#deadAtCheckpointStart = null
   }
 
   #read<R>(key: string, bytes: Uint8Array, read: (bytes: Uint8Array) => R): R {

@@ -57,8 +57,8 @@ export class Overlay<T extends { readonly slot: number }> {
   }
 
   /** The number of rows that are deleted in this overlay but still on disk. Scans have to skip these rows. */
-  get hiding(): number {
-    return this.#changed.hiding
+  get deletedOnDisk(): number {
+    return this.#changed.deletedOnDisk
   }
 
   /** Freezes the current changes so that a checkpoint can write them. Throws if a frozen generation already exists. */
@@ -111,7 +111,7 @@ class Generation<T> {
    * deleted, the next checkpoint must remove it from disk.
    */
   readonly stored = new Set<string>()
-  hiding = 0
+  deletedOnDisk = 0
   readonly #isDead: (value: T) => boolean
   /**
    * The keys of the live rows. They are kept sorted at all times, because sorting them all at once when a scan begins
@@ -129,7 +129,7 @@ class Generation<T> {
     const isDead = this.#isDead(value)
     if (before === undefined && isStored) this.stored.add(key)
     const wasDead = before !== undefined && this.#isDead(before)
-    if (isDead !== wasDead && this.stored.has(key)) this.hiding += isDead ? 1 : -1
+    if (isDead !== wasDead && this.stored.has(key)) this.deletedOnDisk += isDead ? 1 : -1
     if (before === undefined || isDead !== wasDead) {
       this.#keys(isDead).add(key)
       if (before !== undefined) this.#keys(wasDead).delete(key)

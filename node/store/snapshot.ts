@@ -52,7 +52,7 @@ export function takeSnapshot(
       hasModules,
     }
   }
-  function* upTo(slot: number, table: Table): Generator<readonly Row[]> {
+  function* checkedRows(slot: number, table: Table): Generator<readonly Row[]> {
     for (const piece of walk(rows, table, new Uint8Array())) {
       for (const { value } of piece) {
         if (slotOf(value) > slot) throw new Error(`${place} contains entries written after slot ${slot}.`)
@@ -84,8 +84,8 @@ export function takeSnapshot(
       // If the node stopped while catching up from a peer, it may hold changes newer than `slot`. We must throw in that
       // case. A newer deletion shows up only as a tombstone, so scan the tombstones too.
       const { slot } = state()
-      for (const _ of upTo(slot, 'deletedEntries')) yield []
-      yield* upTo(slot, 'entries')
+      for (const _ of checkedRows(slot, 'deletedEntries')) yield []
+      yield* checkedRows(slot, 'entries')
     },
     /** Releases the snapshot, so that the disk space of replaced rows can be reused. Idempotent. */
     release: (): void => {

@@ -152,7 +152,7 @@ export class CatchUp {
     const { recent, options } = this.#source
     const changes: Uint8Array[] = []
     const work = { rows: 0 }
-    let [bytes, hasStepped] = [0, false]
+    let [bytes, hasProgressed] = [0, false]
     const isFull = () => bytes >= bytesMax || work.rows >= options.rowsAtOnce
     while (this.slot < recent.slot && !isFull()) {
       const decree = recent.at(this.slot + 1)
@@ -166,8 +166,8 @@ export class CatchUp {
         for (; this.#index < matching.length; this.#index += 1) {
           // The `matching` call alone may use up the work limit. Process at least one change anyway, so that every
           // chunk makes progress.
-          if (hasStepped && isFull()) return changes
-          hasStepped = true
+          if (hasProgressed && isFull()) return changes
+          hasProgressed = true
           const change = this.#changeAt(decree, block, matching[this.#index] ?? 0, work)
           if (change === null) continue
           changes.push(change)

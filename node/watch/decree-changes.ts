@@ -146,14 +146,14 @@ function* splitIntoBlocks(
     /**
      * The number of pending changes from earlier batches. A full block ends after these, to keep this batch together.
      */
-    let earlier = pending.length
+    let batchStart = pending.length
     for (const change of batch) {
       const size = change.end - change.start
       while (pending.length >= rowsAtOnce || (pending.length > 0 && bytes + size > responseBytes)) {
-        const changes = pending.splice(0, earlier > 0 ? earlier : pending.length)
-        blocks.push(new ChangeBlock(body, changes, earlier === 0))
+        const changes = pending.splice(0, batchStart > 0 ? batchStart : pending.length)
+        blocks.push(new ChangeBlock(body, changes, batchStart === 0))
         for (const { start, end } of changes) bytes -= end - start
-        earlier = 0
+        batchStart = 0
         yield changes.length
       }
       pending.push(change)

@@ -93,8 +93,8 @@ export class WatchHub {
     }
     // The hub may still have a backlog of decrees to decode. A watch that starts from "now" must not receive those, so
     // pass it the revision at which the backlog ends.
-    const unread = this.recent.slot < merged.complete && merged.body !== null ? revisionOf(merged.body) : 0
-    const watch = new Watch(prefix, after, this, wake, detail, unread)
+    const backlogRevision = this.recent.slot < merged.complete && merged.body !== null ? revisionOf(merged.body) : 0
+    const watch = new Watch(prefix, after, this, wake, detail, backlogRevision)
     this.#watches.add(watch)
     const groups = this.#byPrefix.get(prefix.length) ?? new Map<string, Set<Watch>>()
     this.#byPrefix.set(prefix.length, groups.set(prefix, (groups.get(prefix) ?? new Set<Watch>()).add(watch)))

@@ -11,7 +11,7 @@ import { FAULTS, type Fault } from './faults.ts'
 export interface RoundPlan {
   readonly stormMs: number
   readonly rotate: string
-  readonly manners: ClientBehaviour
+  readonly clientBehaviour: ClientBehaviour
   readonly workloads: readonly Workload[]
   readonly faults: readonly Fault[]
   /** Maximum time that a fault injection loop waits between two faults, in ms. */
@@ -41,7 +41,7 @@ export function planRound(random: Random, { can, addresses }: Network, { stormMs
   return {
     stormMs,
     rotate: rotate ?? random.pick(['1s', '5s', 'off']),
-    manners: {
+    clientBehaviour: {
       clients: 2 + random.below(3),
       lanes: 2 + random.below(3),
       timeoutMs: random.pick([400, 1_000, 2_000]),

@@ -7,11 +7,11 @@ export function formatRound(
   number: number,
   { drawn, counts, faults, stormMs, gapMs, problems }: RoundResult,
 ): readonly string[] {
-  const { manners, rotate, workloads } = drawn
+  const { clientBehaviour, rotate, workloads } = drawn
   return [
     `round ${number}: ${problems.length === 0 ? 'passed' : 'FAILED'}; ${formatCounts(counts)}`,
-    `  ${workloads.map(({ name }) => name).join(', ')}; ${manners.clients} clients of ${manners.lanes} lanes, ` +
-      `deadline ${manners.timeoutMs} ms; rotation ${rotate}`,
+    `  ${workloads.map(({ name }) => name).join(', ')}; ${clientBehaviour.clients} clients of ${clientBehaviour.lanes} lanes, ` +
+      `deadline ${clientBehaviour.timeoutMs} ms; rotation ${rotate}`,
     `  faults: ${formatFaultCounts(faults)}`,
     `  longest time without a commit during ${(stormMs / 1_000).toFixed(0)} s of faults: ${gapMs.toFixed(0)} ms`,
   ]

@@ -53,7 +53,13 @@ export async function runRound(
 ): Promise<RoundResult> {
   const drawn = planRound(random.stream('draw'), network, wishes)
   const nodes = new Nodes(network, ['--rotate', drawn.rotate])
-  const clients = new JudgedClients(network.addresses, drawn.workloads, drawn.manners, random.stream('calls'), file)
+  const clients = new JudgedClients(
+    network.addresses,
+    drawn.workloads,
+    drawn.clientBehaviour,
+    random.stream('calls'),
+    file,
+  )
   const { counts, commitsMs } = clients.record
   const problems: string[] = []
   let faults: ReadonlyMap<string, number> = new Map()

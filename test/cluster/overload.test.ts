@@ -21,20 +21,20 @@ describe('an overloaded cluster', () => {
         const crowd = await Crowd.start(cluster, 600, 700)
         // Keep adding callers, so that even a fast machine is eventually overloaded.
         const growth = setInterval(() => crowd.refused <= 30 && crowd.grow(600), 1_000)
-        let alone = 0
-        const single = (async () => {
-          for (; !crowd.isOver; alone += 1) await db.put('small', alone)
+        let lightWrites = 0
+        const lightClient = (async () => {
+          for (; !crowd.isOver; lightWrites += 1) await db.put('small', lightWrites)
         })()
         try {
-          const goal = (): boolean => crowd.answered > 300 && crowd.refused > 30 && alone > 100
-          await Promise.race([single, crowd.failure, waitFor('rejections', goal, 60_000)])
+          const goal = (): boolean => crowd.answered > 300 && crowd.refused > 30 && lightWrites > 100
+          await Promise.race([lightClient, crowd.failure, waitFor('rejections', goal, 60_000)])
         } finally {
           clearInterval(growth)
           await crowd.end()
         }
         // The light client has its own connection, so all its writes must have succeeded despite the overload.
-        await single
-        expect(await db.get('small')).toBe(alone - 1)
+        await lightClient
+        expect(await db.get('small')).toBe(lightWrites - 1)
         const { answered, doubtful } = crowd
         const done = Number(await db.get('n'))
         expect(done).toBeGreaterThanOrEqual(answered)

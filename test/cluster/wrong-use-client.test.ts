@@ -31,22 +31,25 @@ const FOREIGN_SERVERS: readonly (readonly [ForeignServerKind, code: string, ofPr
 ]
 
 describe('a client pointed at something other than a Decree node', () => {
-  it.each(FOREIGN_SERVERS)('exits in time and explains why (%s)', async (stranger, code, ofPrograms, ofStatus) => {
-    const { address, close } = await listen(stranger)
-    try {
-      const ask = (...args: readonly string[]) => run(CLIENT, ['--server-ip', address, '--timeout', TIMEOUT, ...args])
-      const [told, status] = await Promise.all([ask('--json', '-e', 'put "k" "v";'), ask('status')])
-      expect({ status: told.status, stderr: told.stderr }).toEqual({ status: 1, stderr: '' })
-      const answer = JSON.parse(told.stdout) as { readonly message: string }
-      expect(answer).toMatchObject({ status: 'error', code, outcome: 'none' })
-      expect(answer.message).toContain(`${address} ${ofPrograms}`)
-      expect(answer.message).not.toMatch(/\n/)
-      expect({ status: status.status, stderr: status.stderr }).toEqual({ status: 1, stderr: '' })
-      expect(status.stdout).toContain(`${address}  unreachable: ${ofStatus}`)
-    } finally {
-      close()
-    }
-  })
+  it.each(FOREIGN_SERVERS)(
+    'exits in time and explains why (%s)',
+    async (stranger, code, programMessage, statusMessage) => {
+      const { address, close } = await listen(stranger)
+      try {
+        const ask = (...args: readonly string[]) => run(CLIENT, ['--server-ip', address, '--timeout', TIMEOUT, ...args])
+        const [told, status] = await Promise.all([ask('--json', '-e', 'put "k" "v";'), ask('status')])
+        expect({ status: told.status, stderr: told.stderr }).toEqual({ status: 1, stderr: '' })
+        const answer = JSON.parse(told.stdout) as { readonly message: string }
+        expect(answer).toMatchObject({ status: 'error', code, outcome: 'none' })
+        expect(answer.message).toContain(`${address} ${programMessage}`)
+        expect(answer.message).not.toMatch(/\n/)
+        expect({ status: status.status, stderr: status.stderr }).toEqual({ status: 1, stderr: '' })
+        expect(status.stdout).toContain(`${address}  unreachable: ${statusMessage}`)
+      } finally {
+        close()
+      }
+    },
+  )
 
   it('exits in time and reports a refused connection on standard error', async () => {
     const [address = ''] = await freeAddresses(1)

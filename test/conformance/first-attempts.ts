@@ -22,13 +22,15 @@ export function parseLessons(text: string, file: string): readonly Lesson[] {
 }
 
 /**
- * Regenerates the expected output in `text`, the content of first-attempts.txt. Calls `tell` to get the current output
+ * Regenerates the expected output in `text`, the content of first-attempts.txt. Calls `outputOf` to get the current output
  * of each incorrect program, and returns the updated text.
  */
-export function recordLessons(text: string, tell: (attempt: string, learned: Case) => string): string {
-  const told = parseLessons(text, '').flatMap(({ attempts, learned }) => attempts.map((each) => tell(each, learned)))
+export function recordLessons(text: string, outputOf: (attempt: string, learned: Case) => string): string {
+  const outputs = parseLessons(text, '').flatMap(({ attempts, learned }) =>
+    attempts.map((each) => outputOf(each, learned)),
+  )
   return text.replace(ATTEMPT, (_, program: string) => {
-    const lines = (told.shift() ?? '').split('\n')
+    const lines = (outputs.shift() ?? '').split('\n')
     return program + lines.map((line) => `${`| ${line}`.trimEnd()}\n`).join('')
   })
 }

@@ -149,15 +149,15 @@ export class PatroniCluster extends Processes {
   }
 
   /**
-   * Waits long enough for an unrenewed lease to expire. `reached` says whether etcd is expected to be reachable:
+   * Waits long enough for an unrenewed lease to expire. `isEtcdReachable` says whether etcd is expected to be reachable:
    * - If true, waits until every running instance has contacted etcd more than one TTL after this call.
    * - If false, waits until every running instance has been cut off from etcd for a full TTL.
    */
-  async waitOutTtl(reached: boolean): Promise<void> {
+  async waitOutTtl(isEtcdReachable: boolean): Promise<void> {
     const begin = Date.now() / 1_000
     await waitFor('the TTL to pass', async () => {
       const seen = (await this.#statuses()).map(([, status]) => status.dcs_last_seen)
-      return seen.every((time) => (reached ? time > begin + this.#ttl : time < Date.now() / 1_000 - this.#ttl))
+      return seen.every((time) => (isEtcdReachable ? time > begin + this.#ttl : time < Date.now() / 1_000 - this.#ttl))
     })
   }
 

@@ -18,8 +18,8 @@ function action(node: number, kind: number, parameter = 0): Action {
   return ((parameter << KIND_BITS) | kind) * 4 + node
 }
 
-export function delivery(to: number, letter: number): Action {
-  return action(to, DELIVER, letter)
+export function delivery(to: number, messageId: number): Action {
+  return action(to, DELIVER, messageId)
 }
 
 export function nodeOf(action: Action): number {
@@ -40,12 +40,12 @@ export function messageIdOf(action: Action): number {
   return keyOf(action) >>> KIND_BITS
 }
 
-export function eventOf(action: Action, letters: MessageTable): NodeEvent {
+export function eventOf(action: Action, messages: MessageTable): NodeEvent {
   const parameter = messageIdOf(action)
   const type = kindOf(action)
   switch (type) {
     case 'deliver':
-      return { type, message: letters.at(parameter) }
+      return { type, message: messages.at(parameter) }
     case 'crash':
       return { type, kept: parameter }
     case 'read':

@@ -15,7 +15,7 @@ const TWINS_MAX = 3
 export interface Findings {
   readonly twins: number
   readonly steps: number
-  readonly deadLetters: number
+  readonly deadMessages: number
 }
 
 /**
@@ -48,15 +48,15 @@ export class Audit {
       for (const twin of alike) steps += this.#checkTwin(state, twin)
       twins += alike.length
     }
-    let deadLetters = 0
+    let deadMessages = 0
     // Read the size up front, to exclude any states that the checks themselves create.
     for (let number = 0, size = nodes.size; number < size; number += 1)
-      deadLetters += this.#checkObsoleteMessages(nodes.at(number))
-    return { twins, steps, deadLetters }
+      deadMessages += this.#checkObsoleteMessages(nodes.at(number))
+    return { twins, steps, deadMessages }
   }
 
   #checkTwin(state: NodeState, twin: NodeModel): number {
-    const { letters, nodes } = this.#worlds
+    const { messages, nodes } = this.#worlds
     const shadow = nodes.withTwin(state, twin)
     let steps = 0
     const compare = (name: string, expected: Transition, found: Transition) => {
@@ -64,11 +64,11 @@ export class Audit {
       const [one, other] = [this.#serialize(expected), this.#serialize(found)]
       if (one !== other) throw new Error(`equivalent nodes diverge on ${name}:\n${one}\n${other}`)
     }
-    for (const [letter, transition] of state.byLetter.entries()) {
-      if (transition !== undefined) compare(`message ${letter}`, transition, nodes.receive(shadow, letter))
+    for (const [messageId, transition] of state.byMessageId.entries()) {
+      if (transition !== undefined) compare(`message ${messageId}`, transition, nodes.receive(shadow, messageId))
     }
     for (const [key, transition] of state.byKey) {
-      const happening = eventOf(key << 2, letters)
+      const happening = eventOf(key << 2, messages)
       compare(
         happening.type,
         transition,
@@ -80,12 +80,14 @@ export class Audit {
 
   #checkObsoleteMessages(state: NodeState): number {
     const { nodes } = this.#worlds
-    const dead = state.heeds.flatMap((heed, letter) => (heed === 'dead' ? [letter] : []))
-    const transitions = [...state.byLetter, ...state.byKey.values()].flatMap((one) => (one === undefined ? [] : [one]))
+    const dead = state.reactions.flatMap((reaction, messageId) => (reaction === 'dead' ? [messageId] : []))
+    const transitions = [...state.byMessageId, ...state.byKey.values()].flatMap((one) =>
+      one === undefined ? [] : [one],
+    )
     for (const next of new Set([...transitions.map((one) => one.next), ...state.withAhead.values()])) {
-      for (const letter of dead) {
-        if (nodes.reactionTo(next, letter) !== 'dead')
-          throw new Error(`message ${letter} was revived:\n${next.text.rest}`)
+      for (const messageId of dead) {
+        if (nodes.reactionTo(next, messageId) !== 'dead')
+          throw new Error(`message ${messageId} was revived:\n${next.text.rest}`)
       }
     }
     return dead.length
@@ -97,7 +99,7 @@ export class Audit {
    */
   #serialize({ next, sent, violation, outcome }: Transition): string {
     const { votes, wins, answered, merges } = outcome
-    const texts = sent.map((letter) => messageText(this.#worlds.letters.at(letter), NAMES))
+    const texts = sent.map((messageId) => messageText(this.#worlds.messages.at(messageId), NAMES))
     const waiting = next.text.waiting.filter((line) => !texts.some((text) => line.endsWith(`: ${text}`)))
     const wonBy = wins.map(({ ballot, slot, body }) => [ballot, slot, body])
     const written = merges.map(({ writes }) => writesText(writes, NAMES))

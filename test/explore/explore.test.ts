@@ -33,8 +33,8 @@ function exhaust(explorer: Explorer) {
   const report = explorer.run()
   expect(report.violation).toBeNull()
   expect(report.end).toBe('exhausted')
-  const { letters } = explorer.worlds
-  const kinds = new Set(Array.from({ length: letters.size }, (_, letter) => letters.at(letter).body.type))
+  const { messages } = explorer.worlds
+  const kinds = new Set(Array.from({ length: messages.size }, (_, messageId) => messages.at(messageId).body.type))
   return { report, kinds }
 }
 
@@ -47,10 +47,10 @@ function countWholeSnapshots({ worlds: { nodes } }: Explorer, role: 'follower' |
   let refused = 0
   let taken = 0
   for (let number = 0; number < nodes.size; number += 1) {
-    const { local, byLetter } = nodes.at(number)
+    const { local, byMessageId } = nodes.at(number)
     const { phase, sync } = local.core.state
     if (phase.type !== role || sync === null) continue
-    for (const transition of byLetter) {
+    for (const transition of byMessageId) {
       if (transition === undefined || transition.isPure) continue
       const after = transition.next.local.core.state
       if (!sync.whole && after.sync?.whole === true) refused += 1
@@ -65,9 +65,9 @@ describe('exhaustive exploration of the core', () => {
     const explorer = new Explorer(bounds({ ballots: 2, slots: 1, crashes: 1 }))
     const audit = new Audit(explorer.worlds)
     expect(exhaust(explorer).report.states).toBeGreaterThan(30_000)
-    const { twins, deadLetters } = audit.finish()
+    const { twins, deadMessages } = audit.finish()
     expect(twins).toBeGreaterThan(1_000)
-    expect(deadLetters).toBeGreaterThan(1_000)
+    expect(deadMessages).toBeGreaterThan(1_000)
   })
 
   it('finds no violation when a follower falls behind, crashes and catches up', () => {
@@ -157,8 +157,8 @@ describe('renaming nodes', () => {
 
   it('preserves only the order of former candidates once no more elections are possible', () => {
     const spent = { ...NOTHING_SPENT, ballots: 2 }
-    expect(symmetry.renamings({ ...spent, stood: 0b001 })).toHaveLength(6)
-    expect(symmetry.renamings({ ...spent, stood: 0b011 })).toHaveLength(3)
-    expect(symmetry.renamings({ ...spent, stood: 0b111 })).toEqual([0])
+    expect(symmetry.renamings({ ...spent, candidateBits: 0b001 })).toHaveLength(6)
+    expect(symmetry.renamings({ ...spent, candidateBits: 0b011 })).toHaveLength(3)
+    expect(symmetry.renamings({ ...spent, candidateBits: 0b111 })).toEqual([0])
   })
 })

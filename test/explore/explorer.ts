@@ -26,9 +26,9 @@ export interface Report {
   /** Number of states found at the last depth and not explored further. */
   readonly frontier: number
   readonly seconds: number
-  /** The number of distinct node states. Likewise, `letters` counts messages, and `histories` counts vote histories. */
+  /** The number of distinct node states. Likewise, `messages` counts messages, and `histories` counts vote histories. */
   readonly nodeStates: number
-  readonly letters: number
+  readonly messages: number
   readonly histories: number
   readonly coreSteps: number
   /** A shortest sequence of actions that leads to a violation. */
@@ -78,7 +78,7 @@ export class Explorer {
       frontier: frontierStates,
       seconds: (performance.now() - started) / 1000,
       nodeStates: worlds.nodes.size,
-      letters: worlds.letters.size,
+      messages: worlds.messages.size,
       histories: worlds.histories.size,
       coreSteps: worlds.nodes.transitions,
       violation,

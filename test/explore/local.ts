@@ -61,7 +61,7 @@ interface Batch {
 interface Read {
   readonly answered: number
   /** The highest slot that the read saw. That slot may be chosen or still in flight. */
-  readonly saw: number
+  readonly seenSlot: number
   /** The heartbeat round that will confirm the read, or 0 if that round has not started. */
   readonly round: number
 }
@@ -210,8 +210,8 @@ class EventRunner {
         return this.#step({ type: 'tick' })
       case 'read': {
         const { phase } = this.#state
-        const saw = phase.type === 'leading' ? (phase.inFlight?.slot ?? phase.chosen) : 0
-        const read = { answered: happening.answered, saw, round: 0 }
+        const seenSlot = phase.type === 'leading' ? (phase.inFlight?.slot ?? phase.chosen) : 0
+        const read = { answered: happening.answered, seenSlot, round: 0 }
         this.#setReads([...this.#local.reads, read])
         return this.#step({ type: 'confirm' })
       }
@@ -402,9 +402,9 @@ class EventRunner {
     const { phase } = this.#state
     if (phase.type !== 'leading' || phase.stage !== 'established') return
     const isConfirmed = ({ round }: Read) => round > 0 && round <= confirmed
-    for (const { answered, saw } of this.#local.reads.filter(isConfirmed)) {
-      if (saw < answered)
-        fail(`${this.#id} confirmed a read at slot ${saw}; ${answered} was answered before it arrived`)
+    for (const { answered, seenSlot } of this.#local.reads.filter(isConfirmed)) {
+      if (seenSlot < answered)
+        fail(`${this.#id} confirmed a read at slot ${seenSlot}; ${answered} was answered before it arrived`)
     }
     this.#setReads(this.#local.reads.filter((read) => !isConfirmed(read)))
   }

@@ -120,9 +120,9 @@ function exploreAll(): number {
     }
     printLine(`  messages: ${messageCountsText(explorer)}`)
     if (audit !== null) {
-      const { twins, steps, deadLetters } = audit.finish()
+      const { twins, steps, deadMessages } = audit.finish()
       printLine(
-        `  audit: ${formatCount(twins)} equivalent nodes behaved identically in ${formatCount(steps)} steps; ${formatCount(deadLetters)} dropped messages stayed obsolete`,
+        `  audit: ${formatCount(twins)} equivalent nodes behaved identically in ${formatCount(steps)} steps; ${formatCount(deadMessages)} dropped messages stayed obsolete`,
       )
     }
   }
@@ -167,10 +167,10 @@ function reportText(report: Report): string {
   return `${how}: ${formatCount(states)} states, ${formatCount(steps)} steps, depth ${depth}; ${formatCount(nodeStates)} node states, ${formatCount(histories)} vote histories; ${seconds.toFixed(1)} s, ${formatCount(Math.round(states / seconds))} states/s; probability that a hash collision hid a state: ${overlooked}`
 }
 
-function messageCountsText({ worlds: { letters } }: Explorer): string {
+function messageCountsText({ worlds: { messages } }: Explorer): string {
   const counts = new Map<string, number>()
-  for (let number = 0; number < letters.size; number += 1) {
-    const { type } = letters.at(number).body
+  for (let number = 0; number < messages.size; number += 1) {
+    const { type } = messages.at(number).body
     counts.set(type, (counts.get(type) ?? 0) + 1)
   }
   return [...counts].map(([type, times]) => `${type} ${times}`).join(', ')

@@ -3,7 +3,7 @@ import { type Hash, hashOf } from './hash.ts'
 import { indexOf, NAMES, RENAMED } from './names.ts'
 import { messageText } from './texts.ts'
 
-/** Interns every message seen and assigns it a numeric id. The explorer's code calls such an id a `letter`. */
+/** Interns every message seen and assigns it a numeric id. */
 export class MessageTable {
   readonly #all: Message[] = []
   readonly #to: number[] = []
@@ -43,13 +43,13 @@ export class MessageTable {
   }
 
   /** Hashes a set of messages, given their ids. `renaming` selects the permutation of node names to apply first. */
-  hashOfAll(letters: readonly number[], renaming: number): Hash {
+  hashOfAll(messageIds: readonly number[], renaming: number): Hash {
     const hashes = this.#hashes[renaming] as number[]
     let high = 0
     let low = 0
-    for (const letter of letters) {
-      high = (high + (hashes[2 * letter] as number)) | 0
-      low = (low + (hashes[2 * letter + 1] as number)) | 0
+    for (const messageId of messageIds) {
+      high = (high + (hashes[2 * messageId] as number)) | 0
+      low = (low + (hashes[2 * messageId + 1] as number)) | 0
     }
     return { high, low }
   }

@@ -25,10 +25,10 @@ export interface NodeState {
    * Cached transitions from this state. `byLetter[n]` is the result of delivering the message with id `n`. `byKey`
    * holds the results of all other actions.
    */
-  readonly byLetter: (Transition | undefined)[]
+  readonly byMessageId: (Transition | undefined)[]
   readonly byKey: Map<number, Transition>
   /** For each message, how the node reacts to it; see `Nodes.reactionTo`. */
-  readonly heeds: (Reaction | undefined)[]
+  readonly reactions: (Reaction | undefined)[]
   /**
    * Caches copies of this state that differ only in their `AllowedActions`. For example, once the search has used up
    * its elections, each node switches to a copy in which no election may start.
@@ -61,7 +61,7 @@ export interface Transition {
    * The ids of the messages that the node queued to send after a pending disk write. Null unless queuing them was the
    * event's only change to the node's state.
    */
-  readonly gain: readonly number[] | null
+  readonly queuedMessageIds: readonly number[] | null
 }
 
 /**
@@ -71,17 +71,17 @@ export interface Transition {
 export class Nodes {
   readonly #bounds: Bounds
   readonly #rules: Rules
-  readonly #letters: MessageTable
+  readonly #messages: MessageTable
   readonly #all: NodeState[] = []
   readonly #byText = new Map<string, NodeState>()
   transitions = 0
   /** Called when the search discards `twin` as a duplicate of the known `state`. */
   onFold: ((state: NodeState, twin: NodeModel) => void) | null = null
 
-  constructor(bounds: Bounds, rules: Rules, letters: MessageTable) {
+  constructor(bounds: Bounds, rules: Rules, messages: MessageTable) {
     this.#bounds = bounds
     this.#rules = rules
-    this.#letters = letters
+    this.#messages = messages
   }
 
   get size(): number {
@@ -128,9 +128,9 @@ export class Nodes {
         state.sync === null &&
         state.leader !== null &&
         state.marks.complete < state.knownChosen,
-      byLetter: [],
+      byMessageId: [],
       byKey: new Map(),
-      heeds: [],
+      reactions: [],
       withAhead: new Map(),
       hashes: [hashOf(key)],
     }
@@ -144,7 +144,7 @@ export class Nodes {
    * `audit.ts` can check that the two really behave alike. They share no cached transitions.
    */
   withTwin(state: NodeState, twin: NodeModel): NodeState {
-    return { ...state, local: twin, byLetter: [], byKey: new Map(), heeds: [], withAhead: new Map() }
+    return { ...state, local: twin, byMessageId: [], byKey: new Map(), reactions: [], withAhead: new Map() }
   }
 
   withAhead(state: NodeState, ahead: AllowedActions): NodeState {
@@ -154,21 +154,27 @@ export class Nodes {
     return known
   }
 
-  reactionTo(state: NodeState, letter: number): Reaction {
-    const known = state.heeds[letter]
+  reactionTo(state: NodeState, messageId: number): Reaction {
+    const known = state.reactions[messageId]
     if (known !== undefined) return known
-    const { isPure, gain, sent } = this.receive(state, letter)
+    const { isPure, queuedMessageIds, sent } = this.receive(state, messageId)
     const isIgnored = isPure && sent.length === 0
-    const isDead = isIgnored && isObsolete(this.#letters.at(letter), state.local)
-    const heed = isDead ? 'dead' : isIgnored ? 'ignored' : isPure || gain !== null ? 'answered' : 'change'
-    state.heeds[letter] = heed
-    return heed
+    const isDead = isIgnored && isObsolete(this.#messages.at(messageId), state.local)
+    const reaction = isDead
+      ? 'dead'
+      : isIgnored
+        ? 'ignored'
+        : isPure || queuedMessageIds !== null
+          ? 'answered'
+          : 'change'
+    state.reactions[messageId] = reaction
+    return reaction
   }
 
-  receive(state: NodeState, letter: number): Transition {
-    const known = state.byLetter[letter]
+  receive(state: NodeState, messageId: number): Transition {
+    const known = state.byMessageId[messageId]
     if (known !== undefined) return known
-    const message = this.#letters.at(letter)
+    const message = this.#messages.at(messageId)
     const transition = this.#run(state, { type: 'deliver', message })
     // Heartbeat responses matter here only for reads and membership changes, so ignore them otherwise. They also keep a
     // real leader from stepping down, but the explorer itself decides when a leader steps down.
@@ -180,7 +186,7 @@ export class Nodes {
       transition.sent.length === 0 &&
       transition.violation === null
     const heeded = isIrrelevant ? asNoOp(state, transition) : transition
-    state.byLetter[letter] = heeded
+    state.byMessageId[messageId] = heeded
     return heeded
   }
 
@@ -221,7 +227,14 @@ export class Nodes {
         answered: 0,
         isDismissed: false,
       }
-      return { next: state, sent: [], outcome: nothing, violation: error.message, isPure: false, gain: null }
+      return {
+        next: state,
+        sent: [],
+        outcome: nothing,
+        violation: error.message,
+        isPure: false,
+        queuedMessageIds: null,
+      }
     }
     const next = this.intern(outcome.local)
     const sent = this.#messageIds(outcome.sent)
@@ -231,7 +244,7 @@ export class Nodes {
       outcome,
       violation: null,
       isPure: next.number === state.number,
-      gain: this.#newlyQueued(state, next),
+      queuedMessageIds: this.#newlyQueued(state, next),
     }
   }
 
@@ -241,18 +254,18 @@ export class Nodes {
     const [old, all] = [before, after].map(({ local }) =>
       this.#messageIds(local.core.state.waiting.flatMap(({ messages }) => messages)),
     )
-    return (all ?? []).filter((letter) => !old?.includes(letter))
+    return (all ?? []).filter((messageId) => !old?.includes(messageId))
   }
 
   /** Interns the messages and returns their ids, deduplicated and in ascending order. */
   #messageIds(messages: readonly Message[]): number[] {
-    return [...new Set(messages.map((message) => this.#letters.intern(message)))].sort((a, b) => a - b)
+    return [...new Set(messages.map((message) => this.#messages.intern(message)))].sort((a, b) => a - b)
   }
 }
 
 /** Turns a transition into a no-op, in which the node stays in `state` and sends nothing. */
 function asNoOp(state: NodeState, transition: Transition): Transition {
-  return { ...transition, next: state, sent: [], isPure: true, gain: null }
+  return { ...transition, next: state, sent: [], isPure: true, queuedMessageIds: null }
 }
 
 function joined({ rest, waiting }: LocalText): string {

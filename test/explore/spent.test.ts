@@ -2,8 +2,8 @@ import { expect, it } from 'vitest'
 import { pack, type Spent, unpack } from './spent.ts'
 
 it.each<Spent>([
-  { ballots: 31, crashes: 0, reads: 31, syncs: 0, collects: 15, answered: 0, stood: 7 },
-  { ballots: 0, crashes: 31, reads: 0, syncs: 31, collects: 0, answered: 31, stood: 0 },
+  { ballots: 31, crashes: 0, reads: 31, syncs: 0, collects: 15, answered: 0, candidateBits: 7 },
+  { ballots: 0, crashes: 31, reads: 0, syncs: 31, collects: 0, answered: 31, candidateBits: 0 },
 ])('the counters survive being packed into 32 bits and unpacked: %o', (spent) => {
   expect(unpack(pack(spent))).toEqual(spent)
   // The explorer stores the packed value in an Int32Array.

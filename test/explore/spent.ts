@@ -17,21 +17,29 @@ export interface Spent {
    */
   readonly answered: number
   /** A bit set of the nodes that have ever been candidates. */
-  readonly stood: number
+  readonly candidateBits: number
 }
 
-export const NOTHING_SPENT: Spent = { ballots: 0, crashes: 0, reads: 0, syncs: 0, collects: 0, answered: 0, stood: 0 }
+export const NOTHING_SPENT: Spent = {
+  ballots: 0,
+  crashes: 0,
+  reads: 0,
+  syncs: 0,
+  collects: 0,
+  answered: 0,
+  candidateBits: 0,
+}
 
 /**
  * Charges one action to the run's budget. `answered` is the highest slot whose results a client may have seen. Returns
  * `spent` itself if nothing changes.
  */
 export function spend(spent: Spent, kind: Kind, node: number, answered: number, bounds: Bounds): Spent {
-  const { ballots, crashes, reads, syncs, collects, stood } = spent
+  const { ballots, crashes, reads, syncs, collects, candidateBits } = spent
   const highestAnswered = reads < bounds.reads ? Math.max(spent.answered, answered) : 0
   switch (kind) {
     case 'stand':
-      return { ...spent, ballots: ballots + 1, stood: stood | (1 << node) }
+      return { ...spent, ballots: ballots + 1, candidateBits: candidateBits | (1 << node) }
     case 'crash':
       return { ...spent, crashes: crashes + 1 }
     case 'read':
@@ -51,17 +59,17 @@ export function spend(spent: Spent, kind: Kind, node: number, answered: number, 
 }
 
 const FIELD_BITS = 5
-const STOOD_BITS = 3
+const CANDIDATE_BITS = 3
 
 /** Packs a `Spent` into 32 bits. The top field, `collects`, has room for only four bits. */
-export function pack({ ballots, crashes, reads, syncs, collects, answered, stood }: Spent): number {
+export function pack({ ballots, crashes, reads, syncs, collects, answered, candidateBits }: Spent): number {
   let packed = collects
   for (const field of [ballots, crashes, reads, syncs, answered]) packed = (packed << FIELD_BITS) | field
-  return (packed << STOOD_BITS) | stood
+  return (packed << CANDIDATE_BITS) | candidateBits
 }
 
 export function unpack(packed: number): Spent {
-  const field = (place: number) => (packed >>> (STOOD_BITS + place * FIELD_BITS)) & ((1 << FIELD_BITS) - 1)
+  const field = (place: number) => (packed >>> (CANDIDATE_BITS + place * FIELD_BITS)) & ((1 << FIELD_BITS) - 1)
   return {
     collects: field(5),
     ballots: field(4),
@@ -69,7 +77,7 @@ export function unpack(packed: number): Spent {
     reads: field(2),
     syncs: field(1),
     answered: field(0),
-    stood: packed & ((1 << STOOD_BITS) - 1),
+    candidateBits: packed & ((1 << CANDIDATE_BITS) - 1),
   }
 }
 

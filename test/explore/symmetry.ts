@@ -30,8 +30,8 @@ export class Symmetry {
     }
     const candidates = IDS.map((_, index) => index).slice(0, bounds.proposers)
     this.#duringElections = select((renaming) => candidates.every((index) => renaming[index] === index))
-    this.#afterElections = Array.from({ length: 1 << IDS.length }, (_, stood) => {
-      const owners = IDS.map((_, index) => index).filter((index) => (stood & (1 << index)) !== 0)
+    this.#afterElections = Array.from({ length: 1 << IDS.length }, (_, candidateBits) => {
+      const owners = IDS.map((_, index) => index).filter((index) => (candidateBits & (1 << index)) !== 0)
       return select((renaming) => isAscending(owners.map((index) => renaming[index] ?? 0)))
     })
   }
@@ -40,8 +40,8 @@ export class Symmetry {
    * Returns the permutations of node names that turn a state into an equivalent one, as indexes into `RENAMINGS`. The
    * identity permutation is always included.
    */
-  renamings({ ballots, stood }: Spent): readonly number[] {
-    return ballots < this.#bounds.ballots ? this.#duringElections : (this.#afterElections[stood] ?? [0])
+  renamings({ ballots, candidateBits }: Spent): readonly number[] {
+    return ballots < this.#bounds.ballots ? this.#duringElections : (this.#afterElections[candidateBits] ?? [0])
   }
 }
 

@@ -117,9 +117,9 @@ function restText(local: NodeModel, names: Names): string {
     state.votesHeard === null ? '' : `+${names.nodes(state.votesHeard)}`,
     marksText(state.marks),
     syncMarkText(state.syncMark),
-    // Peers may have dropped their tombstones up to slot `floorMet`. This affects how the node syncs, but only until it
+    // Peers may have dropped their tombstones up to slot `highestPeerFloor`. This affects how the node syncs, but only until it
     // has caught up to that slot.
-    state.floorMet > state.marks.complete ? state.floorMet : '',
+    state.highestPeerFloor > state.marks.complete ? state.highestPeerFloor : '',
     [...state.recent]
       .sort((a, b) => a[0] - b[0])
       .map(([slot, decree]) => `${slot}:${names.decree(decree)}`)
@@ -149,7 +149,7 @@ function restText(local: NodeModel, names: Names): string {
       .map(([slot, { header }]) => `${slot}${names.header(header)}`)
       .join(),
     pending.map(({ writes }) => writesText(writes, names)).join(';'),
-    reads.map(({ answered, saw, round }) => `${answered}<${saw}@${round}`).join(),
+    reads.map(({ answered, seenSlot, round }) => `${answered}<${seenSlot}@${round}`).join(),
   ].join('|')
 }
 

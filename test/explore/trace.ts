@@ -103,17 +103,17 @@ function traceStepsOf(worlds: Worlds, actions: readonly Action[]): TraceStep[] {
   const traceSteps: TraceStep[] = []
   const wanted = new Set<number>()
   for (const { action, sent, answers } of steps.reverse()) {
-    for (const { node, letter, sent: answered } of [...answers].reverse()) {
+    for (const { node, messageId, sent: answered } of [...answers].reverse()) {
       if (!answered.some((some) => wanted.has(some))) continue
       for (const some of answered) wanted.delete(some)
-      wanted.add(letter)
-      traceSteps.push({ node, happening: { type: 'deliver', message: worlds.letters.at(letter) } })
+      wanted.add(messageId)
+      traceSteps.push({ node, happening: { type: 'deliver', message: worlds.messages.at(messageId) } })
     }
     // A reply may have to wait for a disk write. The `persist` step then sends it, but an earlier delivery caused it.
     // Leave the reply in `wanted`, so that we find that delivery too.
     if (kindOf(action) !== 'persist') for (const some of sent) wanted.delete(some)
     if (kindOf(action) === 'deliver') wanted.add(messageIdOf(action))
-    traceSteps.push({ node: nodeOf(action), happening: eventOf(action, worlds.letters) })
+    traceSteps.push({ node: nodeOf(action), happening: eventOf(action, worlds.messages) })
   }
   return traceSteps.reverse()
 }

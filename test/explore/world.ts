@@ -28,12 +28,12 @@ export interface World {
 }
 
 interface Inbox {
-  readonly letters: readonly number[]
+  readonly messageIds: readonly number[]
   /** The combined hash of the inbox's messages, before any nodes are renamed for symmetry reduction. */
   readonly hash: Hash
 }
 
-const EMPTY: Inbox = { letters: [], hash: { high: 0, low: 0 } }
+const EMPTY: Inbox = { messageIds: [], hash: { high: 0, low: 0 } }
 
 /**
  * A message delivery that is not a separate step in the search. If a message only triggers a response, the explorer
@@ -41,14 +41,14 @@ const EMPTY: Inbox = { letters: [], hash: { high: 0, low: 0 } }
  */
 export interface ImplicitDelivery {
   readonly node: number
-  readonly letter: number
+  readonly messageId: number
   /** The ids of the node's responses to this message, including any that are still waiting for a disk write. */
   readonly sent: readonly number[]
 }
 
 /** The states of the whole cluster and the transitions between them. */
 export class Worlds {
-  readonly letters = new MessageTable()
+  readonly messages = new MessageTable()
   readonly histories: Histories
   readonly nodes: Nodes
   readonly #bounds: Bounds
@@ -58,7 +58,7 @@ export class Worlds {
     this.#bounds = bounds
     this.histories = new Histories(configOf(bounds))
     this.#symmetry = new Symmetry(bounds)
-    this.nodes = new Nodes(bounds, rules, this.letters)
+    this.nodes = new Nodes(bounds, rules, this.messages)
   }
 
   initial(): World {
@@ -73,9 +73,9 @@ export class Worlds {
   /** Calls `visit` for each possible action that changes the state. */
   each(world: World, visit: (action: Action, transition: Transition) => void): void {
     for (const [node, state] of world.nodes.entries()) {
-      for (const letter of (world.inboxes[node] as Inbox).letters) {
-        if (this.nodes.reactionTo(state, letter) !== 'change') continue
-        visit(delivery(node, letter), this.nodes.receive(state, letter))
+      for (const messageId of (world.inboxes[node] as Inbox).messageIds) {
+        if (this.nodes.reactionTo(state, messageId) !== 'change') continue
+        visit(delivery(node, messageId), this.nodes.receive(state, messageId))
       }
       for (const action of actionsOf(node, state, world.spent, this.#bounds)) {
         const transition = this.transition(world, action)
@@ -87,7 +87,7 @@ export class Worlds {
   transition({ nodes }: World, action: Action): Transition {
     const state = nodes[nodeOf(action)] as NodeState
     if (kindOf(action) === 'deliver') return this.nodes.receive(state, messageIdOf(action))
-    return this.nodes.apply(state, keyOf(action), () => eventOf(action, this.letters))
+    return this.nodes.apply(state, keyOf(action), () => eventOf(action, this.messages))
   }
 
   /**
@@ -124,28 +124,28 @@ export class Worlds {
     answers: ImplicitDelivery[] | null,
   ): readonly Inbox[] {
     const inboxes = before.inboxes.slice()
-    const unread: number[] = []
+    const toDeliver: number[] = []
     for (let node = 0; node < nodes.length; node += 1) {
       const state = nodes[node] as NodeState
       if (state === before.nodes[node]) continue
       const living: number[] = []
-      for (const letter of (inboxes[node] as Inbox).letters) {
-        const heed = this.nodes.reactionTo(state, letter)
-        if (heed === 'answered') unread.push(letter)
-        if (heed !== 'dead') living.push(letter)
+      for (const messageId of (inboxes[node] as Inbox).messageIds) {
+        const reaction = this.nodes.reactionTo(state, messageId)
+        if (reaction === 'answered') toDeliver.push(messageId)
+        if (reaction !== 'dead') living.push(messageId)
       }
-      if (living.length < (inboxes[node] as Inbox).letters.length) inboxes[node] = this.#inbox(living)
+      if (living.length < (inboxes[node] as Inbox).messageIds.length) inboxes[node] = this.#inbox(living)
     }
-    this.#post(inboxes, nodes, sent, unread)
-    for (let letter = unread.pop(); letter !== undefined; letter = unread.pop()) {
-      const node = this.letters.to(letter)
-      const answer = this.nodes.receive(nodes[node] as NodeState, letter)
-      if (answer.gain !== null) {
+    this.#post(inboxes, nodes, sent, toDeliver)
+    for (let messageId = toDeliver.pop(); messageId !== undefined; messageId = toDeliver.pop()) {
+      const node = this.messages.to(messageId)
+      const answer = this.nodes.receive(nodes[node] as NodeState, messageId)
+      if (answer.queuedMessageIds !== null) {
         nodes[node] = answer.next
-        answers?.push({ node, letter, sent: answer.gain })
+        answers?.push({ node, messageId, sent: answer.queuedMessageIds })
       }
-      const isNews = this.#post(inboxes, nodes, answer.sent, unread)
-      if (isNews) answers?.push({ node, letter, sent: answer.sent })
+      const hasAdded = this.#post(inboxes, nodes, answer.sent, toDeliver)
+      if (hasAdded) answers?.push({ node, messageId, sent: answer.sent })
     }
     return inboxes
   }
@@ -154,21 +154,21 @@ export class Worlds {
    * Adds the `sent` messages to their receivers' inboxes, skipping duplicates and obsolete messages. Returns whether
    * any message was added.
    *
-   * If a message would only trigger a response, it is also appended to `unread` for the caller to deliver.
+   * If a message would only trigger a response, it is also appended to `toDeliver` for the caller to deliver.
    */
-  #post(inboxes: Inbox[], nodes: readonly NodeState[], sent: readonly number[], unread: number[]): boolean {
-    let isNews = false
-    for (const letter of sent) {
-      const to = this.letters.to(letter)
-      const { letters } = inboxes[to] as Inbox
-      if (letters.includes(letter)) continue
-      const heed = this.nodes.reactionTo(nodes[to] as NodeState, letter)
-      if (heed === 'dead') continue
-      if (heed === 'answered') unread.push(letter)
-      inboxes[to] = this.#inbox(insertSorted(letters, letter))
-      isNews = true
+  #post(inboxes: Inbox[], nodes: readonly NodeState[], sent: readonly number[], toDeliver: number[]): boolean {
+    let hasAdded = false
+    for (const messageId of sent) {
+      const to = this.messages.to(messageId)
+      const { messageIds } = inboxes[to] as Inbox
+      if (messageIds.includes(messageId)) continue
+      const reaction = this.nodes.reactionTo(nodes[to] as NodeState, messageId)
+      if (reaction === 'dead') continue
+      if (reaction === 'answered') toDeliver.push(messageId)
+      inboxes[to] = this.#inbox(insertSorted(messageIds, messageId))
+      hasAdded = true
     }
-    return isNews
+    return hasAdded
   }
 
   /**
@@ -179,9 +179,9 @@ export class Worlds {
     let best: Hash | null = null
     for (const renaming of this.#symmetry.renamings(spent)) {
       const { high: historyHigh, low: historyLow } = history.hashes[renaming] as Hash
-      // Leave out `stood`, the set of nodes that have run for leader. It exists only for `Symmetry`, and the ballots
+      // Leave out `candidateBits`, the set of nodes that have run for leader. It exists only for `Symmetry`, and the ballots
       // already show who ran.
-      const rest = pack({ ...spent, stood: 0 })
+      const rest = pack({ ...spent, candidateBits: 0 })
       let high = (historyHigh + mix(rest)) | 0
       let low = (historyLow + mix(~rest)) | 0
       for (const node of nodes) {
@@ -189,8 +189,8 @@ export class Worlds {
         high = (high + hash.high) | 0
         low = (low + hash.low) | 0
       }
-      for (const { letters, hash } of inboxes) {
-        const inbox = renaming === 0 ? hash : this.letters.hashOfAll(letters, renaming)
+      for (const { messageIds, hash } of inboxes) {
+        const inbox = renaming === 0 ? hash : this.messages.hashOfAll(messageIds, renaming)
         high = (high + inbox.high) | 0
         low = (low + inbox.low) | 0
       }
@@ -203,9 +203,9 @@ export class Worlds {
     for (const node of nodes) to.push(node.number)
     to.push(history.number)
     to.push(pack(spent))
-    for (const { letters } of inboxes) {
-      to.push(letters.length)
-      for (const letter of letters) to.push(letter)
+    for (const { messageIds } of inboxes) {
+      to.push(messageIds.length)
+      for (const messageId of messageIds) to.push(messageId)
     }
   }
 
@@ -218,24 +218,25 @@ export class Worlds {
     const spent = unpack(from.at(at++))
     const inboxes: Inbox[] = []
     for (let node = 0; node < IDS.length; node += 1) {
-      const letters: number[] = []
-      for (let left = from.at(at++); left > 0; left -= 1) letters.push(from.at(at++))
-      inboxes.push(this.#inbox(letters))
+      const messageIds: number[] = []
+      for (let left = from.at(at++); left > 0; left -= 1) messageIds.push(from.at(at++))
+      inboxes.push(this.#inbox(messageIds))
     }
     return { world: { nodes, history, spent, inboxes }, next: at }
   }
 
-  #inbox(letters: readonly number[]): Inbox {
-    return { letters, hash: this.letters.hashOfAll(letters, 0) }
+  #inbox(messageIds: readonly number[]): Inbox {
+    return { messageIds, hash: this.messages.hashOfAll(messageIds, 0) }
   }
 }
 
 /** Inserts a number into an ascending list. */
-function insertSorted(letters: readonly number[], letter: number): readonly number[] {
+function insertSorted(messageIds: readonly number[], messageId: number): readonly number[] {
   const all: number[] = []
   let place = 0
-  for (; place < letters.length && (letters[place] as number) < letter; place += 1) all.push(letters[place] as number)
-  all.push(letter)
-  for (; place < letters.length; place += 1) all.push(letters[place] as number)
+  for (; place < messageIds.length && (messageIds[place] as number) < messageId; place += 1)
+    all.push(messageIds[place] as number)
+  all.push(messageId)
+  for (; place < messageIds.length; place += 1) all.push(messageIds[place] as number)
   return all
 }

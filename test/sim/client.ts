@@ -93,10 +93,10 @@ export class Client {
    */
   #isCalm = false
 
-  constructor(name: string, world: World, manners: SimClientOptions, random: Random) {
+  constructor(name: string, world: World, options: SimClientOptions, random: Random) {
     this.name = name
     this.#world = world
-    this.#options = manners
+    this.#options = options
     this.#random = random
     this.#readRandom = random.stream('reads')
     this.#target = random.pick(world.machines).name
@@ -182,7 +182,7 @@ export class Client {
 
   #giveUp(open: PendingCall): void {
     if (open.oneShot === null && this.#random.chance(this.#options.asksOutcome)) {
-      this.#world.witness.saw('outcome queried')
+      this.#world.witness.record('outcome queried')
       open.asks = true
       return this.#attempt(open.number)
     }
@@ -191,7 +191,7 @@ export class Client {
 
   #send(open: PendingCall, target: string): void {
     const { call, number, oneShot, session } = open
-    open.copies += this.#world.network.manners.duplication > 0 ? 2 : 1
+    open.copies += this.#world.network.behavior.duplication > 0 ? 2 : 1
     const kind = open.asks
       ? ({ type: 'outcome', number } as const)
       : ({ type: 'program', text: call.program, parameters: parametersOf(call) } as const)
@@ -264,11 +264,11 @@ export class Client {
       case 'committed':
         if (open.canWrite) this.#committed.set(number, response.revision)
         if (open.canWrite && this.#isFull && number === this.#acked()) {
-          this.#world.witness.saw('oldest request executed in a full session')
+          this.#world.witness.record('oldest request executed in a full session')
         }
         this.#isFull = false
-        if (!open.canWrite) this.#world.witness.saw('read confirmed by a round')
-        if (isOfKind('reads', open.session)) this.#world.witness.saw('read without a session')
+        if (!open.canWrite) this.#world.witness.record('read confirmed by a round')
+        if (isOfKind('reads', open.session)) this.#world.witness.record('read without a session')
         return this.#end(open, { type: 'committed', response })
       case 'redirect':
         if (response.leader !== null && this.#world.hasMachineAt(response.leader.address)) {
@@ -281,7 +281,7 @@ export class Client {
       case 'aborted':
         if (!open.call.program.includes('abort'))
           throw clientFailure(`${this.name} received an unexpected abort: ${open.call.program}`)
-        this.#world.witness.saw('program aborted')
+        this.#world.witness.record('program aborted')
         return this.#end(open, { type: 'aborted', response })
       case 'opened':
         throw clientFailure(`${this.name} received ${response.type} in response to a program`)
@@ -291,8 +291,9 @@ export class Client {
   }
 
   #onFailure(open: PendingCall, response: Extract<Response, { type: 'failed' }>): void {
-    if (response.message.includes('restore of a backup')) this.#world.witness.saw('program rejected during a restore')
-    if (response.message.includes(' is full: ')) this.#world.witness.saw('write rejected because storage is full')
+    if (response.message.includes('restore of a backup'))
+      this.#world.witness.record('program rejected during a restore')
+    if (response.message.includes(' is full: ')) this.#world.witness.record('write rejected because storage is full')
     switch (response.code) {
       // The node rejected this copy of the request, but another copy may have been executed.
       case 'overloaded':
@@ -300,7 +301,7 @@ export class Client {
         if (response.message.includes('too many results')) this.#isFull = true
         // We sent only one copy and the node rejected it, so the call definitely did not run.
         if (open.givesUp && !this.#isCalm && open.copies === 1) {
-          this.#world.witness.saw('overloaded request abandoned')
+          this.#world.witness.record('overloaded request abandoned')
           return this.#end(open, { type: 'none', code: response.code })
         }
         return this.#retryOnAnotherNode(open.number)
@@ -309,7 +310,7 @@ export class Client {
       case 'closed':
         return this.#retryOnAnotherNode(open.number)
       case 'session_expired':
-        this.#world.witness.saw('session expired')
+        this.#world.witness.record('session expired')
         if (open.session === this.#session) this.#session = null
         return this.#end(open, { type: 'unknown' })
       case 'cancelled':
@@ -338,10 +339,11 @@ export class Client {
 
   /** Handles a late response to a call that has already finished. Checks that the call was not executed twice. */
   #onLateResponse(number: number, response: Response): void {
-    if (response.type === 'failed' && response.code === 'settled') this.#world.witness.saw('settled request rejected')
+    if (response.type === 'failed' && response.code === 'settled')
+      this.#world.witness.record('settled request rejected')
     const revision = this.#committed.get(number)
     if (revision === undefined || response.type !== 'committed') return
-    this.#world.witness.saw('duplicate request answered from its record')
+    this.#world.witness.record('duplicate request answered from its record')
     if (response.revision !== revision) {
       throw clientFailure(
         `${this.name} was told that ${number} was committed at ${revision}, then at ${response.revision}`,
@@ -360,7 +362,7 @@ export class Client {
     this.#pending.delete(open.number)
     const { history } = this.#world
     if (how.type === 'committed' && open.canWrite && open.isRefused) {
-      this.#world.witness.saw('overloaded request executed later')
+      this.#world.witness.record('overloaded request executed later')
     }
     if (how.type === 'committed') history.ok(open.process, open.call, how.response)
     if (how.type === 'aborted') history.aborted(open.process, how.response)

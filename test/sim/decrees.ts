@@ -49,7 +49,7 @@ export class Decrees {
   readonly modules = new ModuleTruth()
   readonly #access = new AccessTruth()
   readonly #bounds: DecreeBounds
-  readonly #saw: (what: Event) => void
+  readonly #witness: (what: Event) => void
   readonly #results = new Map<string, Response>()
   /** For each key, the slots and revisions that wrote it. */
   readonly #written = new Map<string, Written[]>()
@@ -80,7 +80,7 @@ export class Decrees {
   /** `saw` records test coverage. It is called whenever a decree exercises one of the cases in `Event`. */
   constructor(bounds: DecreeBounds, saw: (what: Event) => void) {
     this.#bounds = bounds
-    this.#saw = saw
+    this.#witness = saw
     this.uptime = new TrueUptime(bounds.renewalMs)
   }
 
@@ -216,10 +216,10 @@ export class Decrees {
       if (dueMs > timeMs) fail(`slot ${slot} deletes ${key} ${dueMs - timeMs} ms too early`)
       this.uptime.check(slot)
       this.#expiries.delete(key)
-      this.#saw('expired key deleted')
+      this.#witness('expired key deleted')
     }
     if (!this.uptime.isInGracePeriod) return
-    if ([...this.#expiries.values()].some((dueMs) => dueMs <= timeMs)) this.#saw('expired key kept after an outage')
+    if ([...this.#expiries.values()].some((dueMs) => dueMs <= timeMs)) this.#witness('expired key kept after an outage')
   }
 
   /** Checks that no key outlives its owner. */
@@ -227,7 +227,7 @@ export class Decrees {
     for (const [key, { value, owner }] of entries) {
       const before = this.#owned.get(key)
       if (value === null && before !== undefined && entries.get(before)?.value === null) {
-        this.#saw('owned key deleted with its owner')
+        this.#witness('owned key deleted with its owner')
       }
       if (owner === undefined) this.#owned.delete(key)
       else this.#owned.set(key, owner)
@@ -249,7 +249,7 @@ export class Decrees {
       else this.#ownerExpiries.set(key, expiresMs)
       if (beforeMs === MARKED_MS && value !== null) fail(`slot ${slot} writes ${key}, whose deletion has begun`)
       if (beforeMs === undefined || expiresMs !== MARKED_MS) continue
-      this.#saw(
+      this.#witness(
         beforeMs <= timeMs ? 'owner expired in several decrees' : 'delete of an owner finished by later decrees',
       )
     }

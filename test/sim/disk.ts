@@ -32,7 +32,7 @@ const DISK_BYTES = 2 ** 40
  */
 export class SimDisk {
   readonly place: string
-  readonly manners: DiskBehavior = { commitMs: 1, failure: null, isFull: false }
+  readonly behavior: DiskBehavior = { commitMs: 1, failure: null, isFull: false }
   readonly #schedule: Schedule
   readonly #random: Random
   readonly #options: SegmentLogOptions
@@ -75,8 +75,8 @@ export class SimDisk {
     const life = this.#generation
     const isHeld = (): boolean => life === this.#generation
     const take: ScheduleIo = (run, share) => {
-      this.#schedule.after(this.manners.commitMs * share * (0.5 + this.#random.fraction()), () => {
-        if (isHeld()) run(this.manners.failure)
+      this.#schedule.after(this.behavior.commitMs * share * (0.5 + this.#random.fraction()), () => {
+        if (isHeld()) run(this.behavior.failure)
       })
     }
     const tables = this.#tables
@@ -97,11 +97,11 @@ export class SimDisk {
       log: this.#withCoverage(new SegmentLogPlace(files, user.soon, this.#options)),
       measure: () => ({
         fileBytes: tables.bytes().used,
-        freeBytes: this.manners.isFull ? 0 : DISK_BYTES,
+        freeBytes: this.behavior.isFull ? 0 : DISK_BYTES,
         diskBytes: DISK_BYTES,
       }),
       isHeld,
-      isSlow: () => this.manners.commitMs > 1,
+      isSlow: () => this.behavior.commitMs > 1,
       isDeleted: () => isHeld() && this.#isDeleted,
       save: (checkpoint) => this.#save(user, take, isHeld, checkpoint),
       close: async () => undefined,
@@ -131,11 +131,11 @@ export class SimDisk {
   }
 
   #reportRecovery({ isTorn, hasRemains }: SegmentReading, hasRecords: boolean): void {
-    if (hasRecords) this.#witness.saw('log replayed')
-    if (hasRecords && this.#hasReplayed) this.#witness.saw('log replayed again')
+    if (hasRecords) this.#witness.record('log replayed')
+    if (hasRecords && this.#hasReplayed) this.#witness.record('log replayed again')
     this.#hasReplayed = hasRecords
-    if (isTorn) this.#witness.saw('torn record dropped')
-    if (hasRemains) this.#witness.saw('crash between checkpoint and truncation')
+    if (isTorn) this.#witness.record('torn record dropped')
+    if (hasRemains) this.#witness.record('crash between checkpoint and truncation')
   }
 
   /**
@@ -212,7 +212,7 @@ export class SimDisk {
     for (const land of this.#commits) if (this.#random.chance(0.3)) land()
     this.#commits.clear()
     this.#files.crash(kind)
-    this.manners.failure = null
+    this.behavior.failure = null
   }
 
   /**

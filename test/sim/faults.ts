@@ -53,9 +53,9 @@ function partition(
 /** Fails the next commit, which makes the process exit. The disk recovers after a while. */
 function failingDisk(failure: 'fsync' | 'full'): Fault['strike'] {
   return onVictim((machine, world, random) => {
-    machine.disk.manners.failure = failure
+    machine.disk.behavior.failure = failure
     world.schedule.after(random.between(300, 1500), () => {
-      machine.disk.manners.failure = null
+      machine.disk.behavior.failure = null
       machine.start()
     })
   })
@@ -321,11 +321,11 @@ export const FAULTS: readonly Fault[] = [
   {
     name: 'slow disk',
     strike: onVictim((machine, world, random) => {
-      const { manners } = machine.disk
-      const usualMs = manners.commitMs
-      manners.commitMs = random.between(10, 300)
+      const { behavior } = machine.disk
+      const usualMs = behavior.commitMs
+      behavior.commitMs = random.between(10, 300)
       world.schedule.after(random.between(300, 3000), () => {
-        manners.commitMs = Math.min(usualMs, manners.commitMs)
+        behavior.commitMs = Math.min(usualMs, behavior.commitMs)
       })
     }),
   },
@@ -338,9 +338,9 @@ export const FAULTS: readonly Fault[] = [
     strike: (world, random) => {
       if (!world.isSetUp) return false
       const machine = random.pick(world.machines)
-      machine.disk.manners.isFull = true
+      machine.disk.behavior.isFull = true
       world.schedule.after(random.between(1_500, 6_000), () => {
-        machine.disk.manners.isFull = false
+        machine.disk.behavior.isFull = false
       })
       return true
     },

@@ -40,7 +40,7 @@ export function forwardRequest(
   let isAnswered = false
   const release = engine.forwarded.expect(request, (response) => {
     isAnswered = true
-    witness.saw('answered by a follower')
+    witness.record('answered by a follower')
     truth.decrees.answeredByFollower(response)
     world.checkSoon(() => {
       if (isDeepStrictEqual(response, truth.decrees.resultOf(withScopedSession(request).session, request.number)))
@@ -69,7 +69,7 @@ export function forwardRequest(
     let isSynchronous = true
     const respond = (response: Response): void => {
       const isRead = response.type === 'committed' && isOfKind('reads', request.session)
-      if (isSynchronous && isRead) witness.saw('read confirmed by the forwarding node')
+      if (isSynchronous && isRead) witness.record('read confirmed by the forwarding node')
       answered(response)
     }
     receiver.submit(backed, timeoutMs, respond, () => answered(REDIRECT_WITHOUT_LEADER), false)

@@ -78,7 +78,7 @@ export class HistoryReader {
   }
 
   #checkRejection({ code, message }: Refusal): void {
-    if (code === 'compacted') this.#world.witness.saw('read of a revision older than the history')
+    if (code === 'compacted') this.#world.witness.record('read of a revision older than the history')
     else if (!['timeout', 'closed', 'overloaded'].includes(code))
       throw new Failure('history', `a read failed: ${message}`)
   }
@@ -101,7 +101,7 @@ export class HistoryReader {
     const isMarked = (key: string) => state.get(key)?.split(' ')[2] === String(MARKED_MS)
     if (page.entries.some(([key, { owner = key }]) => isMarked(owner))) fail('showed a half-deleted owner')
     const changed = watches.next(query.ranges[0]?.prefix ?? '', watches.countUpTo(page.revision))
-    if (found.length > 0 && changed !== -1) this.#world.witness.saw('read of entries that have changed since')
+    if (found.length > 0 && changed !== -1) this.#world.witness.record('read of entries that have changed since')
   }
 
   /** Sometimes reads the next page, probably from another node. */

@@ -172,10 +172,10 @@ export class Machine {
     this.#unwritten = []
     this.#unsynced.clear()
     this.#isStopping = false
-    const life = this.#generation
-    this.#open(life).then(
-      (store) => this.#ifAlive(life, () => this.#opened(store)),
-      (error: unknown) => this.#ifAlive(life, () => this.#diskFailed(error)),
+    const generation = this.#generation
+    this.#open(generation).then(
+      (store) => this.#ifAlive(generation, () => this.#opened(store)),
+      (error: unknown) => this.#ifAlive(generation, () => this.#diskFailed(error)),
     )
   }
 
@@ -207,7 +207,7 @@ export class Machine {
 
   #crash(kind: CrashKind): void {
     this.#note(`crashes: ${kind}`)
-    if (this.#store?.recorder.isWriting === true) this.#world.witness.saw('crash while a checkpoint was written')
+    if (this.#store?.recorder.isWriting === true) this.#world.witness.record('crash while a checkpoint was written')
     this.disk.crash(kind)
     if (this.#isRunning) this.#onExit()
   }
@@ -225,11 +225,11 @@ export class Machine {
   /** Simulates SIGTERM. The server gets `withinMs` to hand off leadership, and then writes a checkpoint and exits. */
   stop(withinMs: number): void {
     if (this.disk.isDeleted) return
-    const life = this.#generation
+    const generation = this.#generation
     this.#act(() => this.#engine?.handOff())
     this.#note('is asked to stop')
     this.#world.schedule.after(withinMs, () => {
-      if (life !== this.#generation || !this.#isRunning || this.disk.isDeleted) return
+      if (generation !== this.#generation || !this.#isRunning || this.disk.isDeleted) return
       this.#engine?.end()
       if (this.#waiting > 0) {
         throw new Failure('liveness', `${this.name} stopped with ${this.#waiting} requests unanswered`)
@@ -241,7 +241,7 @@ export class Machine {
       this.#isStopping = true
       // A server that has not opened its store yet can exit immediately.
       if (this.#engine === null) end()
-      else this.#store?.close().then(() => this.#ifAlive(life, end))
+      else this.#store?.close().then(() => this.#ifAlive(generation, end))
     })
   }
 
@@ -253,7 +253,7 @@ export class Machine {
       this.#engine.handOff(to)
       const phase = this.#engine.core?.state.phase
       if (phase?.type === 'leading' && phase.handoff?.to === to)
-        this.#world.witness.saw('handoff to a requested member')
+        this.#world.witness.record('handoff to a requested member')
     })
   }
 
@@ -264,11 +264,11 @@ export class Machine {
   takeOver(peers: readonly Machine[]): void {
     if (this.#engine === null || this.#shadow !== null || this.#pausedActions !== null || this.disk.isDeleted) return
     this.#note(`is taken over; the old process still reaches ${peers.map(({ name }) => name).join(' ')}`)
-    const [engine, life] = [this.#engine, this.#generation]
-    this.#world.witness.saw(this.leads ? 'leader without its disk' : 'follower without its disk')
+    const [engine, generation] = [this.#engine, this.#generation]
+    this.#world.witness.record(this.leads ? 'leader without its disk' : 'follower without its disk')
     this.disk.takeOver()
     this.#onExit()
-    this.#shadow = new Shadow(engine, life, new Set(peers.map(({ name }) => name)), this.#world.schedule)
+    this.#shadow = new Shadow(engine, generation, new Set(peers.map(({ name }) => name)), this.#world.schedule)
     this.start()
   }
 
@@ -322,7 +322,7 @@ export class Machine {
   #onFilesRewritten(writes: readonly Writes[]): void {
     const { truth, witness } = this.#world
     this.#note('has saved its data')
-    witness.saw('deleted files saved')
+    witness.record('deleted files saved')
     this.#world.checkSoon(() => {
       for (const { id, writes: one, view } of writes) truth.recordDurable(id, one, view)
       if (this.#identity !== null) truth.checkRestored(this.#identity, this.#durable().restored)
@@ -386,7 +386,7 @@ export class Machine {
       })
     }
     if (!this.#isRunning || this.#engine === null) return refused()
-    const life = this.#generation
+    const generation = this.#generation
     this.#act(() => {
       const engine = this.#engine
       if (engine === null) return
@@ -395,16 +395,16 @@ export class Machine {
       let isAnswered = false
       const slot = slotInFlight(engine)
       engine.submit({ ...request, deadlineMs: this.#nowMs() + timeoutMs }, (response) => {
-        if (life !== this.#generation) return
+        if (generation !== this.#generation) return
         this.#waiting -= 1
         if (mayForward && isForwardable(response)) {
-          const act = (run: () => void): void => this.#ifAlive(life, run)
+          const act = (run: () => void): void => this.#ifAlive(generation, run)
           const passed = { request, timeoutMs, respond }
           return forwardRequest(this.#world, this.name, engine, passed, response.leader.address, act)
         }
         const isBeforeSlot = slot !== null && slot === slotInFlight(engine) && isOfKind('reads', request.session)
         if (isBeforeSlot && response.type === 'committed')
-          this.#world.witness.saw('read answered before the slot in flight')
+          this.#world.witness.record('read answered before the slot in flight')
         this.#world.checkSoon(() => {
           if (isAnswered) throw new Failure('invariants', `${this.name} answered one request twice`)
           isAnswered = true
@@ -421,12 +421,12 @@ export class Machine {
    */
   watch(prefix: string, after: number | null, call: WatchCall, detail: WatchDetail): (() => void) | null {
     if (!this.#isRunning || this.#engine === null) return null
-    const life = this.#generation
+    const generation = this.#generation
     let end = (): void => undefined
     this.#act(() => {
       const watches = this.#engine?.watches
       const stream = watches?.accept({
-        write: (response, written) => call.write(response, () => this.#ifAlive(life, written)),
+        write: (response, written) => call.write(response, () => this.#ifAlive(generation, written)),
         refuse: (why) => call.refuse(why),
       })
       if (watches === undefined || stream === undefined) return
@@ -434,7 +434,7 @@ export class Machine {
       watches.begin(stream, 1, prefix, after, detail)
       end = () => watches.end(stream)
     })
-    return () => this.#ifAlive(life, () => end())
+    return () => this.#ifAlive(generation, () => end())
   }
 
   /**
@@ -447,30 +447,30 @@ export class Machine {
 
   /** Restores a chunk of a backup. A stopped node does not respond. */
   restore(piece: RestoreChunk, respond: (response: Response) => void): void {
-    const life = this.#generation
+    const generation = this.#generation
     this.#act(() => {
       this.#engine?.restore(piece, (response) => {
-        if (life === this.#generation) respond(response)
+        if (generation === this.#generation) respond(response)
       })
     })
   }
 
   /** Lists or changes the access tokens. A stopped node does not respond. */
   changeTokens(request: TokenRequest, caller: Caller, respond: (response: Response) => void): void {
-    const life = this.#generation
+    const generation = this.#generation
     this.#act(() => {
       this.#engine?.changeTokens(request, caller, (response) => {
-        if (life === this.#generation) respond(response)
+        if (generation === this.#generation) respond(response)
       })
     })
   }
 
   /** Sends a request that manages stored modules. A stopped node does not respond. */
   manageModules(request: ModuleRequest, caller: Caller, respond: (response: Response) => void): void {
-    const life = this.#generation
+    const generation = this.#generation
     this.#act(() => {
       this.#engine?.manageModules(request, caller, (response) => {
-        if (life === this.#generation) respond(response)
+        if (generation === this.#generation) respond(response)
       })
     })
   }
@@ -494,16 +494,16 @@ export class Machine {
   }
 
   /** Opens the store for a new process. */
-  #open(life: number): Promise<DurableStore> {
-    const loop = this.#loopOf(life)
+  #open(generation: number): Promise<DurableStore> {
+    const loop = this.#loopOf(generation)
     const storage = this.disk.storage({
-      act: (run) => this.#ifAlive(life, run),
+      act: (run) => this.#ifAlive(generation, run),
       soon: loop.soon,
       wrote: (bytes) => {
         if (this.#losesPower) {
           this.#losesPower = false
           this.#world.schedule.after(0, () => {
-            if (life === this.#generation) this.crash('power')
+            if (generation === this.#generation) this.crash('power')
           })
         }
         const written = this.#unwritten.splice(0, recordCount(bytes))
@@ -528,12 +528,12 @@ export class Machine {
   }
 
   /** The event loop of a server process. */
-  #loopOf(life: number): EventLoop {
+  #loopOf(generation: number): EventLoop {
     const { schedule } = this.#world
     const later = (ms: number, run: () => void): (() => void) => {
       let isPrevented = false
       schedule.after(ms, () => {
-        if (!isPrevented) this.#ifAlive(life, run)
+        if (!isPrevented) this.#ifAlive(generation, run)
       })
       return () => {
         isPrevented = true
@@ -544,37 +544,37 @@ export class Machine {
         const beforeMs = this.#workMs
         run()
         const isMerging = this.#workMs > beforeMs && this.#store?.view.isMerging === true
-        if (isMerging) this.#world.witness.saw('patch merged in several turns')
+        if (isMerging) this.#world.witness.record('patch merged in several turns')
       })
     return { soon, later, nowMs: () => this.#nowMs(), workClock: this.#workClock }
   }
 
   /** The storage interface for the current process's engine. */
   #storageOf(store: DurableStore, id: string): ReturnType<typeof storageOf> {
-    const life = this.#generation
+    const generation = this.#generation
     const { chunkBytes } = this.#options
     const owner = {
       isStopping: () => this.#isStopping,
-      fail: (_: string, error: unknown) => this.#ifAlive(life, () => this.#diskFailed(error)),
-      metDamage: (cursor: string) => this.#failRun(`${this.name} found corrupt data after ${cursor}`),
+      fail: (_: string, error: unknown) => this.#ifAlive(generation, () => this.#diskFailed(error)),
+      onDamage: (cursor: string) => this.#failRun(`${this.name} found corrupt data after ${cursor}`),
     }
-    const storage = storageOf(store, owner, this.#loopOf(life), { bytes: chunkBytes, urgentBytes: chunkBytes })
+    const storage = storageOf(store, owner, this.#loopOf(generation), { bytes: chunkBytes, urgentBytes: chunkBytes })
     const alive =
       <T>(done: (result: T) => void): ((result: T) => void) =>
       (result) =>
-        this.#ifAlive(life, () => done(result))
+        this.#ifAlive(generation, () => done(result))
     return {
       write: (writes, durable) => {
-        if (life === this.#generation) this.#unwritten.push({ id, writes, view: store.view })
-        storage.write(writes, () => this.#ifAlive(life, durable))
-        if (store.recorder.ledger.isUnsettled) this.#world.witness.saw('patch merge deferred')
-        if (store.recorder.isHolding) this.#world.witness.saw('writes waited for a checkpoint')
+        if (generation === this.#generation) this.#unwritten.push({ id, writes, view: store.view })
+        storage.write(writes, () => this.#ifAlive(generation, durable))
+        if (store.recorder.ledger.isUnsettled) this.#world.witness.record('patch merge deferred')
+        if (store.recorder.isHolding) this.#world.witness.record('writes waited for a checkpoint')
       },
       holdsStorage: storage.holdsStorage,
       isStorageSlow: storage.isStorageSlow,
       serve: (request, isUrgent, done) => {
         const serve = (): void => storage.serve(request, isUrgent, alive(done))
-        this.#world.schedule.after(this.serveMs, () => this.#ifAlive(life, serve))
+        this.#world.schedule.after(this.serveMs, () => this.#ifAlive(generation, serve))
       },
       storedChunk: (request, done) => storage.storedChunk(request, alive(done)),
       measure: (isSettled, done) => storage.measure(isSettled, alive(done)),
@@ -605,7 +605,7 @@ export class Machine {
   #onDurable(written: readonly Writes[]): void {
     const { truth, witness } = this.#world
     const hasFloor = written.some(({ writes }) => writes.some((write) => write.type === 'marks' && write.floor > 0))
-    if (hasFloor) witness.saw('tombstones dropped')
+    if (hasFloor) witness.record('tombstones dropped')
     this.#world.checkSoon(() => {
       for (const { id, writes, view } of written) truth.recordDurable(id, writes, view)
       const [first] = written
@@ -618,7 +618,7 @@ export class Machine {
     const { core, executor, watches, retention, clockRate, parseMs, parserDies, comparisonTicks } = this.#options
     const { schedule, network } = this.#world
     const { restored, view, merged } = store
-    const life = this.#generation
+    const generation = this.#generation
     this.#identity = id
     this.#world.checkSoon(() => this.#world.truth.decrees.checkExpiryIndex(this.name, view))
     this.#engine = new Engine(
@@ -645,23 +645,23 @@ export class Machine {
         ...this.#storageOf(store, id),
         send: (to, message) => {
           const receiver = this.#world.machineAt(to)
-          if (this.#shadow !== null && this.#shadow.isConnectedTo(receiver.name) !== (life === this.#shadow.life))
+          if (this.#shadow !== null && this.#shadow.isConnectedTo(receiver.name) !== (generation === this.#shadow.life))
             return
           if (message.type === 'core') this.#sent(message.message)
           network.send(this.name, receiver.name, () => receiver.receive(this.name, message))
         },
         soon: (run) => {
           if ((this.#engine?.executor.unsentAnswers ?? 0) > 0)
-            this.#world.witness.saw('answer waited for the next turn')
-          schedule.after(this.#options.turnMs, () => this.#ifRunning(life, run))
+            this.#world.witness.record('answer waited for the next turn')
+          schedule.after(this.#options.turnMs, () => this.#ifRunning(generation, run))
         },
         workClock: this.#workClock,
         later: (ms, run) => {
-          this.#world.witness.saw('slot waited for callers')
-          schedule.after(ms / clockRate, () => this.#ifRunning(life, run))
+          this.#world.witness.record('slot waited for callers')
+          schedule.after(ms / clockRate, () => this.#ifRunning(generation, run))
         },
         wake: () => {
-          if (life === this.#generation) this.#resting?.ticker.wake()
+          if (generation === this.#generation) this.#resting?.ticker.wake()
         },
         nowMs: () => this.#nowMs(),
         wallClockMs: () => Math.floor(WALL_CLOCK_MS + schedule.now + this.clock.aheadMs),
@@ -669,8 +669,8 @@ export class Machine {
         parse: (job, done) => {
           const outcome = this.#parser.chance(parserDies) ? null : outcomeOf(job)
           schedule.after(parseMs * 2 * this.#parser.fraction() * 8 ** this.#parser.between(-1, 1), () =>
-            this.#ifRunning(life, () => {
-              this.#world.witness.saw(outcome === null ? 'parser died' : 'program parsed in the parser thread')
+            this.#ifRunning(generation, () => {
+              this.#world.witness.record(outcome === null ? 'parser died' : 'program parsed in the parser thread')
               done(outcome)
             }),
           )
@@ -679,20 +679,20 @@ export class Machine {
           // Ignore write errors here. The storage layer also reports them, and `#diskFailed` handles them.
           if (error instanceof WriteError) return
           if (isRemoved !== true) return this.#failRun(`${this.name}, which was not removed, stopped: ${why}`, error)
-          if (life !== this.#generation) return this.endShadow()
+          if (generation !== this.#generation) return this.endShadow()
           this.#note(`exits: ${why}`)
           this.#world.truth.checkRemovedNodeExit(id)
-          this.#world.witness.saw('removed node exited')
+          this.#world.witness.record('removed node exited')
           this.isRemoved = true
           this.#onExit()
         },
       },
     )
-    const server = { name: this.name, clockRate, act: (run: () => void) => this.#ifAlive(life, run) }
+    const server = { name: this.name, clockRate, act: (run: () => void) => this.#ifAlive(generation, run) }
     if (this.#options.isResting) this.#resting = new RestingTicks(this.#world, server, this.#engine)
     this.#engine.begin()
     const tick = (): void => {
-      if (life !== this.#generation || !this.#isRunning) return
+      if (generation !== this.#generation || !this.#isRunning) return
       // Ticks that fall due while the process is paused are skipped rather than queued.
       if (this.#pausedActions === null && this.#resting === null) this.#act(() => this.#engine?.tick())
       if (this.leads && this.#pausedActions === null) this.#world.truth.decrees.uptime.recordLeader(schedule.now)
@@ -713,7 +713,7 @@ export class Machine {
   #checkComparison(): void {
     const comparison = this.#engine?.comparison
     if (comparison === undefined) return
-    if (comparison.comparedMs > this.#comparedMs) this.#world.witness.saw('all data of a node compared')
+    if (comparison.comparedMs > this.#comparedMs) this.#world.witness.record('all data of a node compared')
     this.#comparedMs = comparison.comparedMs
     const [fault] = comparison.faults
     if (fault === undefined) return
@@ -732,7 +732,7 @@ export class Machine {
 
   #sent(message: Message): void {
     const { body } = message
-    if (body.type === 'heartbeat' && this.#heartbeats.has(message)) this.#world.witness.saw('heartbeat repeated')
+    if (body.type === 'heartbeat' && this.#heartbeats.has(message)) this.#world.witness.record('heartbeat repeated')
     if (body.type === 'heartbeat') this.#heartbeats.add(message)
     // Keys get a grace period after an outage, so our checker must agree with the nodes on when the cluster was up.
     // Followers count a heartbeat as uptime even if the leader dies right afterwards. Do the same here.
@@ -759,14 +759,14 @@ export class Machine {
     if (this.#actionsLeft <= 0) this.crash()
   }
 
-  #ifAlive(life: number, run: () => void): void {
-    if (life === this.#generation) this.#act(run)
+  #ifAlive(generation: number, run: () => void): void {
+    if (generation === this.#generation) this.#act(run)
   }
 
   /** Like `#ifAlive`, but also accepts the old process that `takeOver` left running. */
-  #ifRunning(life: number, run: () => void): void {
-    if (life === this.#shadow?.life) run()
-    else this.#ifAlive(life, run)
+  #ifRunning(generation: number, run: () => void): void {
+    if (generation === this.#shadow?.life) run()
+    else this.#ifAlive(generation, run)
   }
 
   #onExit(): void {

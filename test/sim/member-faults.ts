@@ -145,7 +145,7 @@ export const MEMBER_FAULTS: readonly Fault[] = [
       const { id, address } = random.pick(config.members)
       const answer = leader.engine.changeMembers({ type: 'remove', address })
       if (answer.type !== 'accepted') return false
-      if (id === leader.identity) world.witness.saw('leader removed')
+      if (id === leader.identity) world.witness.record('leader removed')
       return true
     },
   },

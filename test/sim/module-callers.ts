@@ -159,7 +159,7 @@ export class ModuleCallers {
     // The cluster records failures too, so that a retry gets the same response. Skip `not_allowed`: if a token has no
     // permission to call programs at all, the cluster records nothing.
     if (code !== 'not_allowed') this.#checkRecord(call, response)
-    if (message.includes('logged')) this.#world.witness.saw('failure of a stored program redacted')
+    if (message.includes('logged')) this.#world.witness.record('failure of a stored program redacted')
   }
 
   #checkRecord(call: ModuleCall, response: Response): void {
@@ -171,12 +171,12 @@ export class ModuleCallers {
   #witness({ isReadOnly }: ModuleCall, hadWritten: boolean, ran: string): void {
     const { witness } = this.#world
     const { current } = this.#truth
-    if (isReadOnly) witness.saw('read-only call by name')
-    if (ran.endsWith('nested')) witness.saw("stored program from the parser's thread")
+    if (isReadOnly) witness.record('read-only call by name')
+    if (ran.endsWith('nested')) witness.record("stored program from the parser's thread")
     if (!hadWritten) return
-    if (current.version === null) witness.saw('call retried after its module was removed')
-    if (current.version?.startsWith('reads')) witness.saw('call retried after its program became read-only')
-    if (!mayCall(current, SERVICE.hash)) witness.saw('call retried after its grant was revoked')
+    if (current.version === null) witness.record('call retried after its module was removed')
+    if (current.version?.startsWith('reads')) witness.record('call retried after its program became read-only')
+    if (!mayCall(current, SERVICE.hash)) witness.record('call retried after its grant was revoked')
   }
 }
 

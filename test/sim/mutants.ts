@@ -514,7 +514,7 @@ export const MUTANTS: readonly Mutant[] = [
   mutant(
     'reads do not wait for what they saw',
     'node/exec/reads.ts',
-    'read.number < this.#confirmed && (read.saw === null || read.saw.chosen)',
+    'read.number < this.#confirmed && (read.dependsOn === null || read.dependsOn.chosen)',
     'read.number < this.#confirmed',
   ),
   mutant(

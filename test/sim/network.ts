@@ -18,7 +18,7 @@ const REPLAY_MS_MAX = 2_000
 
 /** Carries messages between machines, which are identified by name. */
 export class SimNetwork {
-  readonly manners: NetworkBehavior = { loss: 0, duplication: 0, delayMs: 0.5, tail: 0, tailMs: 0 }
+  readonly behavior: NetworkBehavior = { loss: 0, duplication: 0, delayMs: 0.5, tail: 0, tailMs: 0 }
   readonly counts = { sent: 0, lost: 0, duplicated: 0, late: 0, cut: 0, clogged: 0 }
   readonly #schedule: Schedule
   readonly #random: Random
@@ -46,15 +46,15 @@ export class SimNetwork {
    * random or because its link is cut before it arrives. If `mayDuplicate` is true, the message may arrive twice.
    */
   send(from: string, to: string, deliver: () => void, mayDuplicate = true): void {
-    const { manners, counts } = this
+    const { behavior, counts } = this
     const random = this.#random
     counts.sent += 1
-    if (random.chance(this.#lossy.get(`${from}>${to}`) ?? manners.loss)) {
+    if (random.chance(this.#lossy.get(`${from}>${to}`) ?? behavior.loss)) {
       counts.lost += 1
       return
     }
     this.#scheduleDelivery(from, to, deliver)
-    if (random.chance(manners.duplication) && mayDuplicate) {
+    if (random.chance(behavior.duplication) && mayDuplicate) {
       counts.duplicated += 1
       // The duplicate may arrive much later, even after a new ballot has begun or the receiver has restarted.
       this.#schedule.after(random.chance(0.3) ? random.fraction() ** 2 * REPLAY_MS_MAX : 0, () =>
@@ -84,7 +84,7 @@ export class SimNetwork {
     this.heal()
     this.#isOrdered = true
     this.#lossy.clear()
-    Object.assign(this.manners, { loss: 0, duplication: 0, delayMs: 0.5, tail: 0 })
+    Object.assign(this.behavior, { loss: 0, duplication: 0, delayMs: 0.5, tail: 0 })
   }
 
   /** Sets a fixed delay in ms between two machines, in both directions. */
@@ -102,13 +102,13 @@ export class SimNetwork {
   }
 
   #scheduleDelivery(from: string, to: string, deliver: () => void): void {
-    const { manners, counts } = this
+    const { behavior, counts } = this
     const random = this.#random
-    let delayMs = this.#linkDelays.get(`${from}>${to}`) ?? manners.delayMs * (0.5 + random.fraction())
-    if (random.chance(manners.tail)) {
+    let delayMs = this.#linkDelays.get(`${from}>${to}`) ?? behavior.delayMs * (0.5 + random.fraction())
+    if (random.chance(behavior.tail)) {
       counts.late += 1
       // Skew the distribution, so that most extra delays are short and a few are very long.
-      delayMs += manners.tailMs * random.fraction() ** 4
+      delayMs += behavior.tailMs * random.fraction() ** 4
     }
     const cloggedMs = (this.#cloggedUntil.get(`${from}>${to}`) ?? 0) - this.#schedule.now
     if (cloggedMs > 0) {

@@ -61,9 +61,9 @@ async function medianLatencies(isForwarding: boolean, text = INCREMENT): Promise
     null,
   )
   const { schedule, machines, network } = world
-  network.manners.delayMs = LOCAL_DELAY_MS
+  network.behavior.delayMs = LOCAL_DELAY_MS
   for (const machine of machines) {
-    machine.disk.manners.commitMs = 0.3
+    machine.disk.behavior.commitMs = 0.3
     machine.start()
   }
   await schedule.run(10_000, () => machines.some(({ leads }) => leads))

@@ -75,7 +75,7 @@ export class RestingTicks {
     // first tick had an urgent message to send. But do not blame the node if its timer fired late, because then the
     // process was paused.
     if (now === this.#tickedAt && now <= this.#timerDueAt) {
-      this.#world.witness.saw('tick postponed')
+      this.#world.witness.record('tick postponed')
       if (this.#urgent !== null) this.#fail(`deferred the tick for its ${this.#urgent}`)
     }
     this.#tickedAt = now

@@ -83,15 +83,15 @@ class Run {
     const hasTenants = access.chance(TENANTS_SHARE)
     const hasModules = !hasTenants && modules.chance(MODULES_SHARE)
     this.#swarm = drawSwarm(random.stream('swarm'), hasModules)
-    const { machine, bounds, manners, clients, network, commitMs } = this.#swarm
+    const { machine, bounds, clientOptions, clients, network, commitMs } = this.#swarm
     this.#world = new World(seed, size, bounds, machine, trace)
-    Object.assign(this.#world.network.manners, network)
+    Object.assign(this.#world.network.behavior, network)
     for (let n = 0; n < this.#swarm.lossyPaths; n += 1) {
       const from = this.#random.pick(this.#world.machines)
       const to = this.#random.pick(this.#world.machines.filter((other) => other !== from))
       this.#world.network.setLinkLoss(from.name, to.name, this.#random.between(0.2, 0.7))
     }
-    for (const { disk } of this.#world.machines) disk.manners.commitMs = commitMs
+    for (const { disk } of this.#world.machines) disk.behavior.commitMs = commitMs
     this.#workloads = WORKLOADS.filter(() => this.#random.chance(0.5)).map((make) => make())
     if (this.#workloads.length === 0) this.#workloads = [this.#random.pick(WORKLOADS)()]
     if (bounds.ownedMax === 1 && random.stream('owner deletion').chance(0.3)) {
@@ -101,7 +101,7 @@ class Run {
     }
     this.#clients = Array.from(
       { length: clients },
-      (_, n) => new Client(`c${n + 1}`, this.#world, manners, random.stream(`c${n + 1}`)),
+      (_, n) => new Client(`c${n + 1}`, this.#world, clientOptions, random.stream(`c${n + 1}`)),
     )
     this.#watchers = this.#swarm.watchers.map((how, n) => {
       const name = `w${n + 1}`
@@ -147,8 +147,8 @@ class Run {
     await schedule.run(this.#swarm.stormMs)
     this.#world.isStorm = false
     const { network } = this.#world
-    this.#count('loss', network.counts.lost, network.manners.loss)
-    this.#count('duplication', network.counts.duplicated, network.manners.duplication)
+    this.#count('loss', network.counts.lost, network.behavior.loss)
+    this.#count('duplication', network.counts.duplicated, network.behavior.duplication)
     this.#check(await this.#calm())
     return {
       seed: this.#seed,
@@ -170,7 +170,7 @@ class Run {
     truth.decrees.restore = new RestoreTruth(backup)
     this.#watchers[0]?.resumeFromLostCluster(LOST_REVISION)
     restoreInSim(this.#world, backup, this.#restores, () => {
-      witness.saw('backup restored')
+      witness.record('backup restored')
       begun()
     })
   }
@@ -243,9 +243,9 @@ class Run {
       machine.mayStart = false
     }
     for (const machine of machines) {
-      machine.disk.manners.commitMs = 1
-      machine.disk.manners.failure = null
-      machine.disk.manners.isFull = false
+      machine.disk.behavior.commitMs = 1
+      machine.disk.behavior.failure = null
+      machine.disk.behavior.isFull = false
       machine.serveMs = SERVE_MS
       machine.endShadow()
       machine.resume()
@@ -287,13 +287,13 @@ class Run {
     const leaving = this.#swarm.changesMembers ? removeLeader(this.#world) : null
     if (leaving !== null) {
       await this.#await('the leader of the idle cluster is removed', () => leaving.isRemoved && areAllComplete())
-      this.#world.witness.saw('idle leader removed after failed handoffs')
+      this.#world.witness.record('idle leader removed after failed handoffs')
     }
     for (const watcher of this.#watchers) watcher.end()
     const able = remainingMachines(machines, truth)
     const isStranded = (machine: Machine) =>
       !machine.isRemoved && !able.includes(machine) && !knowsMember(machine, truth)
-    if (machines.some(isStranded)) this.#world.witness.saw('removed node knew no remaining member')
+    if (machines.some(isStranded)) this.#world.witness.record('removed node knew no remaining member')
     const [first] = able
     for (const machine of able) {
       if (machine.hash() !== first?.hash())
@@ -335,7 +335,7 @@ class Run {
     const { schedule } = this.#world
     const again = (): void => {
       for (const machine of machines) {
-        machine.disk.manners.failure = null
+        machine.disk.behavior.failure = null
         machine.start()
       }
       schedule.after(200, again)

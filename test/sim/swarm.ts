@@ -20,7 +20,7 @@ export interface Swarm {
   readonly clients: number
   /** The fraction of calls that are extra reads, on top of the reads that the workloads generate. */
   readonly readShare: number
-  readonly manners: SimClientOptions
+  readonly clientOptions: SimClientOptions
   /** Clients that watch for changes. */
   readonly watchers: readonly WatcherOptions[]
   /** Whether any node keeps a history of past values. */
@@ -65,7 +65,7 @@ function withoutFaults(swarm: Swarm): Swarm {
     lossyPaths: 0,
     clients: 5,
     readShare: 0,
-    manners: { ...swarm.manners, thinkMs: 5, patienceMs: 80, wanders: 0.4 },
+    clientOptions: { ...swarm.clientOptions, thinkMs: 5, patienceMs: 80, wanders: 0.4 },
     watchers: [],
     faults: [],
     changesMembers: false,
@@ -101,7 +101,7 @@ function withAbsentMinority(swarm: Swarm): Swarm {
   const checkpoints = { checkpointBytes: 10_000_000, checkpointRows: 100_000, checkpointRecords: 2_000 }
   return {
     ...returns,
-    manners: { ...swarm.manners, thinkMs: 200 },
+    clientOptions: { ...swarm.clientOptions, thinkMs: 200 },
     faults: [{ fault: MINORITY_ABSENT, everyMs: 1_000 }],
     bounds: { ...returns.bounds, sessionIdleMs },
     machine: (drawn) => {
@@ -119,7 +119,7 @@ function withAbsentMinority(swarm: Swarm): Swarm {
 /** A scenario in which one member is down while all the other members are replaced. */
 function withNewMembers(swarm: Swarm, fault: Fault): Swarm {
   const faults = [{ fault, everyMs: 500 }]
-  return { ...withoutFaults(swarm), stormMs: 10_000, manners: { ...swarm.manners, thinkMs: 200 }, faults }
+  return { ...withoutFaults(swarm), stormMs: 10_000, clientOptions: { ...swarm.clientOptions, thinkMs: 200 }, faults }
 }
 
 /**
@@ -128,7 +128,7 @@ function withNewMembers(swarm: Swarm, fault: Fault): Swarm {
  */
 function withEarlyLeaders(swarm: Swarm): Swarm {
   const faults = [{ fault: HANDOFF_TO_RESTARTED, everyMs: 300 }]
-  return { ...withoutFaults(swarm), manners: { ...swarm.manners, thinkMs: 200 }, faults, commitMs: 0.2 }
+  return { ...withoutFaults(swarm), clientOptions: { ...swarm.clientOptions, thinkMs: 200 }, faults, commitMs: 0.2 }
 }
 
 /**
@@ -140,7 +140,7 @@ function withStaleLeaders(swarm: Swarm): Swarm {
   return {
     ...withoutFaults(swarm),
     readShare: 0.8,
-    manners: { ...swarm.manners, thinkMs: 20, patienceMs: 80, wanders: 0.5 },
+    clientOptions: { ...swarm.clientOptions, thinkMs: 20, patienceMs: 80, wanders: 0.5 },
     faults: faults.map((fault) => ({ fault, everyMs: 1_500 })),
     commitMs: 4,
     machine: (drawn) => ({ ...swarm.machine(drawn), isForwarding: true }),
@@ -256,7 +256,7 @@ function drawAny(random: Random, hasModules: boolean): Swarm {
     lossyPaths: random.pick([0, 0, 1, 3]),
     clients: 2 + random.below(4),
     readShare: isStale ? 0.9 : random.pick([0, 0, 0, 0.9]),
-    manners: {
+    clientOptions: {
       thinkMs: isStale ? 5 : random.pick([5, 50, 200]),
       patienceMs: isStale ? 1_500 : random.pick([80, 300, 1_000]),
       wanders: isStale ? 0.5 : random.pick([0, 0.1, 0.4]),

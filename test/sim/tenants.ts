@@ -144,7 +144,7 @@ export class Tenants {
    */
   #checkResentWrite(tenant: Tenant, revision: number, response: Response): void {
     if (response.type === 'committed' && response.revision === revision) {
-      return this.#world.witness.saw('recorded result of a token that may not write any more')
+      return this.#world.witness.record('recorded result of a token that may not write any more')
     }
     const isRefused = response.type === 'failed' && response.code === 'not_allowed'
     if (response.type !== 'committed' && !(isRefused && tenant.state === 'reader')) return
@@ -161,13 +161,13 @@ export class Tenants {
     const { witness } = this.#world
     if (response.type === 'committed' && !isAllowed) fail(tenant, `ran a forbidden program: ${text}`)
     if (before === 'reader' && tenant.state === 'reader' && text.includes('put')) {
-      witness.saw('program without the right to write')
+      witness.record('program without the right to write')
     }
     if (!isRefused) return
     if (isAllowed && before !== 'asked' && tenant.state === before)
       fail(tenant, `was denied a permitted program: ${text}`)
-    if (before === 'revoked') witness.saw('program rejected with a revoked token')
-    if (before === 'valid' && tenant.state === 'valid') witness.saw('program rejected for lack of permission')
+    if (before === 'revoked') witness.record('program rejected with a revoked token')
+    if (before === 'valid' && tenant.state === 'valid') witness.record('program rejected for lack of permission')
   }
 }
 

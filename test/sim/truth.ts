@@ -55,18 +55,18 @@ export class Truth {
 
   /**
    * The callbacks report back to the simulator:
-   * - `lookAtClocks` runs when a slot is chosen. It samples the machines' clocks for the timestamp checks.
+   * - `sampleClocks` runs when a slot is chosen. It samples the machines' clocks for the timestamp checks.
    * - `membersChanged` runs when a slot adds or removes a member.
    * - `saw` records that the run has covered a scenario, such as "expired key deleted".
    */
   constructor(
     bounds: TruthBounds,
-    lookAtClocks: () => void,
+    sampleClocks: () => void,
     membersChanged: (before: Config, after: Config) => void = () => undefined,
     saw: ConstructorParameters<typeof Decrees>[1] = () => undefined,
   ) {
     this.#bounds = bounds
-    this.#sampleClocks = lookAtClocks
+    this.#sampleClocks = sampleClocks
     this.#membersChanged = membersChanged
     this.decrees = new Decrees(bounds, saw)
   }

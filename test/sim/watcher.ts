@@ -71,11 +71,11 @@ export class Watcher {
   #isCalm = false
   #isOver = false
 
-  constructor(name: string, world: World, manners: WatcherOptions, random: Random, detail: WatchDetail) {
+  constructor(name: string, world: World, options: WatcherOptions, random: Random, detail: WatchDetail) {
     this.#detail = detail
     this.#name = name
     this.#world = world
-    this.#options = manners
+    this.#options = options
     this.#random = random
   }
 
@@ -217,7 +217,7 @@ export class Watcher {
       if (!reset && parts.every(({ changes }) => changes.length === 0)) return
       if (!reset) this.#fail(`received changes at revision ${revision} without a reset after the restore`)
       this.#isForeign = false
-      this.#world.witness.saw('watch of a lost cluster got all entries of the restored one')
+      this.#world.witness.record('watch of a lost cluster got all entries of the restored one')
     }
     const before = this.#revision
     const changes = parts.flatMap((part) => part.changes)
@@ -273,7 +273,7 @@ export class Watcher {
       if (previous === undefined) continue
       const [known, right] = [textOfChange(previous), this.#world.truth.watches.before(key, this.#steps - 1)]
       if (known !== right) this.#fail(`was told that ${key} was ${known} before revision ${revision}; it was ${right}`)
-      if (known !== null) this.#world.witness.saw('watch got previous values')
+      if (known !== null) this.#world.witness.record('watch got previous values')
     }
   }
 
@@ -292,20 +292,27 @@ export class Watcher {
     const changes = parts.flatMap((part) => part.changes)
     const [last] = parts.slice(-1)
     if (this.#isResumed && before !== null && changes.length > 0) {
-      if (last?.reset === true) witness.saw('watch resumed with all entries')
-      else witness.saw(last?.merged === true ? 'watch resumed with latest states' : 'watch resumed from memory')
-    } else if (last?.merged === true && parts.length > 1) witness.saw('slow watch got latest states')
-    if (parts.length > 1 && last?.merged === false && !last.reset) witness.saw('transaction sent to a watch in parts')
+      if (last?.reset === true) witness.record('watch resumed with all entries')
+      else witness.record(last?.merged === true ? 'watch resumed with latest states' : 'watch resumed from memory')
+    } else if (last?.merged === true && parts.length > 1) witness.record('slow watch got latest states')
+    if (parts.length > 1 && last?.merged === false && !last.reset)
+      witness.record('transaction sent to a watch in parts')
     // A lagging watch receives its backlog as one merged batch. Record whether we hit the tricky case: the batch
     // arrived in several parts, and stayed at one revision although the watched keys had changed again.
-    const isFixed = parts.length > 1 && parts.every(({ merged, revision }) => merged && revision === last?.revision)
+    const hasFixedRevision =
+      parts.length > 1 && parts.every(({ merged, revision }) => merged && revision === last?.revision)
     const { watches } = this.#world.truth
     const steps = watches.countUpTo(last?.revision ?? 0)
-    if (isFixed && !this.#isResumed && steps > this.#steps + 1 && watches.next(this.#options.prefix, steps) !== -1) {
-      witness.saw('lagging watch got the state after an earlier slot')
+    if (
+      hasFixedRevision &&
+      !this.#isResumed &&
+      steps > this.#steps + 1 &&
+      watches.next(this.#options.prefix, steps) !== -1
+    ) {
+      witness.record('lagging watch got the state after an earlier slot')
     }
     if (new Set(changes.map(({ key }) => key)).size < changes.length)
-      witness.saw('watched keys changed while they were read')
+      witness.record('watched keys changed while they were read')
     if (changes.length > 0) this.#isResumed = false
   }
 

@@ -112,33 +112,33 @@ export type WitnessName = (typeof WITNESSES)[number] | RareWitnessName
 export class Witness {
   readonly counts = new Map<WitnessName, number>(WITNESSES.map((name) => [name, 0]))
 
-  saw(name: WitnessName): void {
+  record(name: WitnessName): void {
     this.counts.set(name, (this.counts.get(name) ?? 0) + 1)
   }
 
   leaderLostWithRequests(): void {
-    this.saw('leader lost with requests in flight')
+    this.record('leader lost with requests in flight')
   }
 
   /** Records the coverage events for an outgoing message. `state` is the sender's state. */
   sent({ body }: Message, state: State | undefined): void {
     switch (body.type) {
       case 'accept':
-        if (state?.tick === 0) this.saw('decree proposed before the first tick')
+        if (state?.tick === 0) this.record('decree proposed before the first tick')
         if (body.origin.counter !== body.ballot.counter || body.origin.node !== body.ballot.node) {
-          this.saw('decree re-proposed')
+          this.record('decree re-proposed')
         }
         return
       case 'missing':
-        if (body.slot === state?.marks.complete) return this.saw('decree requested after a snapshot')
-        return this.saw('acceptor reported a missing decree')
+        if (body.slot === state?.marks.complete) return this.record('decree requested after a snapshot')
+        return this.record('acceptor reported a missing decree')
       case 'handoff':
-        return this.saw('handoff')
+        return this.record('handoff')
       case 'chosen':
-        return this.saw('decree sent as chosen')
+        return this.record('decree sent as chosen')
       case 'syncRequest':
-        if (body.everything) this.saw('leader caught up from several peers')
-        if ((body.compares ?? 0) > 0) this.saw('mismatched rows compared again')
+        if (body.everything) this.record('leader caught up from several peers')
+        if ((body.compares ?? 0) > 0) this.record('mismatched rows compared again')
         return
       default:
         return
@@ -157,36 +157,36 @@ export class Witness {
       const { leader, knownChosen, marks } = state
       const isLagging = knownChosen - marks.complete > recentSlotsMax
       if (isLagging && sourceComplete <= marks.complete && leader !== null && leader !== from && leader !== to) {
-        this.saw('lagging node synced from another lagging node')
+        this.record('lagging node synced from another lagging node')
       }
     }
     const waitsFor = rotateTicks > 0 ? rotationDelayReason(state, rotateTicks) : null
-    if (waitsFor !== null) this.saw(`rotation waited for a ${waitsFor} member`)
+    if (waitsFor !== null) this.record(`rotation waited for a ${waitsFor} member`)
     switch (body.type) {
       case 'accept':
         if (state.accepted?.slot === body.slot - 1 && state.marks.applied < body.slot - 1) {
-          this.saw('own accepted decree merged')
+          this.record('own accepted decree merged')
         }
         return
       case 'syncEnd':
         if (state.sync?.nonce !== body.nonce) return
-        this.saw('synced by recent decrees')
+        this.record('synced by recent decrees')
         return syncEnded(body.complete)
       case 'syncChunk':
         if (state.sync?.nonce !== body.nonce) return
-        this.saw(body.cursor === '' ? 'synced by snapshot' : 'snapshot sent in several chunks')
+        this.record(body.cursor === '' ? 'synced by snapshot' : 'snapshot sent in several chunks')
         if (body.cursor === '') syncEnded(body.upTo)
         if (!state.sync.whole) return
-        this.saw('whole snapshot')
-        if (hidesLiveRow(body.chunk, view)) this.saw('whole snapshot with a tombstone in the slot of a live row')
-        if (state.phase.type === 'leading') this.saw('leader caught up from a whole snapshot')
+        this.record('whole snapshot')
+        if (hidesLiveRow(body.chunk, view)) this.record('whole snapshot with a tombstone in the slot of a live row')
+        if (state.phase.type === 'leading') this.record('leader caught up from a whole snapshot')
         return
       case 'config': {
         const others = body.config.members.filter(({ id }) => id !== state.id)
         if (to !== state.id) {
-          if (!hasMember(body.config, from)) this.saw('removed node asked the new node at a former address')
+          if (!hasMember(body.config, from)) this.record('removed node asked the new node at a former address')
         } else if (hasMember(body.config, to) && !others.some(({ id }) => hasMember(state.config, id))) {
-          this.saw('needed member knew no other member')
+          this.record('needed member knew no other member')
         }
         return
       }

@@ -49,7 +49,7 @@ export class World {
       bounds,
       () => this.sampleClocks(),
       (before, after) => this.#membersChanged(before, after),
-      (what) => this.witness.saw(what),
+      (what) => this.witness.record(what),
     )
     this.log = new EventLog(trace)
     this.history = new History(this.schedule, this.log)
@@ -97,10 +97,10 @@ export class World {
 
   #membersChanged(before: Config, after: Config): void {
     this.note(`members: ${after.members.map(({ address }) => address).join(' ')}`)
-    if (after.members.length > before.members.length) return this.witness.saw('member added')
-    this.witness.saw('member removed')
+    if (after.members.length > before.members.length) return this.witness.record('member added')
+    this.witness.record('member removed')
     const left = before.members.find((member) => !after.members.includes(member))
-    if (left !== undefined && this.truth.hasLostDisk(left.id)) this.witness.saw('lost disk replaced')
+    if (left !== undefined && this.truth.hasLostDisk(left.id)) this.witness.record('lost disk replaced')
   }
 
   /**
@@ -112,7 +112,7 @@ export class World {
     const most = ahead[Math.floor(ahead.length / 2)] ?? 0
     const { clock, uptime } = this.truth.decrees
     clock.update(this.schedule.now, most, ahead[0] ?? 0)
-    const { tail, tailMs } = this.network.manners
+    const { tail, tailMs } = this.network.behavior
     uptime.update(this.schedule.now, tail > 0 ? tailMs : 0)
   }
 

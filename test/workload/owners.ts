@@ -8,7 +8,7 @@ const RECENT = 3
  * The number of keys per owner. It is large enough that deleting them can take several decrees (see
  * `ExecutorOptions.ownedMax`). It is small enough that creating them all fits in the simulator's smallest batch.
  */
-const SEATS = 4
+const KEYS_PER_OWNER = 4
 
 /** What callers have observed about an owner and its keys. `seenAt` and `goneAt` are event sequence numbers. */
 interface Group {
@@ -59,8 +59,9 @@ export function ownersWorkload(): Workload {
       const { owner, seats } = group
       const existed = ({ value }: ObservedResult, begunAt: number): void => saw(group, value === true, begunAt)
       const counted = ({ value }: ObservedResult, begunAt: number): void => {
-        if (value !== 0 && value !== SEATS) throw new Error(`${owner} has ${String(value)} of its ${SEATS} keys`)
-        saw(group, value === SEATS, begunAt)
+        if (value !== 0 && value !== KEYS_PER_OWNER)
+          throw new Error(`${owner} has ${String(value)} of its ${KEYS_PER_OWNER} keys`)
+        saw(group, value === KEYS_PER_OWNER, begunAt)
       }
       const deleted = ({ value }: ObservedResult, begunAt: number): void => {
         const [hasExisted, left] = value as readonly [boolean, number]
@@ -71,13 +72,17 @@ export function ownersWorkload(): Workload {
       if (random.chance(0.1)) return moments.call(DELETE, { owner, seats }, deleted)
       if (random.chance(0.2)) return moments.call(RENEW, { owner, ms }, existed)
       if (random.chance(0.4)) return moments.call(COUNT, { seats }, counted)
-      return moments.call(EXISTS, { key: random.chance(0.3) ? owner : `${seats}${random.below(SEATS)}` }, existed)
+      return moments.call(
+        EXISTS,
+        { key: random.chance(0.3) ? owner : `${seats}${random.below(KEYS_PER_OWNER)}` },
+        existed,
+      )
     },
     final: [moments.call('return len(scan "owner ");', {})],
   }
 }
 
-const CREATE = `put $owner 1 ttl $ms; for i in range(0, ${SEATS}) { put ($seats + str(i)) 1 ttl $owner; }`
+const CREATE = `put $owner 1 ttl $ms; for i in range(0, ${KEYS_PER_OWNER}) { put ($seats + str(i)) 1 ttl $owner; }`
 const DELETE = 'existed = exists $owner; delete $owner; return [existed, len(scan $seats)];'
 const RENEW = 'if !exists $owner { return false; } put $owner 1 ttl $ms; return true;'
 const COUNT = 'return len(scan $seats);'

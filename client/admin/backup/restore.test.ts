@@ -13,13 +13,13 @@ const HINT = /^.* If no token was required before, the backup has probably been 
 const refusal = (message: string, outcome: Outcome) => new DecreeError('not_allowed', message, { outcome })
 
 /**
- * Restores `count` entries to a fake cluster, 1,000 per request. Requests that start at index `refused` or later fail
+ * Restores `count` entries to a fake cluster, 1,000 per request. Requests that start at index `failFrom` or later fail
  * with `error`.
  *
  * By default, the backup's first entry holds access tokens. Pass an ordinary key as `first` for a backup without
  * tokens.
  */
-function restore(count: number, refused: number, error: DecreeError, first = '\0access'): Promise<void> {
+function restore(count: number, failFrom: number, error: DecreeError, first = '\0access'): Promise<void> {
   const entries = Array.from({ length: count }, (_, index): PatchEntry => {
     const key = index === 0 ? first : `key ${String(index).padStart(5, '0')}`
     return { key, value: encodeValue(index, key), version: 0, revision: 1, expiresMs: 0, created: 0, owner: '' }
@@ -32,7 +32,7 @@ function restore(count: number, refused: number, error: DecreeError, first = '\0
     },
   }
   const send = async ({ from }: RestoreRequest) => {
-    if (from >= refused) throw error
+    if (from >= failFrom) throw error
     return Math.min(count, from + 1_000)
   }
   return restoreBackup(backup, send, () => {})
@@ -43,10 +43,10 @@ test.each([
   ['a retry of the only chunk', 2, 0, 'unknown'],
 ] as const)(
   'hints that the restore may have completed if a token is demanded for %s',
-  async (_, count, refused, outcome) => {
+  async (_, count, failFrom, outcome) => {
     const error = refusal(NO_TOKEN, outcome)
     const result = { code: 'not_allowed', message: expect.stringMatching(HINT), outcome: 'unknown', cause: error }
-    await expect(restore(count, refused, error)).rejects.toMatchObject(result)
+    await expect(restore(count, failFrom, error)).rejects.toMatchObject(result)
   },
 )
 

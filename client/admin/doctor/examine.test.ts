@@ -18,12 +18,12 @@ const texts = ({ observed, effect, remedy }: Finding) => [observed, effect, reme
 
 it.each(Object.entries(CASES).flatMap(([code, cases]) => cases.map((each, index) => [code, index + 1, each] as const)))(
   '%s, case %i',
-  (code, _index, { servers, before = servers, backups, says, nodes, commands = [], also = [] }) => {
+  (code, _index, { servers, before = servers, backups, fragments, nodes, commands = [], also = [] }) => {
     const findings = findingsOf({ servers, before, backups })
     expect(findings.map((finding) => finding.code)).toEqual(worstFirstCodes([code as FindingCode, ...also]))
     const finding = findings.find((each) => each.code === code)
     expect(finding?.nodes).toEqual(nodes)
-    for (const part of says) {
+    for (const part of fragments) {
       expect(finding && texts(finding)).toContainEqual(
         typeof part === 'string' ? expect.stringContaining(part) : expect.stringMatching(part),
       )

@@ -106,7 +106,7 @@ export const slowDisks: Rule = (view) => {
     return syncs.longestMs < patienceMs ? [] : [{ address, ...syncs, ...settings, patienceMs }]
   })
   if (slow.length === 0) return []
-  const said = slow.map(({ address, longestMs, medianMs }) => {
+  const descriptions = slow.map(({ address, longestMs, medianMs }) => {
     return `up to ${msText(longestMs)} on ${address} (median ${msText(medianMs)})`
   })
   const patienceMs = Math.min(...slow.map((node) => node.patienceMs))
@@ -114,7 +114,7 @@ export const slowDisks: Rule = (view) => {
   return {
     code: 'disk-slow',
     nodes: slow.map(({ address }) => address),
-    observed: `Disks are slow at times: in the last minute, a write took ${listText(said)}.`,
+    observed: `Disks are slow at times: in the last minute, a write took ${listText(descriptions)}.`,
     effect:
       `Clients wait for such a write. If it takes ${msText(patienceMs)} or longer on the leader, the other nodes assume that the ` +
       'leader has failed and elect another one.',

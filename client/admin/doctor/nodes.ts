@@ -95,11 +95,11 @@ export const cutOffNodes: Rule = (view) => {
     return peers.length === 0 ? [] : [{ node: node.address, peers: peers.map(({ address }) => address) }]
   })
   if (isolated.length === 0) return []
-  const said = isolated.map(({ node, peers }) => `${node} receives no messages from ${listText(peers)}`)
+  const descriptions = isolated.map(({ node, peers }) => `${node} receives no messages from ${listText(peers)}`)
   return {
     code: 'nodes-cut-off',
     nodes: isolated.map(({ node }) => node),
-    observed: `Running nodes cannot reach each other: ${said.join('; ')}.`,
+    observed: `Running nodes cannot reach each other: ${descriptions.join('; ')}.`,
     effect: 'The cluster works as long as one node reaches a majority. Clients of the other nodes wait or fail.',
     remedy:
       'Each node must reach the address of every other one: check network and firewall on these machines. A node that ' +

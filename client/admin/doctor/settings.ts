@@ -26,13 +26,13 @@ export const differingSettings: Rule = (view) => {
     return values.size < 2 ? [] : [{ flag, values }]
   })
   if (differing.length === 0) return []
-  const said = differing.map(({ flag, values }) => {
+  const descriptions = differing.map(({ flag, values }) => {
     return `${flag} is ${Array.from(values, ([value, where]) => `${value} on ${listText(where)}`).join(', and ')}`
   })
   return {
     code: 'settings-differ',
     nodes: nodes.map(({ address }) => address),
-    observed: `Settings that should be the same on all nodes differ: ${said.join('; ')}.`,
+    observed: `Settings that should be the same on all nodes differ: ${descriptions.join('; ')}.`,
     effect: 'The cluster works, but failure detection and leader selection vary from node to node.',
     remedy: 'Choose one value for each setting, and restart the nodes that use a different value, one at a time.',
   }
@@ -107,11 +107,11 @@ export const differentVersions: Rule = (view) => {
   const nodes = runningMembers(view)
   const versions = groupAddresses(nodes, ({ version }) => version)
   if (versions.size < 2) return []
-  const said = Array.from(versions, ([version, where]) => `${version} on ${listText(where)}`)
+  const descriptions = Array.from(versions, ([version, where]) => `${version} on ${listText(where)}`)
   return {
     code: 'versions-differ',
     nodes: nodes.map(({ address }) => address),
-    observed: `The nodes run different versions: ${said.join(', and ')}.`,
+    observed: `The nodes run different versions: ${descriptions.join(', and ')}.`,
     effect: 'The versions are compatible, but new features may be unavailable until all nodes run the same version.',
     remedy: 'Upgrade the older nodes, one at a time.',
   }

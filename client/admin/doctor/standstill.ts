@@ -94,10 +94,10 @@ const EXPLAIN: Readonly<Record<Standstill, (view: View) => FindingDraft>> = {
         'The cluster is unavailable until it has formed, which requires all of its nodes to be running at the same time.',
     } as const
     if (lists.size > 1) {
-      const said = Array.from(lists, ([list, nodes]) => `${listText(nodes)} with ${list}`)
+      const descriptions = Array.from(lists, ([list, nodes]) => `${listText(nodes)} with ${list}`)
       return {
         ...finding,
-        observed: `The nodes cannot form a cluster, because their --node-ips differ: ${said.join('; ')}.`,
+        observed: `The nodes cannot form a cluster, because their --node-ips differ: ${descriptions.join('; ')}.`,
         remedy: 'Restart the nodes with the same --node-ips, listing all of them.',
       }
     }

@@ -56,13 +56,13 @@ export async function countPrefix(request: Request, prefix: string): Promise<Pre
   const text = pageProgram((await supportsOwners(request)) ? 'result = owned(key);' : 'result = [];')
   // A key may own too many keys for one program to list. If even a page with a single key is too large, fetch it again
   // without the list. The null result marks the key as a large owner.
-  const passingLargeOwners: Request = (program) =>
+  const requestWithFallback: Request = (program) =>
     request(program).catch((error: unknown) => {
       const limit = asInt(program.parameters.find(({ name }) => name === 'limit')?.value)
       if (limit !== 1n || !isTooLarge(error)) throw error
       return request({ ...program, text: pageProgram('result = null;') })
     })
-  for await (const page of scanPages(passingLargeOwners, prefix, {}, text)) {
+  for await (const page of scanPages(requestWithFallback, prefix, {}, text)) {
     if (page.after === null) revision = page.at
     entries += page.entries.length
     for (const { key, value } of page.entries) {

@@ -46,14 +46,14 @@ for key, value in found {
 return [found, revisions, ends, owners];
 `
 
-/** Yields pages of the entries under a prefix, with their expiry times and owners. `say` receives warnings. */
+/** Yields pages of the entries under a prefix, with their expiry times and owners. `notify` receives warnings. */
 export async function* pagesWithOwners(
   request: Request,
   prefix: string,
-  say: (sentence: string) => void = () => {},
+  notify: (sentence: string) => void = () => {},
 ): AsyncGenerator<readonly EntryWithOwner[], void, undefined> {
   if (!(await supportsOwners(request))) {
-    for await (const { entries } of expiryPages(request, prefix, say)) yield entries
+    for await (const { entries } of expiryPages(request, prefix, notify)) yield entries
     return
   }
   // Each response also lists the entries' owners, but `scanPages` discards that list. Wrap `request` to capture it.

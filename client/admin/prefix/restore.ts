@@ -104,12 +104,12 @@ async function confirmSuspiciousBackup(
   if (!isEmpty && !(isForeign && confirm !== undefined)) return
   const { different, added } = await restorePrefix(programs, backup, prefix, { check: true })
   if (different + added === 0) return
-  const doubts = [
+  const warnings = [
     ...(isForeign ? ['is from a different cluster'] : []),
     ...(isEmpty ? ['contains no entries with this prefix'] : []),
   ]
   const effect = `This deletes ${entriesText(added)} of ${quoted(prefix)}${different > 0 ? ` and replaces ${entriesText(different)}` : ''}`
-  const warning = `${effect}, but the backup ${doubts.join(' and ')}.`
+  const warning = `${effect}, but the backup ${warnings.join(' and ')}.`
   if (!(await confirm?.(warning))) throw invalid(warning)
 }
 

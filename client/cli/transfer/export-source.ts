@@ -19,8 +19,8 @@ export interface ExportedEntry extends Pick<EntryWithOwner, 'key' | 'expiresMs' 
 interface ExportSource {
   /** Whether any entry has an expiry time. */
   hasExpiring(): Promise<boolean>
-  /** Yields the entries in batches. `say` receives a warning if the source cannot provide complete information. */
-  entries(say: (sentence: string) => void): AsyncIterable<readonly ExportedEntry[]>
+  /** Yields the entries in batches. `notify` receives a warning if the source cannot provide complete information. */
+  entries(notify: (sentence: string) => void): AsyncIterable<readonly ExportedEntry[]>
 }
 
 /**
@@ -66,9 +66,9 @@ const PAGE_ENTRIES = 500
 function pagedSource(request: Request, prefix: string, why: DecreeError): ExportSource {
   return {
     hasExpiring: () => hasExpiring(request, prefix),
-    entries: async function* (say) {
-      say(`The entries are read page by page, not from a consistent snapshot: ${why.message}.`)
-      yield* pagesWithOwners(request, prefix, say)
+    entries: async function* (notify) {
+      notify(`The entries are read page by page, not from a consistent snapshot: ${why.message}.`)
+      yield* pagesWithOwners(request, prefix, notify)
     },
   }
 }

@@ -43,7 +43,7 @@ export async function exportEntries(
   let entries = 0
   let omittedExpiries = 0
   let owned = 0
-  const say = (sentence: string) => {
+  const notify = (sentence: string) => {
     progress.clear()
     stderr.write(`${sentence}\n`)
   }
@@ -54,7 +54,7 @@ export async function exportEntries(
       const hasExpiry = isTable(options.format) && (await source.hasExpiring())
       const { begin, entry: textOf, end } = createFormatter(options, hasExpiry, stdout.isTTY === true)
       await print(begin)
-      for await (const page of source.entries(say)) {
+      for await (const page of source.entries(notify)) {
         const found = page.filter(({ key }) => !key.startsWith(PROGRESS_PREFIX))
         await print(found.map((entry, index) => textOf(entry, entries + index === 0)).join(''))
         entries += found.length
@@ -68,9 +68,9 @@ export async function exportEntries(
       await print(end)
     })
     if (omittedExpiries > 0)
-      say(`${entriesText(omittedExpiries)} received an expiry time during the export; the output omits these times.`)
+      notify(`${entriesText(omittedExpiries)} received an expiry time during the export; the output omits these times.`)
     if (owned > 0) {
-      say(
+      notify(
         `warning: the export contains ${countText(owned, 'owned key')}, but does not record owners. An import makes owned keys ` +
           'permanent. Use backup and restore to keep their owners.',
       )

@@ -43,7 +43,7 @@ export async function importFiles(
     throw new UsageError(`--rejects would overwrite ${rejects}, which is an input file; specify another file.`)
   }
   const progress = options.json ? NO_PROGRESS : createProgress(stderr)
-  const say = (line: string) => {
+  const notify = (line: string) => {
     progress.clear()
     stderr.write(`${escapeInvisible(line)}\n`)
   }
@@ -55,10 +55,10 @@ export async function importFiles(
   try {
     connection = await connect(true)
     const progressKey = known && `${PROGRESS_PREFIX}${known.hash.slice(0, 16)}`
-    if (progressKey !== undefined) await beginProgress(new Database(connection.session), progressKey, options, say)
+    if (progressKey !== undefined) await beginProgress(new Database(connection.session), progressKey, options, notify)
     const pace = new Pace(known?.bytes ?? null, performance.now())
     const result = await transfer(connection, source, progressKey, options, {
-      say,
+      notify,
       onStored: (entries) => {
         const text = pace.report({ atMs: performance.now(), entries, bytes: source.bytes })
         if (text !== null) progress.show(text)
@@ -68,7 +68,7 @@ export async function importFiles(
     const { error, rejected } = result
     if (options.json) stdout.write(`${resultJson(result)}\n`)
     else if (error === null) stdout.write(`${resultText(result)}\n`)
-    else say(resultText(result))
+    else notify(resultText(result))
     return error === null && rejected === 0 ? 0 : 1
   } catch (thrown) {
     if (thrown instanceof UsageError) throw thrown
@@ -97,7 +97,7 @@ async function beginProgress(
   db: Database,
   key: string,
   { resume, timeoutMs }: ImportOptions,
-  say: (line: string) => void,
+  notify: (line: string) => void,
 ): Promise<void> {
   const isInterrupted = (await db.get(key, { timeoutMs })) !== null
   if (resume && !isInterrupted) {
@@ -105,7 +105,7 @@ async function beginProgress(
     throw new UsageError(`There is no import to continue: ${causes}. Without --resume, everything is imported.`)
   }
   if (resume || !isInterrupted) return
-  say('An earlier import of the same files was interrupted. Starting over; --resume would continue it.')
+  notify('An earlier import of the same files was interrupted. Starting over; --resume would continue it.')
   await db.delete(key, { timeoutMs })
 }
 
@@ -118,15 +118,15 @@ async function transfer(
   source: Source,
   progressKey: string | undefined,
   { prefix, timeoutMs, rejects: file }: ImportOptions,
-  { say, onStored }: { readonly say: (line: string) => void; readonly onStored: (entries: number) => void },
+  { notify, onStored }: { readonly notify: (line: string) => void; readonly onStored: (entries: number) => void },
 ): Promise<ImportResult> {
-  const rejects = createRejectLog(say, file)
+  const rejects = createRejectLog(notify, file)
   const beganMs = performance.now()
   let now: LoadProgress = { stored: 0, resumed: 0, rejected: 0 }
   let expired = 0
   let error: Error | null = null
   try {
-    await load(createRequester(connection.session), source.entries(prefix, rejects.add, say), {
+    await load(createRequester(connection.session), source.entries(prefix, rejects.add, notify), {
       timeoutMs,
       progressKey,
       onProgress: (latest) => {
@@ -142,7 +142,7 @@ async function transfer(
   } catch (thrown) {
     error = thrown instanceof UsageError ? thrown : await diagnose(thrown, connection)
   }
-  if (expired > 0) say(`${formatCount(expired)} expired ${expired === 1 ? 'entry was' : 'entries were'} left out`)
+  if (expired > 0) notify(`${formatCount(expired)} expired ${expired === 1 ? 'entry was' : 'entries were'} left out`)
   const rejected = rejects.end()
   const { stored, resumed } = now
   const seconds = (performance.now() - beganMs) / 1_000
@@ -180,10 +180,10 @@ const SHOWN_MAX = 20
 const REASONS_MAX = 10
 
 /**
- * Creates a log of the input lines that could not be imported. The log calls `say` to tell the user about them. If
+ * Creates a log of the input lines that could not be imported. The log calls `notify` to tell the user about them. If
  * `file` is given, the log also saves the lines there as UTF-8. Throws `UsageError` if the file cannot be written.
  */
-function createRejectLog(say: (line: string) => void, file: string | undefined) {
+function createRejectLog(notify: (line: string) => void, file: string | undefined) {
   const trying = <T>(act: () => T): T => {
     try {
       return act()
@@ -203,7 +203,7 @@ function createRejectLog(say: (line: string) => void, file: string | undefined) 
      */
     add({ name, found: { line, raw }, head }: Origin, why: string): void {
       count += 1
-      if (count <= SHOWN_MAX) say(`${name}:${line}: ${why}`)
+      if (count <= SHOWN_MAX) notify(`${name}:${line}: ${why}`)
       else {
         const reason = why.replace(/"(?:[^"\\]|\\.)*"|\d[\d.,]*/g, '…')
         const kept = others.has(reason) || others.size < REASONS_MAX ? reason : 'other reasons'
@@ -219,7 +219,7 @@ function createRejectLog(say: (line: string) => void, file: string | undefined) 
      * prints a summary of the rest, grouped by reason.
      */
     end(): number {
-      for (const [reason, more] of others) say(`${formatCount(more)} more lines: ${reason}`)
+      for (const [reason, more] of others) notify(`${formatCount(more)} more lines: ${reason}`)
       if (descriptor !== null) closeSync(descriptor)
       return count
     },

@@ -103,12 +103,12 @@ export type FieldWarner = (kind: 'column' | 'field', name: string | number, what
  * Returns a function that warns at most once per column or field of a file. Columns and fields without a name are
  * identified by number.
  */
-export function createFieldWarner(say: (text: string) => void): FieldWarner {
+export function createFieldWarner(notify: (text: string) => void): FieldWarner {
   const warned = new Set<string | number>()
   return (kind, name, what) => {
     if (warned.has(name)) return
     warned.add(name)
     const place = typeof name === 'number' ? `${kind} ${name}` : `the ${kind} ${JSON.stringify(abbreviate(name))}`
-    say(`${place} ${what}`)
+    notify(`${place} ${what}`)
   }
 }

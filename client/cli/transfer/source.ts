@@ -33,12 +33,12 @@ export function createSource(files: readonly string[], stdin: Readable, options:
   /** Bytes read so far. Files are read twice, first by `check` and then by `entries`; the count restarts in between. */
   let read = 0
 
-  async function* bytesOf(file: string, see?: (chunk: Uint8Array) => void): AsyncGenerator<Uint8Array> {
+  async function* bytesOf(file: string, onChunk?: (chunk: Uint8Array) => void): AsyncGenerator<Uint8Array> {
     const stream = file === STDIN ? stdin : createReadStream(file)
     try {
       for await (const chunk of stream as AsyncIterable<Uint8Array>) {
         read += chunk.length
-        see?.(chunk)
+        onChunk?.(chunk)
         yield chunk
       }
     } catch (error) {
@@ -50,12 +50,12 @@ export function createSource(files: readonly string[], stdin: Readable, options:
    * Opens an input file. The caller can read it either as text (`texts`) or as entries (`found`). Throws `UsageError`
    * if the file as a whole is unreadable.
    *
-   * The `onNote` callback receives a warning when a column or field may not be stored as the user intended. The `see`
+   * The `onNote` callback receives a warning when a column or field may not be stored as the user intended. The `onChunk`
    * callback receives the raw bytes as they are read.
    */
-  async function open(file: string, onNote: (text: string) => void, see?: (chunk: Uint8Array) => void) {
+  async function open(file: string, onNote: (text: string) => void, onChunk?: (chunk: Uint8Array) => void) {
     const name = file === STDIN ? 'standard input' : file
-    const texts = decodeStream(bytesOf(file, see), name, options.encoding)
+    const texts = decodeStream(bytesOf(file, onChunk), name, options.encoding)
     let sample = ''
     while (sample.length < SAMPLE_UNITS || (sample.length < LONG_SAMPLE_UNITS && !sample.trimStart().includes('\n'))) {
       const { done, value } = await texts.next()
@@ -104,8 +104,8 @@ export function createSource(files: readonly string[], stdin: Readable, options:
       const hash = createHash('sha256').update(JSON.stringify([options, purpose]))
       for (const file of files) {
         const each = createHash('sha256')
-        const see = (chunk: Uint8Array) => each.update(chunk)
-        const { texts } = await open(file, () => {}, see)
+        const onChunk = (chunk: Uint8Array) => each.update(chunk)
+        const { texts } = await open(file, () => {}, onChunk)
         for await (const _ of texts) onProgress()
         hash.update(each.digest())
       }

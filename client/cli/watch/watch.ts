@@ -84,7 +84,7 @@ const OUTAGE_REPORT_DELAY_MS = 1_000
  * Warns the user when no node is serving the watch, and reports when service resumes. The wait for the first node
  * counts as an outage too. `examine` diagnoses the cause.
  */
-export function createOutageReporter(examine: () => Promise<Health>, say: (sentence: string) => void) {
+export function createOutageReporter(examine: () => Promise<Health>, notify: (sentence: string) => void) {
   let timer: NodeJS.Timeout | undefined
   let isReported = false
   let hasEnded = false
@@ -98,7 +98,7 @@ export function createOutageReporter(examine: () => Promise<Health>, say: (sente
     // Stay silent if this outage ended while we were waiting for `examine`.
     if (timer !== reported) return
     isReported = true
-    say(`No node is sending changes${isHealthy ? '' : `: ${summary}`}. Waiting for one.`)
+    notify(`No node is sending changes${isHealthy ? '' : `: ${summary}`}. Waiting for one.`)
   }
   const lost = () => {
     if (!hasEnded) timer ??= setTimeout(report, OUTAGE_REPORT_DELAY_MS)
@@ -108,7 +108,7 @@ export function createOutageReporter(examine: () => Promise<Health>, say: (sente
     lost,
     served() {
       forget()
-      if (isReported) say('The cluster is responding again. Resuming with the missed changes.')
+      if (isReported) notify('The cluster is responding again. Resuming with the missed changes.')
       isReported = false
     },
     /** Stops reporting. */

@@ -13,7 +13,7 @@ export interface FollowOptions {
   /** Returns the path for the next stream, which resumes where the previous one stopped. */
   readonly next: () => Promise<string>
   /** Called for each event. Must not throw. */
-  readonly hear: (event: ServerEvent) => void
+  readonly onEvent: (event: ServerEvent) => void
   /** Called each time a stream opens, including the periodic reconnects. */
   readonly onOpen?: () => void
   /** Called when the connection is lost, before reconnecting. */
@@ -25,7 +25,7 @@ export interface FollowOptions {
  * Receives server-sent events until `signal` fires, pausing while the page is hidden. Throws a `Problem` if retrying
  * would not help.
  */
-export async function follow({ next, hear, onOpen, onLost, signal }: FollowOptions): Promise<void> {
+export async function follow({ next, onEvent, onOpen, onLost, signal }: FollowOptions): Promise<void> {
   let pauseMs = RETRY_DELAY_MS
   let lifetimeMs = STREAM_LIFETIME_MS
   for (;;) {
@@ -42,7 +42,7 @@ export async function follow({ next, hear, onOpen, onLost, signal }: FollowOptio
         hasEvent = true
         lifetimeMs = STREAM_LIFETIME_MS
         pauseMs = RETRY_DELAY_MS
-        hear(event)
+        onEvent(event)
       }
       const { body } = await fetchApi(await next(), { signal: either, headers: { accept: 'text/event-stream' } })
       isOpen = true
@@ -97,7 +97,7 @@ export interface ServerEvent {
  */
 async function receive(
   body: ReadableStream<BufferSource>,
-  hear: (event: ServerEvent) => void,
+  onEvent: (event: ServerEvent) => void,
   lifetimeMs: number,
 ): Promise<boolean> {
   const reader = body.pipeThrough(new TextDecoderStream()).getReader()
@@ -116,7 +116,7 @@ async function receive(
       rest = parts.pop() ?? ''
       for (const part of parts) {
         const event = parseEvent(part)
-        if (event.data !== '' || event.id !== '') hear(event)
+        if (event.data !== '' || event.id !== '') onEvent(event)
       }
       endBetweenEvents()
     }

@@ -42,7 +42,7 @@ export function followCluster(): void {
     const onLost = (detail: string) => {
       feedProblem.value = new Problem({ code: 'unreachable', detail })
     }
-    follow({ next: async () => 'v1/top', hear: handleEvent, onLost, signal: stop.signal }).catch((error) => {
+    follow({ next: async () => 'v1/top', onEvent: handleEvent, onLost, signal: stop.signal }).catch((error) => {
       feedProblem.value = error
     })
     return () => stop.abort()
@@ -50,12 +50,12 @@ export function followCluster(): void {
 }
 
 function handleEvent({ data }: ServerEvent): void {
-  const news = JSON.parse(data) as Top
+  const received = JSON.parse(data) as Top
   const timeMs = Date.now()
   const kept = samples.value.filter((moment) => {
     return moment.timeMs > timeMs - HISTORY_MS && moment.timeMs < timeMs - DUPLICATE_WINDOW_MS
   })
-  samples.value = [...kept, sampleOf(news, timeMs)]
-  top.value = news
+  samples.value = [...kept, sampleOf(received, timeMs)]
+  top.value = received
   feedProblem.value = null
 }

@@ -45,7 +45,7 @@ export function useWatch(prefixes: readonly string[], onGap: () => void): void {
         const changes = batches.flatMap((batch) => batch.changes)
         for (const listener of listeners) listener.current(changes)
       })
-      followKeys({ prefix, hear: (data) => received.add(data), onGap, signal }).catch(() => {
+      followKeys({ prefix, onData: (data) => received.add(data), onGap, signal }).catch(() => {
         // Ignore the error, because the user may lack permission to watch. The console still shows the loaded keys, but
         // without live updates.
       })

@@ -32,19 +32,19 @@ async function undo(
   key: string,
   before: WholeEntry | null,
   revision: string | null,
-  now: WholeEntry | null,
+  current: WholeEntry | null,
 ): Promise<boolean> {
   if (before === null) {
     const outcome = revision === null || (await deleteEntry(key, revision))
     if (outcome === false) return false
     if (outcome !== true)
       throw new Error('This key now owns other keys, which would be deleted with it. It was not deleted.')
-    recordChange(key, { done: 'Deleted', before: now, revision: null })
+    recordChange(key, { done: 'Deleted', before: current, revision: null })
     return true
   }
-  const outcome = await writeEntry(key, before.json, revision, before, now)
+  const outcome = await writeEntry(key, before.json, revision, before, current)
   if ('theirs' in outcome) return false
-  recordChange(key, { done: 'Restored', before: now, revision: outcome.revision })
+  recordChange(key, { done: 'Restored', before: current, revision: outcome.revision })
   return true
 }
 

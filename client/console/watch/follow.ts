@@ -15,7 +15,7 @@ interface Watch {
    */
   readonly after?: number | undefined
   /** Called with the data of each event. Must not throw. */
-  readonly hear: (data: string) => void
+  readonly onData: (data: string) => void
   /** Called each time the watch connects. The new stream delivers the changes after revision `after`. */
   readonly onOpen?: (after: number) => void
   /** Called when the connection is lost, before reconnecting. */
@@ -32,7 +32,7 @@ interface Watch {
  * Watches the keys under `prefix` until `signal` is aborted. Reconnects after an interruption, and throws if retrying
  * would not help.
  */
-export async function followKeys({ prefix, after, hear: onData, onOpen, onLost, onGap, signal }: Watch): Promise<void> {
+export async function followKeys({ prefix, after, onData, onOpen, onLost, onGap, signal }: Watch): Promise<void> {
   let at = after
   let lastEventMs = performance.now()
   await follow({
@@ -47,7 +47,7 @@ export async function followKeys({ prefix, after, hear: onData, onOpen, onLost, 
       at ??= Number((await read('', {}, signal)).get('revision'))
       return `v1/watch?${new URLSearchParams({ prefix, after: String(at) })}`
     },
-    hear: ({ data, id }) => {
+    onEvent: ({ data, id }) => {
       // The event id is the revision that the watch has reached. When nothing has changed, the node reports progress by
       // sending an id without data.
       at = Number(id)

@@ -51,7 +51,7 @@ export function resume(): void {
     prefix: watched.value,
     after: revision,
     signal,
-    hear: (data) => received.add({ data, at: new Date() }),
+    onData: (data) => received.add({ data, at: new Date() }),
     onOpen: (after) => {
       revision = after
       if (isLost) {

@@ -90,9 +90,9 @@ export type ReturnMode = 'few' | 'none' | 'all'
 const LARGE_RANGE_KEYS = 1_000
 
 /** Encodes a step as an element of the programs' `$operations` parameter. */
-export function encodeStep({ operation, keys, branch }: Step, returned: ReturnMode, hasDeletes: boolean): Input {
-  const wanted = (limit: number) => (returned === 'none' ? 0 : Math.min(limit, Number.MAX_SAFE_INTEGER))
-  const scanMax = { few: LARGE_RANGE_KEYS, none: 0, all: null }[returned]
+export function encodeStep({ operation, keys, branch }: Step, returnMode: ReturnMode, hasDeletes: boolean): Input {
+  const wanted = (limit: number) => (returnMode === 'none' ? 0 : Math.min(limit, Number.MAX_SAFE_INTEGER))
+  const scanMax = { few: LARGE_RANGE_KEYS, none: 0, all: null }[returnMode]
   const common = { branch, ...encodeKeys(keys), reads: typeof keys === 'string' }
   switch (operation.$case) {
     case 'requestRange': {
@@ -103,7 +103,7 @@ export function encodeStep({ operation, keys, branch }: Step, returned: ReturnMo
       const { prevKv } = operation.value
       // A delete reports how many keys it removed, so it normally scans the whole range. But with `prevKv`, the client
       // also wants the deleted entries. In `few` mode we then abort on a large range, as for a read.
-      const bound = prevKv && returned === 'few' ? scanMax : null
+      const bound = prevKv && returnMode === 'few' ? scanMax : null
       return { ...common, does: 'delete', limit: wanted(prevKv ? Infinity : 0), scanMax: bound }
     }
     case 'requestPut': {
@@ -119,7 +119,7 @@ export function encodeStep({ operation, keys, branch }: Step, returned: ReturnMo
         keepsLease: ignoreLease,
         // If the transaction later deletes this key, the value never reaches the node's history. But `none` mode
         // fetches its results from that history. So the program aborts if the key is gone, and we retry in `all` mode.
-        mustRemain: returned === 'none' && hasDeletes,
+        mustRemain: returnMode === 'none' && hasDeletes,
       }
     }
   }

@@ -46,7 +46,7 @@ const OUTCOME = object(
 
 /** Adds the routes for membership changes. */
 export function addMemberRoutes(app: Api, sessions: SessionPool): void {
-  const change = async (request: TimedRequest, wish: RequestedChange, isConfirmed: boolean) => {
+  const change = async (request: TimedRequest, requested: RequestedChange, isConfirmed: boolean) => {
     let progress = ''
     const options = {
       // The client's deadline applies even if the change is making progress.
@@ -63,7 +63,7 @@ export function addMemberRoutes(app: Api, sessions: SessionPool): void {
     // Authorize before contacting an address that the client has chosen.
     await sessions.admission.checkAdministrator(token)
     try {
-      const { members, tolerates } = await changeMembers(await sessions.accessOf(token), wish, options)
+      const { members, tolerates } = await changeMembers(await sessions.accessOf(token), requested, options)
       return { status: 'done', why: null, members, tolerates }
     } catch (error) {
       if (error instanceof DecreeError && error.code === 'cancelled') return { status: 'waiting', why: progress }
@@ -82,11 +82,11 @@ export function addMemberRoutes(app: Api, sessions: SessionPool): void {
   app.post('/v1/members', { schema: adding }, (request) => {
     const { address, replaces } = request.body
     const node = nodeAddress(address)
-    const wish: RequestedChange =
+    const requested: RequestedChange =
       replaces === undefined
         ? { type: 'add', address: node }
         : { type: 'replace', old: nodeAddress(replaces), address: node }
-    return change(request, wish, false)
+    return change(request, requested, false)
   })
 
   const confirmed = {

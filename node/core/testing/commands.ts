@@ -255,7 +255,7 @@ function printSummaries(world: World): void {
 }
 
 function printOnlySummaries(world: World): void {
-  world.told = []
+  world.outputLines = []
   printSummaries(world)
 }
 

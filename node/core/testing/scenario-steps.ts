@@ -14,7 +14,7 @@ export function advanceTime(world: World, howLong: string, tick: (count: number)
   const [, wanted] = /^until (.+)$/.exec(howLong) ?? []
   const last = wanted === undefined ? Number(howLong) : TICKS_MAX
   for (let count = 1; count <= last; count += 1) {
-    const before = world.told.length
+    const before = world.outputLines.length
     tick(count)
     const matches = (line: string) =>
       line
@@ -22,7 +22,7 @@ export function advanceTime(world: World, howLong: string, tick: (count: number)
         .join(' ')
         .concat(' ')
         .includes(` ${wanted} `)
-    if (wanted !== undefined && world.told.slice(before).some(matches)) return
+    if (wanted !== undefined && world.outputLines.slice(before).some(matches)) return
   }
   if (wanted !== undefined) throw new Error(`no "${wanted}" within ${TICKS_MAX} ticks`)
 }
@@ -45,7 +45,7 @@ export function tickUntilCandidate(world: World, node: Node): void {
   const held = world.network
   const others = world.nodes.filter((other) => other !== node && isConnected(world, node, other))
   const isCandidateAfter = (action: () => void): boolean => {
-    world.told = []
+    world.outputLines = []
     world.network = []
     action()
     return node.core?.role === 'candidate'

@@ -53,7 +53,7 @@ export class World {
   /** Ordered pairs of nodes whose connection is cut, as `A->B`. */
   readonly cuts = new Set<string>()
   /** The output lines produced since the last call to `takeOutput`. */
-  told: string[] = []
+  outputLines: string[] = []
   /** The kinds of all events, messages, writes and notices so far, such as `message promise`. */
   readonly seen = new Set<string>()
   readonly #rowsPerChunk: number
@@ -136,7 +136,7 @@ export class World {
     node.disk.apply(batch.writes)
     const lines = this.#capture(() => this.step(node, { type: 'persisted', token: batch.token }))
     if (node.isSlow) this.#printSection(`${node.name} <- disk  ${this.#formatWrites(batch)}`, lines)
-    else this.told.push(...lines)
+    else this.outputLines.push(...lines)
   }
 
   /**
@@ -159,13 +159,13 @@ export class World {
   }
 
   print(line: string): void {
-    this.told.push(line)
+    this.outputLines.push(line)
   }
 
   /** Returns the lines reported since the last call, formatted for the scenario. */
   takeOutput(): readonly string[] {
-    const lines = this.told.map((line) => this.#formatter.numberRequests(line))
-    this.told = []
+    const lines = this.outputLines.map((line) => this.#formatter.numberRequests(line))
+    this.outputLines = []
     return lines
   }
 
@@ -207,15 +207,15 @@ export class World {
 
   /** Runs `action` and captures the output lines that it produces. */
   #capture(action: () => void): string[] {
-    const before = this.told
-    this.told = []
+    const before = this.outputLines
+    this.outputLines = []
     action()
-    const lines = this.told
-    this.told = before
+    const lines = this.outputLines
+    this.outputLines = before
     return lines
   }
 
   #printSection(heading: string, lines: readonly string[]): void {
-    this.told.push(heading, ...lines.map((line) => `  ${line}`))
+    this.outputLines.push(heading, ...lines.map((line) => `  ${line}`))
   }
 }

@@ -102,23 +102,23 @@ export class RivalNodes {
   /**
    * Makes `node` the leader and brings its state up to date.
    *
-   * The election may turn up an earlier leader's unfinished proposal. `ghost` is that proposal's index in `#unchosen`.
+   * The election may turn up an earlier leader's unfinished proposal. `recoveredIndex` is that proposal's index in `#unchosen`.
    * Pass an index that is out of range to have the leader find none.
    */
-  elect(node: number, ghost: number): void {
+  elect(node: number, recoveredIndex: number): void {
     const rival = this.#rival(node)
     if (rival.leads) this.depose(node)
     this.#leader = node
     // A new leader starts by re-proposing the latest decree that it found, even if that decree is already chosen.
-    const met = this.#unchosen[ghost] ?? this.#last()
-    rival.flight = met === null ? null : { slot: met.slot, body: met.body, decided: false }
-    const slot = met?.slot ?? 1
+    const recovered = this.#unchosen[recoveredIndex] ?? this.#last()
+    rival.flight = recovered === null ? null : { slot: recovered.slot, body: recovered.body, decided: false }
+    const slot = recovered?.slot ?? 1
     this.#mergeThrough(rival, slot - 1)
     rival.leads = true
     rival.isEstablished = false
     rival.executor.candidate()
-    rival.executor.leading(slot, met?.body ?? null, 0)
-    if (met === null) this.#establish(rival)
+    rival.executor.leading(slot, recovered?.body ?? null, 0)
+    if (recovered === null) this.#establish(rival)
   }
 
   /** Finishes the node's current parse job. If `succeeds` is false, simulates a parser crash instead. */
@@ -164,7 +164,7 @@ export class RivalNodes {
   }
 
   /** Notifies the node that the decree it proposed has been chosen. */
-  hear(node: number): void {
+  notifyChosen(node: number): void {
     const rival = this.#rival(node)
     const { flight } = rival
     if (!rival.leads || flight?.decided !== true) return
@@ -191,12 +191,12 @@ export class RivalNodes {
     rival.executor.roundStarted(this.#round)
   }
 
-  /** Makes a majority confirm that the newest leader still leads. The leader finds out in `hearRounds`. */
+  /** Makes a majority confirm that the newest leader still leads. The leader finds out in `notifyRounds`. */
   passRounds(): void {
     for (const round of this.rivals[this.#leader]?.rounds ?? []) round.passed = true
   }
 
-  hearRounds(node: number): void {
+  notifyRounds(node: number): void {
     const rival = this.#rival(node)
     const passed = rival.rounds.filter((round) => round.passed).at(-1)
     if (!rival.leads || passed === undefined) return
@@ -210,11 +210,11 @@ export class RivalNodes {
     for (let step = 0; step < 1_000; step++) {
       this.propose(node)
       this.decide()
-      this.hear(node)
+      this.notifyChosen(node)
       this.merge(node, 100)
       if (executor.wantsRound) this.startRound(node)
       this.passRounds()
-      this.hearRounds(node)
+      this.notifyRounds(node)
       executor.expire(0)
       executor.turn(0)
       this.parsed(node, true)

@@ -66,9 +66,9 @@ export class DiskSync {
     return this.#backgroundSyncs
   }
 
-  /** Syncs the file, then calls `done` or `failed`, possibly synchronously. `isAwaited` forces a blocking sync. */
-  run(file: SyncedFile, isAwaited: boolean, done: () => void, failed: (thrown: unknown) => void): void {
-    if (this.#syncsUntilMeasurement > 0 && !isAwaited) {
+  /** Syncs the file, then calls `done` or `failed`, possibly synchronously. `mustBlock` forces a blocking sync. */
+  run(file: SyncedFile, mustBlock: boolean, done: () => void, failed: (thrown: unknown) => void): void {
+    if (this.#syncsUntilMeasurement > 0 && !mustBlock) {
       this.#syncsUntilMeasurement -= 1
       const sync = new Promise<void>((resolve) => this.#runInThread(file, done, failed, resolve))
       this.#backgroundSyncs = this.#backgroundSyncs.then(() => sync)

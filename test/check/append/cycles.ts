@@ -41,9 +41,9 @@ const LEVELS: readonly { readonly mask: number; readonly readsOverwritten: 'none
 
 function mostSevereCycle(graph: Graph, scc: readonly number[], search: Search): Cycle {
   for (const time of [0, REALTIME]) {
-    for (const { mask, readsOverwritten } of LEVELS) {
+    for (const { mask, readsOverwritten: rwEdges } of LEVELS) {
       const edges =
-        readsOverwritten === 'one'
+        rwEdges === 'one'
           ? cycleWithOneRwEdge(graph, scc, mask | time, search)
           : shortCycle(graph, scc, mask | time, search)
       if (edges === undefined) continue

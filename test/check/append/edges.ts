@@ -143,19 +143,19 @@ function addRealTimeEdges(
   let moment: number | undefined
   // Whether the next operation to end can reuse `moment`, the timeline's latest node. It cannot if another operation
   // has begun since, because the two overlap and must stay unordered.
-  let isShared = false
+  let canReuseMoment = false
   for (const [line, operation] of events.entries()) {
     if (operation === undefined) continue
     if (line === operation.invoked) {
       if (moment !== undefined) graph.add(moment, operation.index, REALTIME, -1)
-      isShared = false
+      canReuseMoment = false
       continue
     }
-    if (moment === undefined || !isShared) {
+    if (moment === undefined || !canReuseMoment) {
       const next = graph.helper()
       if (moment !== undefined) graph.add(moment, next, REALTIME, -1)
       moment = next
-      isShared = true
+      canReuseMoment = true
     }
     graph.add(operation.index, moment, REALTIME, -1)
   }

@@ -203,13 +203,13 @@ class Linearization {
   #isNew(): boolean {
     let name = `${this.#state}/${this.#left}/`
     for (const used of this.#used) name += used
-    const happened = this.#knownCount - this.#left
+    const appliedCount = this.#knownCount - this.#left
     let waiting = 0
     for (let place = this.#next[this.#knownCount] ?? 0; place !== this.#knownCount; place = this.#next[place] ?? 0) {
       waiting += 1
       name += `/${place}`
       // Nothing after this access has been applied, so the key is complete.
-      if (place + 1 - waiting === happened) break
+      if (place + 1 - waiting === appliedCount) break
     }
     if (this.#visited.has(name)) return false
     this.#visited.add(name)

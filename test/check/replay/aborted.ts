@@ -16,7 +16,7 @@ export interface AbortMismatch {
    * Whether the difference may be a false alarm. The program may be nondeterministic. Or it may share a key with a
    * program whose outcome is unknown, and the replay may have run the two in the wrong order.
    */
-  readonly isExplicable: boolean
+  readonly mayBeFalseAlarm: boolean
 }
 
 /**
@@ -59,7 +59,7 @@ export function findAbortMismatches(
         difference: each.latest?.difference ?? 'could not have run at any revision',
         // Opening a session uses up a revision without appearing in the history. The replay's revision numbers can
         // therefore be off, and a program that reads them may produce a different result.
-        isExplicable:
+        mayBeFalseAlarm:
           each.entry.reach.isRandom ||
           each.entry.reach.asksRevision ||
           unknown.some((other) => other.floor.revision < ceiling && mayShareKey(other, each.entry)),

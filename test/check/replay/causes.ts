@@ -41,14 +41,14 @@ class CauseTracer {
     this.#sequence = sequence
   }
 
-  trace({ at, entry, keys, settled }: Mismatch): Causes {
+  trace({ at, entry, keys, groupWrites }: Mismatch): Causes {
     // We may have guessed that some programs ran just before the mismatch. Suspect them whatever keys they use, because
     // one of them may have taken a revision that belongs to a committed program.
     for (const placed of this.#sequence.placed[at] ?? []) this.#placed.add(placed)
     const looked = keys ?? entry.reach.keys
     const rival = this.#sequence.writers[at]
     for (const key of looked ?? []) {
-      if (!settled.has(key)) this.#enqueue(key, at)
+      if (!groupWrites.has(key)) this.#enqueue(key, at)
       else if (rival !== null && rival !== undefined && !isCertain(rival)) this.#suspectKeysOf(rival, at)
     }
     if (looked === null) this.#isEveryKeySuspect = true
@@ -86,10 +86,10 @@ class CauseTracer {
     const recent: number[] = []
     const earlier: number[] = []
     // Becomes true when we reach the last committed program that may have used the key.
-    let isFound = false
+    let hasReachedLastUse = false
     for (let at = last; at >= 0; at -= 1) {
       const group = groups[at]
-      if (group !== undefined && hasFreeRevision(group)) (isFound ? earlier : recent).push(at)
+      if (group !== undefined && hasFreeRevision(group)) (hasReachedLastUse ? earlier : recent).push(at)
       for (const entry of placed[at] ?? []) {
         this.#placed.add(entry)
         if (mayAccess(entry.reach, key)) this.#suspectKeysOf(entry, at)
@@ -97,7 +97,7 @@ class CauseTracer {
       let isWritten = false
       for (const entry of entriesOf(groups[at - 1])) {
         if (!mayAccess(entry.reach, key)) continue
-        isFound = true
+        hasReachedLastUse = true
         if (groups[at - 1]?.uncertain.includes(entry)) this.#suspectKeysOf(entry, at - 1)
         else if (this.#sequence.writers[at - 1] === entry && wrote[at - 1]?.has(key)) isWritten = true
       }

@@ -14,7 +14,7 @@ export interface Entry {
 
 /** Whether the response lists every value that the program read. The checker needs them all to reproduce the writes. */
 export function isCertain({ reach, operation }: Entry): boolean {
-  return reach.isTold && operation.answer.reads !== undefined
+  return reach.usesOnlyGet && operation.answer.reads !== undefined
 }
 
 /** Committed programs with the same revision. */

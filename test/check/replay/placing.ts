@@ -141,10 +141,10 @@ class PlacementSearch {
     const written = writesOf(entry, this.#sequence.state).get(key)
     if (written === undefined) return 3
     const reads = operation.answer.reads ?? {}
-    const told = Object.hasOwn(reads, key) ? reads[key] : undefined
+    const reportedValue = Object.hasOwn(reads, key) ? reads[key] : undefined
     const value = toJson(written.value)
-    if (JSON.stringify(told ?? null) === JSON.stringify(value)) return 0
-    return isPrefix(value, told) ? 1 : 2
+    if (JSON.stringify(reportedValue ?? null) === JSON.stringify(value)) return 0
+    return isPrefix(value, reportedValue) ? 1 : 2
   }
 }
 

@@ -28,16 +28,16 @@ describe('reachOf', () => {
 
   test('detects unreported reads and nondeterminism', () => {
     const facts = (text: string) => {
-      const { isTold, isRandom } = reachOf(text, {})
-      return { isTold, isRandom }
+      const { usesOnlyGet, isRandom } = reachOf(text, {})
+      return { usesOnlyGet, isRandom }
     }
-    expect(facts('put "a" get "b";')).toEqual({ isTold: true, isRandom: false })
-    expect(facts('x = "exists now()"; now = x.version;')).toEqual({ isTold: true, isRandom: false })
+    expect(facts('put "a" get "b";')).toEqual({ usesOnlyGet: true, isRandom: false })
+    expect(facts('x = "exists now()"; now = x.version;')).toEqual({ usesOnlyGet: true, isRandom: false })
     for (const text of ['exists "a"', 'version "a"', 'revision "a"', 'scan "a"']) {
-      expect(facts(`x = ${text};`)).toEqual({ isTold: false, isRandom: false })
+      expect(facts(`x = ${text};`)).toEqual({ usesOnlyGet: false, isRandom: false })
     }
-    expect(facts('x = expires "a";')).toEqual({ isTold: false, isRandom: true })
-    expect(facts('put "a" uuid ();')).toEqual({ isTold: true, isRandom: true })
-    expect(facts('put "a" now();')).toEqual({ isTold: true, isRandom: true })
+    expect(facts('x = expires "a";')).toEqual({ usesOnlyGet: false, isRandom: true })
+    expect(facts('put "a" uuid ();')).toEqual({ usesOnlyGet: true, isRandom: true })
+    expect(facts('put "a" now();')).toEqual({ usesOnlyGet: true, isRandom: true })
   })
 })

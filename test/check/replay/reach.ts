@@ -8,7 +8,7 @@ export interface Reach {
    * Whether the program reads only with `get`. A response lists the values read that way, so the checker then knows
    * everything that the program read.
    */
-  readonly isTold: boolean
+  readonly usesOnlyGet: boolean
   /** Whether the program uses the time or a random number. Replaying such a program may produce a different result. */
   readonly isRandom: boolean
   /** Whether the program asks for a key's revision. A replay cannot always reproduce revision numbers. */
@@ -23,14 +23,14 @@ export function reachOf(text: string, parameters: Readonly<Record<string, Json>>
   const words = (text.match(TOKENS) ?? []).filter((word) => !GAP.test(word))
   const keys = new Set<string>()
   let isAnywhere = false
-  let isTold = true
+  let usesOnlyGet = true
   let isRandom = false
   let asksRevision = false
   for (const [index, word] of words.entries()) {
     const next = words[index + 1] ?? ''
     if (words[index - 1] === '.') continue
     if (((word === 'now' || word === 'uuid') && next === '(') || word === 'expires') isRandom = true
-    if (UNREPORTED_READS.has(word)) isTold = false
+    if (UNREPORTED_READS.has(word)) usesOnlyGet = false
     if (word === 'scan') isAnywhere = true
     if (word === 'revision') asksRevision = true
     if (!KEYED.has(word)) continue
@@ -38,7 +38,7 @@ export function reachOf(text: string, parameters: Readonly<Record<string, Json>>
     if (key === undefined) isAnywhere = true
     else keys.add(key)
   }
-  return { keys: isAnywhere ? null : keys, isTold, isRandom, asksRevision }
+  return { keys: isAnywhere ? null : keys, usesOnlyGet, isRandom, asksRevision }
 }
 
 export function mayAccess({ keys }: Reach, key: string): boolean {

@@ -35,14 +35,14 @@ export function judgeReplay(operations: readonly Operation[], options: ReplayOpt
   const entries = entriesOf(operations, programs)
   // A committed program that cannot be replayed normally makes the verdict undecided. But some histories record no
   // program texts at all. For those, we just check the order of the revisions.
-  const opaque = operations.some(({ program }) => program !== null) ? entries.opaque : []
-  for (const { operation, why } of opaque) {
+  const unreplayable = operations.some(({ program }) => program !== null) ? entries.opaque : []
+  for (const { operation, why } of unreplayable) {
     const message = `cannot replay the history, because line ${operation.line} committed and ${why}`
     findings.add('undecided', message, [operation.line])
   }
   let writers: ReadonlySet<Operation> = NO_WRITERS
   let placed = 0
-  if (opaque.length === 0) {
+  if (unreplayable.length === 0) {
     const outcome = place(entries.groups, entries.unknown, runsMax)
     const { sequence } = outcome
     writers = new Set(sequence.writers.flatMap((writer) => (writer === null ? [] : [writer.operation])))
@@ -64,12 +64,12 @@ export function judgeReplay(operations: readonly Operation[], options: ReplayOpt
 function report(outcome: Outcome, entries: Entries, operations: readonly Operation[], findings: Findings): void {
   switch (outcome.type) {
     case 'agrees':
-      for (const { entry, difference, isExplicable } of findAbortMismatches(entries, outcome.sequence, operations)) {
+      for (const { entry, difference, mayBeFalseAlarm } of findAbortMismatches(entries, outcome.sequence, operations)) {
         const { line } = entry.operation
         const message =
           `line ${line} (aborted), replayed on every state that it could have seen, ${difference}` +
-          `${isExplicable ? '; a program with an unknown outcome may explain this' : ''}`
-        findings.add(isExplicable ? 'undecided' : 'replay-mismatch', message, [line])
+          `${mayBeFalseAlarm ? '; a program with an unknown outcome may explain this' : ''}`
+        findings.add(mayBeFalseAlarm ? 'undecided' : 'replay-mismatch', message, [line])
       }
       return
     case 'disagrees':

@@ -19,7 +19,7 @@ export interface Mismatch {
    * What another program wrote at `entry`'s own revision. These writes hide all older values of their keys, so an
    * earlier write to those keys cannot explain the mismatch.
    */
-  readonly settled: ReadonlyMap<string, Written>
+  readonly groupWrites: ReadonlyMap<string, Written>
   /** Another program that definitely wrote at the same revision as `entry`, if there is one. */
   readonly rival: Entry | null
 }
@@ -188,7 +188,7 @@ export class Sequence {
       for (const entry of entries) {
         if (entry === writer?.entry) continue
         const again = this.#rerun(entry)
-        if (again.type === 'other') return { ...mismatchOf(at, entry, again), settled: wrote }
+        if (again.type === 'other') return { ...mismatchOf(at, entry, again), groupWrites: wrote }
         if (again.writes.size > 0) return mismatchOf(at, entry, { keys: null, difference: REVISION_TAKEN })
       }
     }
@@ -197,7 +197,7 @@ export class Sequence {
 }
 
 function mismatchOf(at: number, entry: Entry, { keys, difference }: Pick<Mismatch, 'keys' | 'difference'>): Mismatch {
-  return { at, entry, keys, difference, settled: NO_WRITES, rival: null }
+  return { at, entry, keys, difference, groupWrites: NO_WRITES, rival: null }
 }
 
 interface Candidate {

@@ -18,7 +18,7 @@ export interface Shape {
 interface Running {
   readonly steps: readonly MicroOperation[]
   readonly program: string
-  readonly fate: 'ok' | 'fail' | 'info'
+  readonly plannedOutcome: 'ok' | 'fail' | 'info'
   answer: Omit<Extract<Event, { type: 'ok' }>, 'type' | 'process'> | undefined
 }
 
@@ -68,14 +68,14 @@ class Model {
   #begin(place: number): void {
     const { refused, unknown } = this.#shape
     const chance = this.#random.fraction()
-    const fate = chance < refused ? 'fail' : chance < refused + unknown ? 'info' : 'ok'
+    const plannedOutcome = chance < refused ? 'fail' : chance < refused + unknown ? 'info' : 'ok'
     const isList = this.#random.chance(0.6)
     const key = () => `${isList ? 'l' : 'r'}${this.#random.below(this.#shape.keys)}`
     const count = 1 + this.#random.below(3)
     const steps = Array.from({ length: count }, () => (isList ? this.#listStep(key()) : this.#registerStep(key())))
     const program = steps.map(statement).join(' ')
     this.#begun += 1
-    this.#running[place] = { steps, program, fate, answer: undefined }
+    this.#running[place] = { steps, program, plannedOutcome, answer: undefined }
     const ops = steps.map((op): MicroOperation => (op[0] === 'r' ? ['r', op[1], null] : op))
     const workload = isList ? 'append' : 'register'
     this.#events.push({ process: this.#names[place] ?? 0, type: 'invoke', time: this.#begun, workload, program, ops })
@@ -95,15 +95,15 @@ class Model {
 
   #advance(place: number, running: Running): void {
     const process = this.#names[place] ?? 0
-    const isOver = running.answer !== undefined || running.fate === 'fail'
-    if (running.fate === 'info' && this.#random.chance(0.5)) {
+    const isOver = running.answer !== undefined || running.plannedOutcome === 'fail'
+    if (running.plannedOutcome === 'info' && this.#random.chance(0.5)) {
       this.#events.push({ process, type: 'info' })
       this.#names[place] = process + this.#shape.processes
       this.#running[place] = undefined
     } else if (!isOver) running.answer = this.#execute(running.steps)
-    else if (running.fate !== 'info') {
+    else if (running.plannedOutcome !== 'info') {
       this.#events.push(
-        running.fate === 'fail' ? { process, type: 'fail' } : { process, type: 'ok', ...running.answer },
+        running.plannedOutcome === 'fail' ? { process, type: 'fail' } : { process, type: 'ok', ...running.answer },
       )
       this.#running[place] = undefined
     }

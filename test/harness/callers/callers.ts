@@ -30,7 +30,7 @@ export class Callers {
   /** Number of failed calls by error code. */
   readonly failures = new Map<string, number>()
   /** Number of failed writes that may have taken effect. */
-  doubts = 0
+  unknownOutcomes = 0
   readonly #workers: readonly Worker[]
   readonly #keys: Keys
   readonly #ledger: Ledger
@@ -83,7 +83,7 @@ export class Callers {
       for (let n = 0; n + 1 < doubtful.length; n += 2) {
         this.#ledger.maybeWrote(doubtful[n] ?? 0, doubtful[n + 1] ?? 0)
       }
-      this.doubts += doubtful.length / 2
+      this.unknownOutcomes += doubtful.length / 2
       for (const [code, count] of failures) this.failures.set(code, (this.failures.get(code) ?? 0) + count)
     }
     this.#ledger.check()

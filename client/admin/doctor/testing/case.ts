@@ -27,7 +27,7 @@ export interface Case {
   readonly before?: readonly ServerStatus[]
   readonly backups?: Series
   /** Fragments that the finding's text must contain. */
-  readonly says: readonly (string | RegExp)[]
+  readonly fragments: readonly (string | RegExp)[]
   readonly nodes: readonly string[]
   readonly commands?: readonly (string | RegExp)[]
   /** Codes of the other findings expected alongside this one. */

@@ -9,7 +9,7 @@ export const MACHINE_CASES = {
     {
       servers: healthy(),
       backups: { directory: '/backups', latestMs: Date.now() - 5 * HOUR_MS, everyMs: 2 * HOUR_MS, future: 1 },
-      says: [
+      fragments: [
         'The latest backup in /backups is 5 hours old, but one should be made every 2 hours.',
         'ignores 1 file with a date in the future',
       ],
@@ -18,7 +18,7 @@ export const MACHINE_CASES = {
     {
       servers: healthy(),
       backups: { directory: "/ann's backups", latestMs: null, everyMs: null, future: 0 },
-      says: ["There is no backup in /ann's backups."],
+      fragments: ["There is no backup in /ann's backups."],
       nodes: [],
       commands: [`decree-client --server-ip ${A},${B},${C} backup --every 1h '/ann'\\''s backups'`],
     },
@@ -28,19 +28,24 @@ export const MACHINE_CASES = {
       servers: healthy({
         [B]: { held: { ...WITH_TOMBSTONES, tombstones: 0, isFull: true, warning: `${B} is full: delete something` } },
       }),
-      says: [`${B} is full: delete something.`, 'The whole cluster rejects writes that increase the amount of data.'],
+      fragments: [
+        `${B} is full: delete something.`,
+        'The whole cluster rejects writes that increase the amount of data.',
+      ],
       nodes: [B],
     },
   ],
   'files-deleted': [
     {
       servers: healthy({ [B]: { process: { deletedFiles: { timeMs: 0, saved: true, why: '' } } } }),
-      says: [`deleted the data files of ${B} at 1970-01-01T00:00:00Z while it was running, and it has rewritten them.`],
+      fragments: [
+        `deleted the data files of ${B} at 1970-01-01T00:00:00Z while it was running, and it has rewritten them.`,
+      ],
       nodes: [B],
     },
     {
       servers: healthy({ [B]: { process: { deletedFiles: { timeMs: 0, saved: false, why: 'no room.' } } } }),
-      says: ['they have not been rewritten yet (no room).', 'Do not stop the node.'],
+      fragments: ['they have not been rewritten yet (no room).', 'Do not stop the node.'],
       nodes: [B],
       commands: [/backup --survivors/],
     },
@@ -48,19 +53,19 @@ export const MACHINE_CASES = {
   'data-differs': [
     {
       servers: healthy({ [B]: { faults: [{ key: 'a', session: '', other: C }] } }),
-      says: [`${B} and ${C} hold different data: the key "a".`, 'programs may read wrong values', '--join'],
+      fragments: [`${B} and ${C} hold different data: the key "a".`, 'programs may read wrong values', '--join'],
       nodes: [B, C],
     },
   ],
   'data-damaged': [
     {
       servers: healthy({ [B]: { faults: ['a', 'b'].map((key) => ({ key, session: '', other: '' })) } }),
-      says: [`${B} cannot read the key "a" and 1 more`, 'exits when a program needs this data', '--join'],
+      fragments: [`${B} cannot read the key "a" and 1 more`, 'exits when a program needs this data', '--join'],
       nodes: [B],
     },
     {
       servers: healthy({ [A]: { faults: [{ key: 'a', session: '', other: '' }] } }, [A]),
-      says: ['restore the latest backup'],
+      fragments: ['restore the latest backup'],
       nodes: [A],
       also: ['no-spare'],
     },
@@ -68,14 +73,18 @@ export const MACHINE_CASES = {
   'disk-nearly-full': [
     {
       servers: healthy({ [B]: { held: { ...WITH_TOMBSTONES, tombstones: 0, warning: `${B} is nearly full` } } }),
-      says: [`${B} is nearly full.`],
+      fragments: [`${B} is nearly full.`],
       nodes: [B],
     },
   ],
   'disk-slow': [
     {
       servers: healthy({ [B]: { process: { syncs: { count: 9, medianMs: 2.345, longestMs: 100 } } } }),
-      says: [`a write took up to 100 ms on ${B} (median 2.3 ms).`, 'If it takes 100 ms or longer', '--suspect 250ms'],
+      fragments: [
+        `a write took up to 100 ms on ${B} (median 2.3 ms).`,
+        'If it takes 100 ms or longer',
+        '--suspect 250ms',
+      ],
       nodes: [B],
       commands: ['iostat -x 1'],
     },
@@ -83,7 +92,7 @@ export const MACHINE_CASES = {
   'memory-low': [
     {
       servers: healthy({ [B]: { process: { freeMemoryBytes: 100 * 2 ** 20 } } }),
-      says: [`${B} has little memory left: 100 MiB.`, 'up to 256 MiB more'],
+      fragments: [`${B} has little memory left: 100 MiB.`, 'up to 256 MiB more'],
       nodes: [B],
       commands: [/^ps /],
     },
@@ -91,7 +100,7 @@ export const MACHINE_CASES = {
   'connections-low': [
     {
       servers: healthy({ [B]: { process: { clients: 840 } } }),
-      says: [
+      fragments: [
         `${B} has little capacity for more clients: 840 connections of 928 allowed, because its limit on open files is 1,024.`,
         'new clients are rejected and connect to another node.',
       ],
@@ -100,7 +109,7 @@ export const MACHINE_CASES = {
     },
     {
       servers: healthy({ [B]: { process: { clients: 20, clientsMax: 20, filesMax: 80 } } }),
-      says: [
+      fragments: [
         `${B} has no capacity for more clients: 20 connections of 20`,
         'If the node cannot open its own files either, it exits.',
       ],
@@ -110,7 +119,7 @@ export const MACHINE_CASES = {
   'clock-off': [
     {
       servers: healthy({ [B]: { clockAheadMs: -61_500 } }),
-      says: [`The clock of ${B} is 61.5 s behind the majority of members.`],
+      fragments: [`The clock of ${B} is 61.5 s behind the majority of members.`],
       nodes: [B],
       commands: ['timedatectl set-ntp true'],
     },
@@ -118,7 +127,7 @@ export const MACHINE_CASES = {
   'time-ahead': [
     {
       servers: healthy({ [B]: { timeAheadMs: 3_600_000 } }),
-      says: [
+      fragments: [
         "The cluster's time is 60 minutes ahead of the clocks, and runs at half speed for another 2 hours.",
         'The backup adjusts expiry times to real time.',
       ],
@@ -129,7 +138,7 @@ export const MACHINE_CASES = {
   'certificate-expires': [
     {
       servers: healthy({ [B]: { process: { tls: { optional: false, expiresMs: Date.UTC(2020, 0, 31) } } } }),
-      says: [`The certificate of ${B} has expired.`],
+      fragments: [`The certificate of ${B} has expired.`],
       nodes: [B],
       commands: [`decree-client cert node ${B}`],
     },
@@ -137,7 +146,7 @@ export const MACHINE_CASES = {
   'in-memory': [
     {
       servers: healthy({ [B]: { process: { syncs: undefined, settings: settings([A, B, C], { memory: true }) } } }),
-      says: [`${B} keeps its data in memory only (--memory).`],
+      fragments: [`${B} keeps its data in memory only (--memory).`],
       nodes: [B],
       commands: [
         `decree-client --server-ip ${A},${C} member remove ${B}`,
@@ -146,7 +155,7 @@ export const MACHINE_CASES = {
     },
     {
       servers: healthy({ [A]: { process: { syncs: undefined, settings: settings([A], { memory: true }) } } }, [A]),
-      says: ['Otherwise add a node that stores its data'],
+      fragments: ['Otherwise add a node that stores its data'],
       nodes: [A],
       commands: [/--my-ip NEW .* --join$/, `decree-client --server-ip ${A} member remove ${A}`],
       also: ['no-spare'],
@@ -155,28 +164,28 @@ export const MACHINE_CASES = {
   'suspect-short': [
     {
       servers: healthy({ [B]: { peers: [{ address: A, silentMs: 10, roundTripMs: 169.4 }] } }),
-      says: [`The round trip from ${B} to ${A} takes 169 ms, but --suspect is only 150ms.`, 'to 350ms or more'],
+      fragments: [`The round trip from ${B} to ${A} takes 169 ms, but --suspect is only 150ms.`, 'to 350ms or more'],
       nodes: [B],
     },
   ],
   'settings-differ': [
     {
       servers: healthy({ [B]: { process: { settings: settings([A, B, C], { suspectMs: 500, rotateMs: 0 }) } } }),
-      says: [
+      fragments: [
         `--suspect is 150ms on ${A} and ${C}, and 500ms on ${B}; --rotate is 5000ms on ${A} and ${C}, and off on ${B}.`,
       ],
       nodes: [A, B, C],
     },
     {
       servers: healthy({ [B]: { process: { settings: settings([A, B, C], { leader: 'nearest', rotateMs: 0 }) } } }),
-      says: [`differ: --leader is any on ${A} and ${C}, and nearest on ${B}.`],
+      fragments: [`differ: --leader is any on ${A} and ${C}, and nearest on ${B}.`],
       nodes: [A, B, C],
     },
   ],
   'versions-differ': [
     {
       servers: healthy({ [B]: { version: '1.3.0' } }),
-      says: [`The nodes run different versions: 1.2.3 on ${A} and ${C}, and 1.3.0 on ${B}.`],
+      fragments: [`The nodes run different versions: 1.2.3 on ${A} and ${C}, and 1.3.0 on ${B}.`],
       nodes: [A, B, C],
     },
   ],
@@ -189,7 +198,7 @@ export const MACHINE_CASES = {
         [B]: { process: { settings: settings([A, B]) } },
         [C]: { process: { settings: settings([A, B, C, D]) } },
       }),
-      says: [`${A} has ${A} ${D}.`, `The members are ${A} ${B} ${C}`],
+      fragments: [`${A} has ${A} ${D}.`, `The members are ${A} ${B} ${C}`],
       nodes: [A],
     },
   ],
@@ -203,7 +212,7 @@ export const MACHINE_CASES = {
           },
         },
       }),
-      says: [`${C} is 9 slots behind: 12,345 tombstones are kept until it has caught up.`],
+      fragments: [`${C} is 9 slots behind: 12,345 tombstones are kept until it has caught up.`],
       nodes: [C],
       commands: [/member remove 10.0.0.3:50051$/],
     },
@@ -211,7 +220,7 @@ export const MACHINE_CASES = {
   'not-checked': [
     {
       servers: healthy({ [B]: { process: undefined }, [C]: { process: undefined } }),
-      says: [`${B} and ${C} run an older release`, 'The corresponding checks were skipped.'],
+      fragments: [`${B} and ${C} run an older release`, 'The corresponding checks were skipped.'],
       nodes: [B, C],
     },
   ],

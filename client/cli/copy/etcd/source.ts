@@ -43,7 +43,7 @@ export function openEtcd(text: string, patienceMs: number): DataSource {
   const url = parseEtcdUrl(text)
   const client = new EtcdClient(url, patienceMs)
   /** The metadata and leases from the previous `read`, reused while etcd stays at the same revision. */
-  let examined: Awaited<ReturnType<typeof inspectRevision>> | undefined
+  let inspection: Awaited<ReturnType<typeof inspectRevision>> | undefined
   return {
     name: url.name,
     read: async function* (): AsyncGenerator<BackupPiece> {
@@ -51,10 +51,10 @@ export function openEtcd(text: string, patienceMs: number): DataSource {
       const revision = header?.revision ?? 0n
       // Leases can come and go without changing etcd's revision. When we read the source again to verify the copy, they
       // would show up as mismatches. So reuse the leases from the first read.
-      if (examined?.state.revision !== Number(revision)) examined = await inspectRevision(client, revision)
-      yield { state: examined.state, entries: [] }
+      if (inspection?.state.revision !== Number(revision)) inspection = await inspectRevision(client, revision)
+      yield { state: inspection.state, entries: [] }
       const pages = toSortableEntries(pagesOf(client, revision))
-      for await (const entries of inKeyOrder(examined.leases, pages)) yield { state: undefined, entries }
+      for await (const entries of inKeyOrder(inspection.leases, pages)) yield { state: undefined, entries }
     },
     renewsSilently: true,
     close: async () => client.close(),
