@@ -15,7 +15,6 @@ function createExchange() {
     recordPeerSecret: () => undefined,
     recordPeerShortage: () => undefined,
     onPong: () => undefined,
-    onPong: () => undefined,
   }
   const sources = { access: ignore, capacity: ignore, comparison: ignore, time: ignore, watching: ignore }
   const exchange = new PeerStatusExchange('a', undefined, 1_000, sources as never)

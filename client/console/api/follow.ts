@@ -37,7 +37,7 @@ export async function follow({ next, onEvent, onOpen, onLost, signal }: FollowOp
     try {
       const either = AbortSignal.any([signal, hidden])
       let hasEvent = false
-      const onEvent = (event: ServerEvent) => {
+      const handleEvent = (event: ServerEvent) => {
         if (event.type === 'problem') throw new Problem(JSON.parse(event.data))
         hasEvent = true
         lifetimeMs = STREAM_LIFETIME_MS
@@ -47,7 +47,7 @@ export async function follow({ next, onEvent, onOpen, onLost, signal }: FollowOp
       const { body } = await fetchApi(await next(), { signal: either, headers: { accept: 'text/event-stream' } })
       isOpen = true
       onOpen?.()
-      if (body !== null && (await receive(body, onEvent, lifetimeMs))) {
+      if (body !== null && (await receive(body, handleEvent, lifetimeMs))) {
         // If nothing arrived, we may have closed the stream too soon for a large first event. Allow twice as long next
         // time.
         if (!hasEvent) lifetimeMs *= 2
