@@ -33,8 +33,7 @@ export const limits = {
   /** Maximum number of programs in a call chain, including the first. Each call uses stack space. */
   callDepthMax: 16,
   /**
-   * Maximum nesting depth, summed over all programs in a call chain. Each level of nesting uses stack space at run
-   * time.
+   * Maximum syntax tree depth, summed over all programs in a call chain. Each level uses stack space at run time.
    */
   callNestingMax: 600,
   /**
@@ -92,8 +91,8 @@ export const costs = {
   /**
    * The cost of reading a key with `get`, `exists`, `version`, `revision` or `expires`.
    *
-   * Outside modules, the result's `reads` field always includes the keys of `get "k"` and `get $key`. These forms are
-   * therefore charged even in a branch that is not taken.
+   * Outside modules, the result's `reads` field includes the keys of `get "k"` and `get $key` even if their branch is
+   * not taken. Such a skipped `get` is therefore charged too, unless the caller turns `reads` off.
    */
   get: 25,
   /**

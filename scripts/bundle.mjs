@@ -56,8 +56,8 @@ export async function bundle(directory) {
 }
 
 /**
- * Whether an import is left out of the bundle. Our peer dependencies are optional and might not be installed. So if a
- * third-party package needs one, we bundle it.
+ * Whether an import is left out of the bundle. Dependencies and peer dependencies normally are. But our peer
+ * dependencies are optional and might not be installed, so we bundle one if a third-party package needs it.
  * @param {string} id
  * @param {string | undefined} importer
  */

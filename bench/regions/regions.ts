@@ -41,8 +41,8 @@ export function callersOf(region: number): string {
 /**
  * Delays traffic between the regions to match `ROUND_TRIPS_MS`. Returns a function that removes the delays.
  *
- * The simulated network has some latency of its own, so we add only the difference. `overheadMs` holds that latency for each
- * pair of regions.
+ * The simulated network has some latency of its own, so we add only the difference. `overheadMs` holds that latency for
+ * each pair of regions.
  */
 export function injectRegionDelays(network: Network, overheadMs: readonly number[]): () => void {
   const mends = ROUND_TRIPS_MS.map(([one, other, roundTripMs], index) => {

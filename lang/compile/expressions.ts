@@ -140,8 +140,8 @@ function localSlot(at: number, { variables, locals }: Scope): number {
 
 function compileComparison(comparison: Comparison, scope: Scope): Evaluate {
   const { left, right } = comparison
-  // The check `get "code" == $code` has a trap: if the key is missing, an empty `$code` passes. That is because `null
-  // == ""` is true, except in modules. We warn when this happens at run time.
+  // The check `get "code" == $code` has a trap: if the key is missing, an empty `$code` passes. That is because
+  // `null == ""` is true, except in modules. We warn when this happens at run time.
   //
   // Only comparisons that may involve a parameter get the warning, since `get "code" == ""` is a normal way to test for
   // a missing key.
@@ -162,8 +162,8 @@ function compileBorrowed(expression: Expression, scope: Scope): Evaluate {
 }
 
 /**
- * Compiles a variable read. Set `isShared` if the value may be kept elsewhere, as in `y = x`. The next update of `x`
- * then works on a copy, so that `y` does not change.
+ * Compiles a variable read. Set `isShared` if the program updates the variable in place and the value may be kept
+ * elsewhere, as in `y = x`. The next update of `x` then works on a copy, so that `y` does not change.
  */
 function compileVariable({ name, at }: Variable, scope: Scope, isShared: boolean): Evaluate {
   const slot = scope.locals.has(at) ? localSlot(at, scope) : slotOf(name, scope)

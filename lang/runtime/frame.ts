@@ -474,7 +474,10 @@ export class Frame implements CallContext {
   }
 }
 
-/** A transaction deletes this many owned keys itself, and leaves the rest to later ones. See `Frame.deferred`. */
+/**
+ * These apply only when a program is rerun after exceeding a limit (see `RunOptions.ownedMax`). The rerun deletes this
+ * many owned keys itself, and leaves the rest to later transactions.
+ */
 const CASCADE_KEYS_PER_OWNER_MAX = 100
 const CASCADE_KEYS_TOTAL_MAX = 1_000
 

@@ -47,8 +47,8 @@ export interface ProgramView {
 }
 
 /**
- * The state of a key after the transaction. A deleted key has a null value and version 0. A new key omits `created`,
- * which is implicitly this transaction's revision.
+ * The state of a key after the transaction. A deleted key has a null value and version 0. A new key at version 0 omits
+ * `created`, which is implicitly this transaction's revision.
  */
 export type Written = Omit<ViewEntry, 'revision'>
 
@@ -98,7 +98,10 @@ export interface Guard {
    * - To write or delete the owner, it needs write access to all of them and to the owner.
    */
   isSharedOwner?(key: string): boolean
-  /** The key prefixes that the program may read. They are listed in the error for a rejected scan. */
+  /**
+   * The key prefixes that the program may read. It can list a shared owner's keys only if these prefixes cover them
+   * all. The prefixes also appear in the error for a rejected scan.
+   */
   readonly readable?: readonly string[]
   /**
    * The key prefixes that the program may write. It can modify a shared owner only if these prefixes cover all of the

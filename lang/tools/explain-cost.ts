@@ -98,8 +98,8 @@ class Estimator {
   readonly #module: ModuleCosts | undefined
   readonly #reasons = new Set<CostReason>()
   /**
-   * The keys named directly by a `get`, as in `get "a"` or `get $key`. Decree always sends their values to the client,
-   * so it reads them even if the `get` never runs.
+   * The keys named directly by a `get`, as in `get "a"` or `get $key`. By default, Decree sends their values to the
+   * client, so it reads them even if the `get` never runs.
    */
   readonly #readSetKeys = new Set<string>()
   /**

@@ -66,7 +66,8 @@ function sourceOf({ origin }: Change): Expression | undefined {
 /**
  * Whether the author probably meant to update a stored value, as in `u = get k; u.n += 1`.
  *
- * Plain assignments (`u.n = 1`) and updates in loops do not count, because they often just build a return value.
+ * Plain assignments (`u.n = 1`) often just build a return value, so they do not count. Neither does an update in a loop
+ * if the `get` is outside that loop.
  */
 function isUpdateOfStoredField(change: Change): boolean {
   const { name, steps, operator, value } = change.assignment

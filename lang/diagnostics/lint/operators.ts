@@ -46,8 +46,8 @@ function misplacedDefault({ operands: [left, right] }: Logic, context: Context):
   context.suspect(at, (literals) => {
     const value = first.type === 'literal' ? literals[first.slot] : first.type === 'constant' ? first.value : undefined
     const isPlain = value !== undefined || (first.type === 'list' && first.items.length === 0)
-    // `n ?? 0 + 1` is surely a mistake, since nobody adds to zero on purpose. But `name ?? "user " + id` and `isAdmin
-    // ?? "admin" in roles` make sense as written.
+    // `n ?? 0 + 1` is surely a mistake, since nobody adds to zero on purpose. But `name ?? "user " + id` and
+    // `isAdmin ?? "admin" in roles` make sense as written.
     const isPlausible = ['+', '-', 'in'].includes(operator) && Boolean(value)
     if (!isPlain || isPlausible) return undefined
     const [a, b] = [codeOf(left, literals), codeOf(first, literals)]
