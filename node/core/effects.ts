@@ -51,8 +51,8 @@ export type Write =
    *
    * During a snapshot transfer, a late decree could resurrect a deleted key. Suppose that slot 5 wrote a key and slot 8
    * deleted it. A snapshot at slot 10 may have no tombstone for the key, so applying slot 5 would bring it back. For
-   * slots up to 10 (`SyncMark.upTo`), the store therefore ignores puts in the key range received so far. Other puts are
-   * harmless, because a later chunk will correct them.
+   * slots up to 10 (`SyncMark.upTo`), the store therefore ignores puts in the key range received so far. Puts beyond
+   * that range are harmless, because a later chunk will correct them.
    */
   | { readonly type: 'merge'; readonly slot: number; readonly decree: Decree }
   /** Records which slots this node has applied. Tombstones from slots up to `floor` may now be dropped. */
@@ -83,8 +83,9 @@ export type Write =
  * cursors, and an empty `through` means the end of the store.
  *
  * A snapshot may have no tombstones for old deletions, so the receiver has to infer them. The sender has seen every
- * write up to slot `upTo`. If a row of that age is missing from the chunk, it must have been deleted. The receiver
- * replaces its copy with a tombstone, because every deletion after slot `Marks.floor` must leave one.
+ * write up to slot `upTo`. If a row written at or before that slot is missing from the chunk, it must have been
+ * deleted. The receiver replaces its copy with a tombstone, because every deletion after slot `Marks.floor` must leave
+ * one.
  */
 export interface WholeRange {
   readonly behind: string
@@ -111,8 +112,8 @@ export type Notice =
   /** This node has changed its role, or its view of who the leader is. */
   | { readonly type: 'role'; readonly role: Role; readonly leader: NodeId | null }
   /**
-   * This node has won the election for `ballot` and has caught up. `reproposed` holds the decree that an earlier leader
-   * left unfinished, if any. This node must get it chosen first.
+   * This node has won the election for `ballot` and has caught up. `reproposed` is the latest accepted decree that the
+   * election found, if any. This node must propose it again, even if it is already chosen.
    *
    * Programs may now run against the store with `reproposed` applied on top, but **no response may be sent** before the
    * `established` notice.

@@ -198,8 +198,8 @@ export function onVoted(step: Step, from: NodeId, { ballot, slot }: Body<'voted'
 }
 
 /**
- * Sends the latest chosen decree to a follower that missed it. The follower could not accept the next slot without that
- * decree, so we also resend the pending `accept`.
+ * Sends the latest chosen decree to a follower that missed it, if we still have it. The follower could not accept the
+ * next slot without that decree, so we also resend any pending `accept`.
  */
 export function onMissing(step: Step, from: NodeId, message: Body<'missing'>): void {
   const { state } = step

@@ -17,8 +17,9 @@ export interface Rules {
    */
   isMerged(marks: Marks, slot: number): boolean
   /**
-   * Whether `accepted` is known to be the chosen decree (rules A3, A4 and F). Once a slot is decided in ballot
-   * `chosenIn`, every later ballot proposes the same decree. An earlier ballot may have proposed a different one.
+   * Whether `accepted` is known to be the chosen decree (rules A3, A4 and F). The caller must know that the slot was
+   * decided in ballot `chosenIn` or before. From then on, every ballot proposes the same decree. An earlier ballot may
+   * have proposed a different one.
    */
   isChosenOne(accepted: Accepted, chosenIn: Ballot): boolean
   /** Whether a vote counts for this node's accepted decree. Both the ballot and the slot must match (rule D). */

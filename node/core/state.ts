@@ -16,8 +16,8 @@ export interface State {
   syncMark: SyncMark | null
 
   /**
-   * The members that have voted for `accepted`. By counting the votes itself, a follower learns that the decree is
-   * chosen without waiting for the leader. Null if votes go only to the leader.
+   * The members that are known to have voted for `accepted` in its ballot. By counting the votes itself, a follower
+   * learns that the decree is chosen without waiting for the leader. Null if votes go only to the leader.
    */
   votesHeard: Set<NodeId> | null
 

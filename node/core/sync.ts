@@ -164,8 +164,8 @@ function onUnionChunk(step: Step, from: NodeId, { chunk, cursor }: Body<'syncChu
  * Applies a snapshot chunk, then requests the next chunk or finishes the sync.
  *
  * In a whole snapshot, a key's absence means that it was deleted, so the store must know which range the chunk covers.
- * `behind` is the cursor at the start of that range. It is null for an incremental snapshot, which contains only
- * changed rows.
+ * `startCursor` marks the start of that range. It is null for an incremental snapshot, which contains only changed
+ * rows.
  */
 function onSnapshotChunk(step: Step, from: NodeId, message: Body<'syncChunk'>, startCursor: string | null): void {
   const { state, rules } = step

@@ -167,8 +167,8 @@ export class ContactMonitor {
   /**
    * Returns the reason why this node cannot serve watchers, or null if it can. Call this on every tick.
    *
-   * Watchers need to know the revision of the slot that this node has reached. Pass false for `isRevisionKnown` while that
-   * revision is unknown, so that the slot does not count as reached yet.
+   * Watchers need to know the revision of the slot that this node has reached. Pass false for `isRevisionKnown` while
+   * that revision is unknown, so that the slot does not count as reached yet.
    */
   tick({ state }: Core, isRevisionKnown: boolean): string | null {
     const { tick, phase, marks, knownChosen } = state

@@ -181,9 +181,9 @@ function read(
   const { backing } = work.request
   layers.beginRead()
   const { result } = runWork(term, work, call, guard, context)
-  // For correctness, a read only has to wait until the writes that it saw are chosen. We still make it wait for all
-  // pending writes, unless storage is slow. This improves batching, because clients that are answered together send
-  // their next requests together.
+  // For correctness, a read only has to wait for the writes that it depends on (see `Layers.seen`). We still make it
+  // wait for all pending writes, unless storage is slow. This improves batching, because clients that are answered
+  // together send their next requests together.
   //
   // A new leader always waits for all pending writes until its term is established. Otherwise the read could miss a
   // decree from an earlier leader.

@@ -74,7 +74,7 @@ export function mayTrackCreation(view: ReadView, memberBelow: MemberBelow): bool
 }
 
 /**
- * Whether deleting an owner and its keys may be spread over several transactions.
+ * Whether a program's deletion of an owner and its keys may be spread over several transactions.
  *
  * If an older version became leader halfway through, it would resurrect the owner. The feature does not change the
  * storage format, so nothing stops an older version from rejoining. Every member must therefore be known to support it,

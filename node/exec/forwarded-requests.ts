@@ -26,8 +26,8 @@ export class ForwardedRequests {
   }
 
   /**
-   * Calls `respond` if the request's full result appears in a chosen decree. This never happens for a read, or for a
-   * result that is too large to record.
+   * Calls `respond` if the members' votes show that a decree with the request's full result is chosen. This never
+   * happens for a read, or for a result that is too large to record.
    *
    * Returns an idempotent function that cancels the wait. Call it when the result is no longer needed.
    */

@@ -13,7 +13,7 @@ export interface LaggingMember {
   readonly address: string
   readonly isOutdated: boolean
   /**
-   * True if we have given up waiting for the member to report its version. The feature is then allowed, because an
+   * True if we have given up waiting for the member to report its version. Clients may then use the feature, because an
    * offline member must not block it forever.
    */
   readonly isAway?: boolean
@@ -56,7 +56,7 @@ export interface ExecutorHost {
    * Whether storage is slow. Default: false.
    *
    * A read normally waits for all pending writes, because that improves batching. On slow storage, it waits only for
-   * the writes that it saw.
+   * the writes that it depends on (see `Layers.seen`).
    */
   isStorageSlow?(): boolean
   /**

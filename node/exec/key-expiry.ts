@@ -116,7 +116,7 @@ function deleteExpired(
  * Marks `owner` as being deleted. Returns false if the batch has no room for the mark.
  *
  * Deleting all the keys that it owns may take several decrees. Programs must not see the job half done, so the mark
- * makes them wait.
+ * makes them wait. Call this before deleting any of those keys.
  */
 function markOwner(owner: string, layers: Layers, revision: number, batchBytesMax: number): boolean {
   const { building } = layers

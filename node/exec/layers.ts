@@ -250,8 +250,9 @@ export class Layers implements ProgramView {
   }
 
   /**
-   * The layer that must be chosen before we can answer the current read, or null if we can answer now. Answering
-   * earlier could reveal changes that never commit. A scan is assumed to depend on every layer.
+   * The layer that must be chosen before we can answer the current read, or null if there is none. Answering earlier
+   * could reveal changes that never commit, or miss a commit that a follower has already reported. A scan is assumed to
+   * depend on every layer.
    */
   get seen(): Layer | null {
     const mayDepend = [this.#building, this.#flight].some((layer) => layer?.changesRules || layer?.isLearnedByAll)

@@ -26,7 +26,7 @@ export function lookUp(layers: Layers, id: string, number: number): RequestStatu
   for (const layer of layers.fromTop) {
     const update = layer.sessions.get(id)
     if (update === undefined) continue
-    // This batch closed the session, so stop searching. `exists` is true only if a newer batch has reopened it.
+    // This batch dropped the session, so stop searching. `exists` is true only if a newer batch has reopened it.
     if (update.dropped) return statusWithoutResult(id, number, exists, acked)
     const result = update.results.get(number)
     if (result !== undefined) return { type: 'recorded', result, layer }
@@ -88,7 +88,8 @@ function bytesOf(session: Session): number {
 
 /**
  * Returns the status of a request that has no recorded result. Clients open their sessions explicitly, so a missing
- * client session must have expired. Other sessions, such as that of a restore, are created by their first request.
+ * client session must have expired. Other sessions, such as that of an `Execute` call, are created by their first
+ * request.
  */
 function statusWithoutResult(id: string, number: number, exists: boolean, acked: number): RequestStatus {
   if (!exists && isOfKind('client', id)) return { type: 'expired' }
