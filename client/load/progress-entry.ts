@@ -42,8 +42,8 @@ export async function openProgress(request: Request, key: string) {
       return stored
     },
     /**
-     * Writes a batch and records the progress in one transaction. `below` is the index of the first input item that is
-     * still waiting to be written.
+     * Writes a batch and records the progress in one transaction. Every input entry before index `below` must already
+     * have been stored or rejected.
      *
      * If any of the batch is already stored, writes nothing and returns null. The `stored` property then shows which
      * ranges to skip.

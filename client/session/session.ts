@@ -377,8 +377,8 @@ export class Session implements StreamOwner {
     // recorded result.
     if (call?.tries === 0) stream.waitMs.add(stream.heardAtMs - call.sentAtMs)
     const { isLeaderKnown, leader, home } = this.routes
-    // Switch to the server that responded, but never away from the preferred server, `home`. It should be the nearest,
-    // and it forwards our calls to the leader anyway.
+    // Switch to the server that responded, unless we already treat the preferred server, `home`, as the leader. It
+    // should be the nearest, and it forwards our calls to the leader anyway.
     if (!isLeaderKnown || (leader !== stream && leader !== home)) this.#follow(stream.address)
   }
 

@@ -64,7 +64,7 @@ export class Watches {
 
   /**
    * Registers `end` to run when the connection closes, and returns an unregister function. Code that subscribes
-   * directly to the feed needs this hook, because this class ends only its own watches.
+   * directly to the feed must remove its watches in `end`, because this class ends only its own.
    */
   onClose(end: (error: DecreeError) => void): () => void {
     this.#onClose.add(end)

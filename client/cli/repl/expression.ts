@@ -4,7 +4,7 @@ import { scanProgram } from '../../../lang/parse/scan.ts'
 
 /**
  * Whether the text is a single expression, with or without a semicolon. The REPL evaluates these immediately. The
- * exception is `get "a";`, which is also a statement and may begin a longer program.
+ * exception is text such as `get "a";`, which is also a statement and may begin a longer program.
  */
 export function isExpression(text: string): boolean {
   try {

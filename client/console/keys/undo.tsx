@@ -26,7 +26,7 @@ export function recordChange(key: string, change: Change): void {
  * Restores a key's value and expiry from `before`. If the key is no longer at `revision`, someone has changed it again,
  * so this writes nothing and returns false.
  *
- * `now` is the current entry. We save it so that the undo can itself be undone.
+ * We save the `current` entry so that the undo can itself be undone.
  */
 async function undo(
   key: string,

@@ -2,8 +2,8 @@ import { follow } from '../api/follow.ts'
 import { read } from '../api/read.ts'
 
 /**
- * After this many ms without an event, e.g. while the page is hidden, a watch skips ahead to the current revision.
- * Resuming from so far back could make the node resend every entry. Only a watch with an `onGap` callback skips.
+ * After this many ms without an event, e.g. while the page is hidden, a watch reconnects at the current revision.
+ * Resuming from so far back could make the node resend every entry. Applies only to a watch with an `onGap` callback.
  */
 const SILENCE_MS_MAX = 60_000
 

@@ -31,8 +31,8 @@ const PAGE_KEYS = 1_000
  * The common start of the two programs below, which search one page of a queue. `FIRST` finds the oldest key on the
  * page. `PREDECESSOR` finds the newest key that is older than the caller's.
  *
- * Both return `[last, best]`. `last` is the key to resume after, or null on the final page. `best` is the `[key,
- * entry]` found, or null.
+ * Both return `[last, best]`. `last` is the key to resume after, or null on the final page. `best` is the
+ * `[key, entry]` found, or null.
  */
 const PAGE = `page = scan $queue after $after limit ${PAGE_KEYS};
 last = null;

@@ -21,7 +21,7 @@ import {
 
 /**
  * As in etcd, a transaction may have this many comparisons, and this many operations in each of its two branches. A
- * nested transaction gets what the longest of these three lists leaves over, e.g. 28 if that list has 100 items.
+ * nested transaction shares the limit: if the parent's longest list has 100 items, the nested limit is 28.
  */
 const OPERATIONS_MAX = 128
 /**

@@ -91,8 +91,8 @@ export class EtcdWatch implements FeedConsumer {
   }
 
   /**
-   * Whether a progress notification may report `revision`. The watch must have reached that revision, and must not have
-   * reported a later one. On success, records `revision` as reported.
+   * Whether a progress notification may report `revision`. All events up to that revision must have been queued for the
+   * client, and no later revision may have been reported. On success, records `revision` as reported.
    */
   isAt(revision: number): boolean {
     this.#context.feed.credit(this.#feedId)
