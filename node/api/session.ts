@@ -19,7 +19,7 @@ import { encodeResponse, encodeResponseFrame } from './responses.ts'
 /** The client protocol version that this server implements. */
 export const CLIENT_PROTOCOL_VERSION = 1
 
-/** Upper bound for the random id in `SessionStream.#lane`. `randomInt` only supports ranges below 2^48. */
+/** Upper bound for the random id in `#placeholderSession`. `randomInt` only supports ranges below 2^48. */
 const PLACEHOLDER_ID_MAX = 2 ** 48 - 1
 
 /** The retry delay for a client with too many pending requests. It gives some of those requests time to complete. */

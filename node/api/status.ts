@@ -45,7 +45,7 @@ export interface DelayStatus {
   readonly slots: number | null
   /** When the member became unreachable, in ms since 1970; null if it is not away. */
   readonly sinceMs: number | null
-  /** How much longer the cluster will keep tombstones for this member. Null if there is no time limit. */
+  /** The cluster will keep tombstones for this member for at most this much longer. Null if there is no time limit. */
   readonly leftMs: number | null
 }
 

@@ -19,7 +19,7 @@ const REDIRECT: Response = { type: 'redirect', leader: null, proposed: false }
  * again, or they could loop.
  *
  * A forwarded request can double as its sender's heartbeat acknowledgement, so we must verify who sent it. The sender's
- * certificate must match the address that `addressOfMember` returns for its id. Without TLS, pass null to skip the check.
+ * certificate must match the address that `addressOfMember` returns for its id. Without TLS, pass null instead.
  *
  * After `close`, new requests are rejected, and each stream closes after its last response.
  */

@@ -54,7 +54,7 @@ export interface PeerEvents {
 
 /**
  * Carries messages between nodes without ever blocking. A message is dropped if it cannot be delivered or the send
- * buffer is full. There are several streams to each peer (see `frame.ts`), and order is preserved only within a stream.
+ * buffer is full. Messages to the same peer stay in order only within each traffic class (see `frame.ts`).
  */
 export interface PeerTransport {
   /** Heartbeats and election messages use a dedicated stream, so that they are never queued behind decrees. */

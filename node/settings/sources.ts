@@ -54,8 +54,8 @@ export function collectSettings(
   const store = own.map(({ texts }) => texts('store')?.[0]).find((text) => text !== undefined)
   if (store !== undefined && isPostgresUrl(store)) own = [...own, gatewayDefaults(own)]
   // Decree can stand in for DKV, another key-value store, so it accepts DKV's environment variables. But they may be
-  // meant for a real DKV on this machine, whose ports and data path we must not take. So use them only if Decree has no
-  // cluster settings of its own.
+  // meant for a real DKV on this machine, whose ports and data path we must not take. So ignore them if Decree's own
+  // settings supply both `my-ip` and `node-ips`.
   const isClusterConfigured = REQUIRED_SETTINGS.every((name) => own.some(({ texts }) => texts(name) !== undefined))
   const dkv = isClusterConfigured ? null : readDkvVariables(environment)
   const sources = dkv === null ? own : [...own, { ...dkv.source, rank: 1 }]

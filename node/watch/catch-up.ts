@@ -200,7 +200,7 @@ export class CatchUp {
     if (decree.hasValues && recent.slot - this.slot <= options.nearSlots) return block.change(index)
     work.rows += 1
     const latest = this.#readLatest(key)
-    // A later decree deleted the key, and the store has already dropped the tombstone. Only that decree has the
+    // The key was deleted, and the store has already dropped the tombstone. Only the deleting decree has the
     // deletion's revision, so keep replaying the key's changes until we reach it. If we no longer have a change's
     // value, send a deletion in its place.
     if (latest === null) return decree.hasValues ? block.change(index) : encodeDeletion(key, revision)

@@ -25,7 +25,7 @@ export class ChangeBlock {
   readonly revisions: readonly number[]
   /**
    * Whether the next block continues the same batch of changes. A batch, usually one transaction, is split if it does
-   * not fit in one block.
+   * not fit in one block. If true, all changes in this block belong to that batch.
    */
   readonly isContinued: boolean
   /**

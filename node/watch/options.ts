@@ -28,8 +28,8 @@ export interface WatchOptions {
   /** How many rows a watch processes before it yields to other work. This many rows take about a millisecond. */
   readonly rowsAtOnce: number
   /**
-   * A watch receives every change while it is at most this many slots behind. Further behind, it receives only the
-   * latest state of each key.
+   * A catch-up batch (see `CatchUp`) includes every change from this many of the newest slots. For older changes, it
+   * includes only the latest state of each key.
    */
   readonly nearSlots: number
   /** The size at which a response is considered full, in bytes. A larger transaction is sent in parts. */

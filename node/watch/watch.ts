@@ -245,9 +245,8 @@ export class Watch {
   }
 
   /**
-   * Starts a scan of the store for the changes that the client has missed, and returns the first chunk. `slot` is the
-   * last slot that the client has seen, or -1 if we know only its revision. If `slot` is null, the client gets all
-   * entries.
+   * Starts one batch with the changes that the client has missed, and returns its first chunk. `slot` is the last slot
+   * that the client has seen, or -1 if we know only its revision. If `slot` is null, the client gets all entries.
    */
   #beginCatchUp(slot: number | null, bytesMax: number): Progress {
     const known = slot === null ? null : { slot, revision: this.#revision ?? 0 }

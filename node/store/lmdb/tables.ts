@@ -176,8 +176,8 @@ export class LmdbTables implements Tables {
   }
 
   /**
-   * Writes rows in one transaction, using lmdb's append mode. The rows must be in key order. Tombstones are exempt,
-   * because converting from an older format produces them out of order.
+   * Writes rows in one transaction, using lmdb's append mode. Each row must sort after all existing rows of its table.
+   * Tombstones are exempt, because converting from an older format produces them out of order.
    */
   #append(rows: readonly StoredRow[]): void {
     this.#root.transactionSync(() => {
