@@ -22,8 +22,8 @@ export function parseLessons(text: string, file: string): readonly Lesson[] {
 }
 
 /**
- * Regenerates the expected output in `text`, the content of first-attempts.txt. Calls `outputOf` to get the current output
- * of each incorrect program, and returns the updated text.
+ * Regenerates the expected output in `text`, the content of first-attempts.txt. Calls `outputOf` to get the current
+ * output of each incorrect program, and returns the updated text.
  */
 export function recordLessons(text: string, outputOf: (attempt: string, learned: Case) => string): string {
   const outputs = parseLessons(text, '').flatMap(({ attempts, learned }) =>

@@ -213,8 +213,8 @@ class Draft {
   }
 
   /**
-   * Checks that the initial entries use revisions 1, 2, 3 and so on, without gaps. A store cannot skip a revision,
-   * because only a write advances it.
+   * Checks that the initial entries use revisions 1, 2, 3 and so on, without gaps. Setting up a case advances the
+   * revision only by writing these entries.
    */
   #checkRevisions(): void {
     const found = new Set([...this.#before.values()].map(({ revision }) => revision))

@@ -149,7 +149,7 @@ export class PatroniCluster extends Processes {
   }
 
   /**
-   * Waits long enough for an unrenewed lease to expire. `isEtcdReachable` says whether etcd is expected to be reachable:
+   * Waits long enough for an unrenewed lease to expire. `isEtcdReachable` says whether etcd should be reachable:
    * - If true, waits until every running instance has contacted etcd more than one TTL after this call.
    * - If false, waits until every running instance has been cut off from etcd for a full TTL.
    */

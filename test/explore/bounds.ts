@@ -6,7 +6,7 @@ export interface Bounds {
    * How many of the three nodes may become candidates. For example, 2 allows only A and B.
    *
    * A value above `ballots` adds no coverage. Two ballots involve at most two candidates, and a contest between B and C
-   * is just a contest between A and B under other names.
+   * is just a contest between A and B under other names: only the order of the ids matters.
    */
   readonly proposers: number
   /** The highest slot for which a leader may propose a decree. */

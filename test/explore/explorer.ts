@@ -26,7 +26,7 @@ export interface Report {
   /** Number of states found at the last depth and not explored further. */
   readonly frontier: number
   readonly seconds: number
-  /** The number of distinct node states. Likewise, `messages` counts messages, and `histories` counts vote histories. */
+  /** The number of distinct node states. The next two fields count distinct messages and vote histories. */
   readonly nodeStates: number
   readonly messages: number
   readonly histories: number

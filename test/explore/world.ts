@@ -179,8 +179,8 @@ export class Worlds {
     let best: Hash | null = null
     for (const renaming of this.#symmetry.renamings(spent)) {
       const { high: historyHigh, low: historyLow } = history.hashes[renaming] as Hash
-      // Leave out `candidateBits`, the set of nodes that have run for leader. It exists only for `Symmetry`, and the ballots
-      // already show who ran.
+      // Leave out `candidateBits`, the set of nodes that have run for leader. It exists only for `Symmetry`, and the
+      // ballots already show who ran.
       const rest = pack({ ...spent, candidateBits: 0 })
       let high = (historyHigh + mix(rest)) | 0
       let low = (historyLow + mix(~rest)) | 0

@@ -134,7 +134,7 @@ class Run {
   /**
    * Guards against `delete scan ("user/" + id)` with a null `id`, which would delete every user.
    *
-   * This counter goes up whenever the program adds null to a string, or reads a variable that holds such a result.
+   * This counter goes up whenever the program adds null to a string, or reads a variable derived from such a result.
    * `delete scan` fails if the counter goes up while its operand is evaluated.
    */
   #nullsAdded = 0

@@ -42,7 +42,7 @@ export interface MachineOptions {
   readonly watches: Partial<WatchOptions>
   readonly retention: Partial<RetentionOptions>
   readonly history: HistoryBounds
-  /** The probability that a process keeps a revision history. Only some do, as in a rolling upgrade. */
+  /** The probability that a process keeps a revision history. A fraction simulates a rolling upgrade. */
   readonly historyShare: number
   readonly store: RecorderOptions & SegmentLogOptions
   /** The encoded size of a snapshot chunk. */

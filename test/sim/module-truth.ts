@@ -4,7 +4,7 @@ import type { Patch } from '../../node/store/index.ts'
 import { Failure } from './failure.ts'
 
 /**
- * In the simulation, each call to a stored program leaves a record of how it ran. The record's key is `call/<call id>`,
+ * In the simulation, a stored program that writes leaves a record of how it ran. The record's key is `call/<call id>`,
  * and its value is `<module version> <token hash>`.
  */
 export const CALL_PREFIX = 'call/'

@@ -43,9 +43,9 @@ export interface RunResult {
 const CALM_MS_MAX = 90_000
 /** The fraction of runs that start by restoring a backup. */
 const RESTORE_SHARE = 0.15
-/** The fraction of runs in which clients need access tokens. */
+/** The fraction of runs that test access control with tenants. */
 const TENANTS_SHARE = 0.25
-/** Of the runs without access tokens, the fraction that deploy and call a module. */
+/** Of the runs without tenants, the fraction that deploy and call a module. */
 const MODULES_SHARE = 0.25
 
 /**

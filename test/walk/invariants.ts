@@ -95,8 +95,8 @@ export class Invariants {
   }
 
   /**
-   * Checks that a node has not lost a key or resurrected a deleted one. The node may drop tombstones only up to slot
-   * `marks.floor`, because peers may still need the later ones.
+   * Checks that a node has not lost a key or resurrected a deleted one, in the slots up to `marks.complete`. The node
+   * may drop tombstones only up to slot `marks.floor`, because peers may still need the later ones.
    */
   checkRows(node: NodeId, { marks, merged, rows }: Disk): void {
     for (const [slot, body] of merged) {
@@ -144,7 +144,8 @@ export class Invariants {
         }
         return
       case 'heartbeatAck':
-        // A node may acknowledge a heartbeat without promising its ballot, as long as it has not promised a higher one.
+        // A node may acknowledge a heartbeat without promising its ballot, as long as it has not durably promised a
+        // higher one.
         if (compareBallots(disk.promised, body.ballot) > 0) fail(`${from} confirmed a ballot below its promise`)
         return
       default:
