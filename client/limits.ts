@@ -96,12 +96,12 @@ export const LIMITS = {
    * If the leader is unreachable, the client sends its requests through another server for this long, and then tries
    * the leader again.
    */
-  passOnMs: 30_000,
+  forwardingMs: 30_000,
   /**
-   * The client prefers the first server in its list, provided that this server forwards requests to the leader. After a
-   * failover, the client tries to switch back at this interval.
+   * After a failover, how often the client tries to switch back to the first server in its list. The client switches
+   * back only if that server forwards requests to the leader.
    */
-  homeMs: 1_000,
+  failbackMs: 1_000,
   /**
    * When an idle client loses its last stream, it opens a new one after this delay. Without a stream, the client would
    * not learn of new members.
@@ -134,17 +134,17 @@ export const LIMITS = {
    * How long the client keeps querying the outcome of a call that timed out or was cancelled. The cluster retains the
    * result during that time.
    */
-  doubtMs: 60_000,
+  outcomeQueryMs: 60_000,
   /**
-   * Maximum number of timed-out or cancelled calls that the client keeps querying (see `doubtMs`). Also limits the
-   * cache of their outcomes. The oldest are dropped first.
+   * After a call times out or is cancelled, the client keeps asking the cluster for its outcome. This limits how many
+   * such calls the client tracks, and how many outcomes it caches. The oldest are dropped first.
    */
-  doubtsMax: 1_000,
+  unknownOutcomesMax: 1_000,
   /**
    * Maximum size of the result that the client or the cluster retains for a timed-out or cancelled call. A larger
    * result is stripped of its return value and of the values that the program read.
    */
-  doubtBytesMax: 16 * KiB,
+  retainedResultBytesMax: 16 * KiB,
   /**
    * How long a batch of `change` calls waits for a slow callback before leaving it behind. The wait doubles with each
    * write conflict, up to 32 times this value.

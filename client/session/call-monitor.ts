@@ -66,7 +66,8 @@ export function createCallMonitor(
    */
   const probeHome = (call: SessionCall, now: number): void => {
     const { home, leader } = routes
-    if (home === undefined || home === leader || call.askedOn.includes(home) || now - homeAtMs < LIMITS.homeMs) return
+    if (home === undefined || home === leader || call.askedOn.includes(home) || now - homeAtMs < LIMITS.failbackMs)
+      return
     homeAtMs = now
     ask(call, home)
     homeNumber = call.number

@@ -21,9 +21,9 @@ export interface Ending {
 /** What a server announces when it accepts a stream. */
 export interface Greeting {
   /** The server forwards requests to the leader instead of sending redirects. */
-  readonly passesOn: boolean
+  readonly forwardsRequests: boolean
   /** The server forwards requests if the client asks it to. */
-  readonly canPassOn: boolean
+  readonly forwardsOnRequest: boolean
   /** The server is an older version that requires a session even for read-only programs. */
   readonly readsNeedSession: boolean
   /**
@@ -69,7 +69,7 @@ export interface Channel {
    * Set if the server is known to forward requests to the leader. By default, the client learns this from the server's
    * greeting.
    */
-  readonly passesOn?: boolean
+  readonly forwardsRequests?: boolean
   /**
    * Lets the channel delay sending, so that more requests share a frame. The channel calls `write` when it is time to
    * send. By default, requests are sent right after the current event loop callback.

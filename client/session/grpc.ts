@@ -106,8 +106,8 @@ export function channelOf(address: string, credentials: ChannelCredentials, begi
 export function greetingOf(headers: Metadata): Greeting {
   const [members] = headers.get(HEADERS.members)
   return {
-    passesOn: headers.get(HEADERS.passesOn).length > 0,
-    canPassOn: headers.get(HEADERS.canPassOn).length > 0,
+    forwardsRequests: headers.get(HEADERS.forwardsRequests).length > 0,
+    forwardsOnRequest: headers.get(HEADERS.forwardsOnRequest).length > 0,
     readsNeedSession: headers.get(HEADERS.freeReads).length === 0,
     members: members === undefined ? undefined : decodeMembers(String(members)),
   }

@@ -36,7 +36,7 @@ async function callFor(ms: number, db: Database): Promise<number> {
 
 test('the client switches back to the first configured server if that server forwards requests', async () => {
   const first = await serve()
-  first.passesOn = true
+  first.forwardsRequests = true
   const db = await connectAndFailOver(first, await serve())
   // The client may send a single call to the first server just to see whether that server has recovered. So require ten
   // calls in a row as proof that the client has switched back.
@@ -50,21 +50,22 @@ test('the client switches back to the first configured server if that server for
 
 test('the client does not switch back to a server that responds slowly', async () => {
   const first = await serve()
-  first.passesOn = true
+  first.forwardsRequests = true
   const db = await join(first, await serve())
   first.behave = (met) => setTimeout(defaultBehaviour, 3 * LIMITS.silenceMs, met)
   // The client starts on the slow server, so allow a couple of slow calls before it fails over.
-  await expect.poll(() => callFor(4 * LIMITS.homeMs, db), { interval: 0, timeout: 50_000 }).toBeLessThan(3)
+  await expect.poll(() => callFor(4 * LIMITS.failbackMs, db), { interval: 0, timeout: 50_000 }).toBeLessThan(3)
 })
 
 test('a call does not fail if a probe finds that the first server has become incompatible', async () => {
   const [first, second] = [await serve(), await serve()]
-  first.passesOn = true
+  first.forwardsRequests = true
   const db = await connectAndFailOver(first, second)
   const before = first.programs.length
   first.behave = programs(({ refuse }) => refuse(status.UNIMPLEMENTED, 'no such service'))
   second.behave = programs((met) => setTimeout(defaultBehaviour, 30, met))
-  for (const untilMs = performance.now() + 2 * LIMITS.homeMs; performance.now() < untilMs; ) await db.run('put "a" 1;')
+  for (const untilMs = performance.now() + 2 * LIMITS.failbackMs; performance.now() < untilMs; )
+    await db.run('put "a" 1;')
   expect(first.programs.length).toBeGreaterThan(before)
 })
 
@@ -73,7 +74,7 @@ test('the client does not switch back if the first server does not forward reque
     const first = await serve()
     const db = await connectAndFailOver(first, await serve())
     const before = first.programs.length
-    await callFor(1.5 * LIMITS.homeMs, db)
+    await callFor(1.5 * LIMITS.failbackMs, db)
     return first.programs.length - before
   }
   await expect.poll(sentToFirst, { interval: 0, timeout: 50_000 }).toBe(0)

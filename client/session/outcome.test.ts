@@ -163,9 +163,11 @@ describe('the outcome of a call that got no response', () => {
   test('is tracked for a limited number of calls at a time', async () => {
     const server = await serve(programs(() => undefined))
     const db = await join(server)
-    const calls = Array.from({ length: LIMITS.doubtsMax + 500 }, () => failure(db.run(WRITE, {}, { timeoutMs: 200 })))
+    const calls = Array.from({ length: LIMITS.unknownOutcomesMax + 500 }, () =>
+      failure(db.run(WRITE, {}, { timeoutMs: 200 })),
+    )
     await Promise.all(calls)
-    // The client tracks at most `doubtsMax` unknown outcomes, so it has given up on the oldest 500 calls. Its next
+    // The client tracks at most `unknownOutcomesMax` unknown outcomes, so it has given up on the oldest 500 calls. Its next
     // request should acknowledge them, so that the cluster can discard their results.
     await failure(db.run(WRITE, {}, { timeoutMs: 200 }))
     await vi.waitFor(() => expect(server.frames.at(-1)?.acked).toBeGreaterThanOrEqual(502), { timeout: 10_000 })

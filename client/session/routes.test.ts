@@ -87,7 +87,7 @@ describe('the known servers', () => {
 
   it('are limited to the configured ones if a non-member forwards the requests', () => {
     const { known, learn, at } = routesTo('proxy')
-    at('proxy').passesOn = true
+    at('proxy').forwardsRequests = true
     learn('proxy', 1, 'a b')
     expect(known()).toBe('proxy')
   })

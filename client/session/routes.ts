@@ -44,7 +44,7 @@ export class Routes {
    */
   get home(): Stream | undefined {
     const [first] = this.all
-    return first?.passesOn && this.#configured.has(first.address) ? first : undefined
+    return first?.forwardsRequests && this.#configured.has(first.address) ? first : undefined
   }
 
   /** The stream to the server at `address`, if that server is known. */
@@ -80,11 +80,11 @@ export class Routes {
   }
 
   /** Applies a member list announced by a server. */
-  updateMembers({ address, passesOn }: Stream, members: Membership): void {
+  updateMembers({ address, forwardsRequests }: Stream, members: Membership): void {
     const { version, addresses } = members
     // Ignore a member list from a gateway, that is, a non-member that forwards requests. A client that uses a gateway
     // may be unable to reach the members directly.
-    const isOutside = passesOn && !addresses.includes(address) && !this.#listed.has(address)
+    const isOutside = forwardsRequests && !addresses.includes(address) && !this.#listed.has(address)
     if (version <= this.#members.version || addresses.length === 0 || isOutside) return
     this.#members = members
     for (const each of addresses) {

@@ -66,7 +66,7 @@ describe('finding the leader', () => {
     const db = await join(follower)
     expect(await failure(db.run('put "a" 1;', undefined, { timeoutMs: 300 }))).toMatchObject({ code: 'timeout' })
     expect(follower.frames.some(({ passOn }) => passOn)).toBe(false)
-    follower.canPassOn = true
+    follower.forwardsOnRequest = true
     const through = await join(follower)
     expect(await through.run('put "a" 1;')).toMatchObject({ status: 'committed' })
   })

@@ -455,7 +455,7 @@ export class Session implements StreamOwner {
     this.#sendLater(question)
     this.#pump()
     const [oldest] = this.#unknown.open
-    if (oldest === undefined || this.#unknown.open.size <= LIMITS.doubtsMax) return
+    if (oldest === undefined || this.#unknown.open.size <= LIMITS.unknownOutcomesMax) return
     this.#fail(oldest, failureOf(oldest, 'overloaded', 'too many calls have an unknown outcome'))
   }
 

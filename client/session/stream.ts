@@ -45,7 +45,7 @@ export class Stream {
   readonly address: string
   readonly channel: Channel
   /** Whether the server has announced that it forwards requests to the leader. */
-  passesOn: boolean
+  forwardsRequests: boolean
   /** When to stop asking the server to forward requests to the leader, on the `performance.now()` clock. */
   #forwardUntilMs = Number.NEGATIVE_INFINITY
   #canForward = false
@@ -83,7 +83,7 @@ export class Stream {
     this.address = address
     this.channel = channel
     this.#owner = owner
-    this.passesOn = channel.passesOn ?? false
+    this.forwardsRequests = channel.forwardsRequests ?? false
   }
 
   /** Whether the stream broke within the last 200 ms and nothing has arrived since. */
@@ -110,7 +110,7 @@ export class Stream {
    * server does not support forwarding.
    */
   requestForwarding(): boolean {
-    if (this.#canForward) this.#forwardUntilMs = performance.now() + LIMITS.passOnMs
+    if (this.#canForward) this.#forwardUntilMs = performance.now() + LIMITS.forwardingMs
     return this.#canForward
   }
 
@@ -199,10 +199,10 @@ export class Stream {
     return line
   }
 
-  #onGreeting(line: Line, { passesOn, canPassOn, readsNeedSession, members }: Greeting): void {
+  #onGreeting(line: Line, { forwardsRequests, forwardsOnRequest, readsNeedSession, members }: Greeting): void {
     if (line !== this.#line) return
-    this.passesOn = passesOn
-    this.#canForward = canPassOn
+    this.forwardsRequests = forwardsRequests
+    this.#canForward = forwardsOnRequest
     this.readsNeedSession = readsNeedSession
     this.heardAtMs = performance.now()
     this.lastError = undefined
@@ -236,7 +236,7 @@ export class Stream {
     this.#liveness?.close()
     this.#brokeAtMs = performance.now()
     this.lastError = ending.error
-    if (ending.fatal) this.passesOn = false
+    if (ending.fatal) this.forwardsRequests = false
     // Drop the unsent requests. `onStreamError` treats them like requests that were lost in transit.
     this.#waiting = []
     const oversized = ending.isTooLarge ? this.#soleRequest : undefined

@@ -53,7 +53,7 @@ export class UnknownOutcomes {
       end = { resolve, reject }
     })
     this.#hold(requestIdOf(call), conclusion.then(compactResult))
-    const question = new SessionCall({ kind, bytes, mayWrite: false, session, ...end }, LIMITS.doubtMs)
+    const question = new SessionCall({ kind, bytes, mayWrite: false, session, ...end }, LIMITS.outcomeQueryMs)
     this.open.add(question)
     return question
   }
@@ -77,7 +77,7 @@ export class UnknownOutcomes {
     // Forget a failed query so that it can be retried.
     conclusion.catch(() => this.#conclusions.delete(requestId))
     for (const oldest of this.#conclusions.keys()) {
-      if (this.#conclusions.size <= LIMITS.doubtsMax) break
+      if (this.#conclusions.size <= LIMITS.unknownOutcomesMax) break
       this.#conclusions.delete(oldest)
     }
   }
@@ -99,7 +99,7 @@ function compactResult(answer: Conclusion): Conclusion {
   if (answer.$case !== 'committed' && answer.$case !== 'aborted') return answer
   const { reads, value } = answer.value
   const bytes = reads.reduce((sum, read) => sum + read.key.length + valueBytes(read.value), valueBytes(value))
-  if (bytes <= LIMITS.doubtBytesMax) return copyResult(answer)
+  if (bytes <= LIMITS.retainedResultBytesMax) return copyResult(answer)
   const nothing = { reads: [], value: NULL_VALUE } as const
   if (answer.$case === 'aborted') return { $case: 'aborted', value: { ...nothing, reads: [] } }
   return { $case: 'committed', value: { ...answer.value, ...nothing, reads: [], complete: false } }

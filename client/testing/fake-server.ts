@@ -47,9 +47,9 @@ export class FakeServer {
   /** If undefined, the server behaves like an older version without watch support. */
   behaveWatched: WatchBehaviour | undefined
   /** Whether the server announces that it forwards requests. */
-  passesOn = false
+  forwardsRequests = false
   /** Whether the server offers to forward requests on demand. */
-  canPassOn = false
+  forwardsOnRequest = false
   /** The member addresses that the server announces, if any. */
   members: readonly string[] = []
   /** Whether the server behaves like an older one, which needs a session for every program. */
@@ -122,15 +122,15 @@ export class FakeServer {
       if (hasGreeted) return
       hasGreeted = true
       const metadata = new Metadata()
-      if (this.passesOn) metadata.set(HEADERS.passesOn, 'true')
-      if (this.canPassOn) metadata.set(HEADERS.canPassOn, 'true')
+      if (this.forwardsRequests) metadata.set(HEADERS.forwardsRequests, 'true')
+      if (this.forwardsOnRequest) metadata.set(HEADERS.forwardsOnRequest, 'true')
       if (this.members.length > 0) {
         metadata.set(HEADERS.members, encodeMembers({ version: 1, addresses: this.members }))
       }
       if (!this.isOld) metadata.set(HEADERS.freeReads, 'true')
       call.sendMetadata(metadata)
     }
-    if (this.passesOn) greet()
+    if (this.forwardsRequests) greet()
     call.on('data', (frame: ClientFrame) => {
       const isProbe = frame.requests.some(({ kind }) => kind === undefined)
       if (isProbe) this.probes += 1

@@ -155,8 +155,8 @@ export class Subscription implements FeedConsumer {
       if (!subscriber.isAwaited && subscriber.backlog.bytes - leastBytes >= LIMITS.watchBytesMax)
         this.#detach(subscriber)
     }
-    // Never pause while a subscriber is waiting for the next batch. Pausing discards a partly received batch, so one
-    // larger than `watchBytesMax` would never get through.
+    // Never pause while a subscriber is waiting for the next batch. Pausing discards a partly received batch, so a
+    // batch that exceeds `watchBytesMax` would never arrive.
     const isNextAwaited = all.some(({ isAwaited, backlog }) => isAwaited && backlog.count === 0)
     if (!isNextAwaited && leastBytes + this.#parts.bytes >= LIMITS.watchBytesMax) this.#pause()
   }

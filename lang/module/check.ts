@@ -72,10 +72,7 @@ export function withCallees(program: CheckedProgram): readonly CheckedProgram[] 
   return [...found].sort((a, b) => a.declaration.at - b.declaration.at)
 }
 
-/**
- * Returns the static analysis of a whole transaction, by combining the facts of the `entry` program and all its
- * callees.
- */
+/** Combines the static analysis results of the `entry` program and of every program that it calls. */
 export function transactionFacts(entry: CheckedProgram): Facts {
   const all = withCallees(entry).map(({ facts }) => facts)
   const parameters = new Map(entry.declaration.parameters.map(({ name, at }) => [name, at]))

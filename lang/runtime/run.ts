@@ -99,13 +99,13 @@ export interface Guard {
    */
   isSharedOwner?(key: string): boolean
   /**
-   * The key prefixes that the program may read. It can list a shared owner's keys only if these prefixes cover them
-   * all. The prefixes also appear in the error for a rejected scan.
+   * The key prefixes that the program may read. They appear in the error for a rejected scan. To list the keys attached
+   * to a lease, the program must be allowed to read them all. See `isSharedOwner`.
    */
   readonly readable?: readonly string[]
   /**
-   * The key prefixes that the program may write. It can modify a shared owner only if these prefixes cover all of the
-   * owner's keys (see `isSharedOwner`).
+   * The key prefixes that the program may write. To modify a lease, the program must be allowed to write every key
+   * attached to it. See `isSharedOwner`.
    */
   readonly writable?: readonly string[]
 }

@@ -19,7 +19,7 @@ export interface RequestForwarder {
   /**
    * Whether to forward every request to the leader. If false, clients are redirected unless they ask for forwarding.
    */
-  readonly passesOn: boolean
+  readonly forwardsRequests: boolean
   /** Like `ApiHandler.submit`, but never redirects the client to the leader. */
   forward(request: Request, respond: Respond): void
 }
@@ -76,6 +76,6 @@ export function submitTo(handler: ApiHandler, request: Request, respond: Respond
 
 function submitOrForward(handler: ApiHandler, request: Request, respond: Respond, passOn: boolean): void {
   const { forwarder } = handler
-  if (forwarder !== undefined && (passOn || forwarder.passesOn)) forwarder.forward(request, respond)
+  if (forwarder !== undefined && (passOn || forwarder.forwardsRequests)) forwarder.forward(request, respond)
   else handler.submit(request, respond)
 }

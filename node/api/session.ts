@@ -38,8 +38,8 @@ function responseHeaders(handler: ApiHandler): Metadata {
   if (membership !== null) metadata.set(HEADERS.members, encodeMembers(membership))
   metadata.set(HEADERS.freeReads, 'true')
   if (measured.length > 0) metadata.set(HEADERS.nodes, measured.join())
-  if (forwarder?.passesOn === true) metadata.set(HEADERS.passesOn, 'true')
-  if (forwarder !== undefined) metadata.set(HEADERS.canPassOn, 'true')
+  if (forwarder?.forwardsRequests === true) metadata.set(HEADERS.forwardsRequests, 'true')
+  if (forwarder !== undefined) metadata.set(HEADERS.forwardsOnRequest, 'true')
   return metadata
 }
 

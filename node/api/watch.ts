@@ -131,7 +131,7 @@ export class WatchCalls {
 
 const STOPPING = 'This node is stopping.'
 
-/** Starts and cancels the watches listed in a `WatchRequest`. */
+/** Starts or cancels watches, as the `WatchRequest` specifies. */
 function* processRequest(
   message: Buffer,
   watches: WatchService,

@@ -64,8 +64,8 @@ export interface CollectingDelay {
 }
 
 /**
- * Returns the member that holds back tombstone removal the most, as far as this node knows. Returns null if there is no
- * such member or this node is not the leader.
+ * A lagging member delays the removal of tombstones. Returns the member that is furthest behind, or null if no member
+ * causes a delay or this node is not the leader.
  */
 export function collectingDelay(state: Readonly<State>, options: CoreOptions): CollectingDelay | null {
   if (state.phase.type !== 'leading') return null

@@ -44,7 +44,7 @@ export type { ChunkRequestNotice, EngineHost, EngineOptions } from './host.ts'
 
 /** While the cluster is forming, the node announces itself at this interval, in ticks. */
 const ANNOUNCE_TICKS = 10
-/** Ticks between two checks of this machine's clock. */
+/** Ticks between checks of this machine's clock. */
 const CLOCK_TICKS = 100
 /** Ticks between checks that the leader still has exclusive access to its storage. */
 const STORAGE_TICKS = 10

@@ -44,7 +44,7 @@ export interface ForwardingNode extends Pick<ApiHandler, 'submit' | 'nowMs'> {
  * case in a multi-region deployment.
  */
 export class Forwarder implements RequestForwarder {
-  readonly passesOn: boolean
+  readonly forwardsRequests: boolean
   readonly #node: ForwardingNode
   readonly #credentials: ChannelCredentials
   readonly #connections = new Map<string, OutgoingConnection>()
@@ -62,11 +62,11 @@ export class Forwarder implements RequestForwarder {
 
   /**
    * @param credentials used to connect to other nodes
-   * @param passesOn true to forward requests for all clients, false to do so only for clients that ask for it
+   * @param forwardsRequests true to forward requests for all clients, false to do so only for clients that ask for it
    */
-  constructor(node: ForwardingNode, credentials: ChannelCredentials = PLAIN_CREDENTIALS, passesOn = true) {
+  constructor(node: ForwardingNode, credentials: ChannelCredentials = PLAIN_CREDENTIALS, forwardsRequests = true) {
     this.#node = node
-    this.passesOn = passesOn
+    this.forwardsRequests = forwardsRequests
     this.#credentials = credentials
   }
 

@@ -111,7 +111,7 @@ export class Horizons {
   /** Works out which changes a client at `revision` has seen. Returns null if our samples do not go back that far. */
   knownAt(revision: number): SeenChanges | null {
     const first = revision - (revision % REVISIONS_PER_TRANSACTION)
-    // If the client got `revision` from a read, it has seen every change up to that revision. If it came from a write,
+    // After a read, the client has seen every change up to `revision`. After a write, it may have missed some:
     // earlier transactions may still have been running, and we must look up which ones.
     //
     // The revision itself shows which case applies. Each transaction reserves a block of revisions. Reads report the

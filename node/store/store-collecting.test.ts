@@ -8,7 +8,7 @@ const keysOf = (store: Store): string[] => Array.from(store.view.scan('', ''), (
 
 const entries = (keys: readonly string[], value: string | null) => Object.fromEntries(keys.map((key) => [key, value]))
 
-/** Reads a chunk of a snapshot of `source` and returns it as a write. */
+/** Reads one snapshot chunk from `source`, and returns a write that installs it in another store. */
 async function readChunkAsWrite(
   source: Store,
   after: number,

@@ -116,7 +116,7 @@ export class WatchStream<W extends StreamedWatch = Watch> {
     for (const id of [...this.#open.keys()]) this.remove(id)
   }
 
-  /** Ends the call with a reason. */
+  /** Closes the stream with an error. The client receives `why` as the message. */
   refuse(why: string): void {
     if (this.#isClosed) return
     this.close()

@@ -5,9 +5,9 @@ export const HEADERS = {
   /** The current members, as encoded by `encodeMembers`. */
   members: 'decree-members',
   /** Announces that the node forwards requests to the leader instead of redirecting the client. */
-  passesOn: 'decree-passes-on',
+  forwardsRequests: 'decree-passes-on',
   /** Announces that the node will forward a request to the leader if the client asks for forwarding. */
-  canPassOn: 'decree-can-pass-on',
+  forwardsOnRequest: 'decree-can-pass-on',
   /** Announces that the client may run read-only programs without opening a session. */
   freeReads: 'decree-reads-need-no-session',
 } as const

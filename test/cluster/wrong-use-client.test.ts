@@ -16,11 +16,13 @@ const HANGS_UP =
 const OTHER_GRPC =
   "does not speak this client's version of the protocol: The server does not implement the method /decree.v1.Store/Session"
 
-/**
- * The errors that the client should report for each kind of non-Decree server. `code` and `ofPrograms` are the error
- * code and message for running a program. `ofStatus` is the message for `client status`.
- */
-const FOREIGN_SERVERS: readonly (readonly [ForeignServerKind, code: string, ofPrograms: string, ofStatus: string])[] = [
+/** Servers that are not Decree nodes, and the errors that the client should report for each. */
+const FOREIGN_SERVERS: readonly (readonly [
+  ForeignServerKind,
+  code: string,
+  programMessage: string,
+  statusMessage: string,
+])[] = [
   ['http', 'unreachable', NOT_A_NODE, 'the server is not a Decree node'],
   ['silent', 'unreachable', 'did not answer', 'no answer within 1500 ms'],
   ['garbage', 'unreachable', NOT_A_NODE, 'the server is not a Decree node'],

@@ -117,7 +117,7 @@ async function checkExamples(block: Block): Promise<void> {
   expect(told((example) => given.get(example) ?? '')).toEqual(told(({ expected }) => expected))
 }
 
-/** Runs HTTP calls and checks the responses shown after them. */
+/** Runs the HTTP examples, and compares the actual responses with the documented ones. */
 async function checkHttpCalls(page: Page, block: Block): Promise<void> {
   const commands = commandsOf(block)
   // Skip watches, because they never finish. test/integration/http-watch.test.ts covers them.

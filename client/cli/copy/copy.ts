@@ -163,7 +163,7 @@ export async function verifyCopy(
     const hasExpired = [a, b].some((entry) => entry !== undefined && entry.expiresMs > 0 && entry.expiresMs <= nowMs)
     // An owned key may be missing from one store simply because its owner has expired, so that is not an error.
     const hasGone = (a === undefined || b === undefined) && (a ?? b)?.owner !== ''
-    // A target entry with a higher revision than the copied snapshot was written after the copy.
+    // If the target's entry is newer than the snapshot, an application must have written it after the copy.
     const isNew = b !== undefined && b.revision > copied.revision
     if (hasChanged || hasExpired || hasGone || isNew) changed += 1
     else wrong ??= a?.key ?? b?.key ?? ''

@@ -15,7 +15,7 @@ const PROFILE: ServerProfile = {
   tableBytes: DEFAULT_TABLE_BYTES,
   callsMax: LIMITS.callsMax,
   // Do not limit the number of calls over a connection's lifetime, because watches keep connections open for days.
-  callsInAllMax: Number.POSITIVE_INFINITY,
+  lifetimeCallsMax: Number.POSITIVE_INFINITY,
 }
 
 const RESPONSE_HEADERS = { ':status': '200', 'content-type': 'application/grpc' } as const

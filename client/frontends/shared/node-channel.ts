@@ -47,14 +47,15 @@ export function nodeChannel({ address, callNode, token, isEtcd = false, credenti
   })
   return {
     ...channel,
-    passesOn: true,
+    forwardsRequests: true,
     // Requests from different client sockets arrive in separate callbacks. Defer the write with `setImmediate`, so that
     // they are batched into one frame.
     soon: (write) => void setImmediate(write),
     open(events) {
       const line = channel.open({
         ...events,
-        taken: (greeting) => events.taken({ ...greeting, passesOn: greeting.passesOn || greeting.canPassOn }),
+        taken: (greeting) =>
+          events.taken({ ...greeting, forwardsRequests: greeting.forwardsRequests || greeting.forwardsOnRequest }),
       })
       return { write: (frame) => line.write({ passOn: true, ...frame }), cancel: line.cancel }
     },

@@ -19,10 +19,10 @@ function disk() {
 type Disk = ReturnType<typeof disk>
 
 /** Starts a sync. Returns an array to which the outcome is appended when the sync finishes. */
-function run(sync: DiskSync, isAwaited = false): string[] {
+function run(sync: DiskSync, mustBlock = false): string[] {
   const events: string[] = []
   const failed = (thrown: unknown): void => void events.push(String(thrown))
-  sync.run(FILE, isAwaited, () => events.push('done'), failed)
+  sync.run(FILE, mustBlock, () => events.push('done'), failed)
   return events
 }
 

@@ -97,7 +97,7 @@ export class DirectorySegmentFiles implements SegmentFiles {
     return readFileSync(this.#path(segment))
   }
 
-  write(segment: number, offset: number, bytes: Uint8Array, done: () => void, isAwaited = false): void {
+  write(segment: number, offset: number, bytes: Uint8Array, done: () => void, mustBlock = false): void {
     if (this.#isStopped) return
     const startedMs = performance.now()
     const fail = (thrown: unknown): void => this.#fail(thrown)
@@ -116,7 +116,7 @@ export class DirectorySegmentFiles implements SegmentFiles {
       this.#onSync(performance.now() - startedMs)
       done()
     }
-    this.#sync.run(file, isAwaited, synced, fail)
+    this.#sync.run(file, mustBlock, synced, fail)
   }
 
   create(segment: number, head: Uint8Array, bytes: number, done: () => void): void {

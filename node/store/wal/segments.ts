@@ -22,12 +22,12 @@ export interface SegmentFiles {
   read(segment: number): Uint8Array
   /**
    * Writes into a segment and calls `done`, possibly synchronously, when the bytes are durable. Only one write may be
-   * in progress. If `isAwaited` is true, the implementation should use a blocking write if it can.
+   * in progress. If `mustBlock` is true, the implementation should use a blocking write if it can.
    *
    * If a crash interrupts the write, any subset of its 512-byte sectors may have reached the disk. Data outside the
    * written range is unaffected.
    */
-  write(segment: number, offset: number, bytes: Uint8Array, done: () => void, isAwaited?: boolean): void
+  write(segment: number, offset: number, bytes: Uint8Array, done: () => void, mustBlock?: boolean): void
   /**
    * Creates a segment of at least `bytes` bytes that begins with the header `head`. The remaining contents are
    * arbitrary, since an old segment's file may be reused. Calls `done` asynchronously once the whole segment is

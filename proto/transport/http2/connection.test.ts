@@ -219,7 +219,7 @@ describe('the server side of a connection', () => {
 })
 
 describe('a server with many calls on one connection', () => {
-  const MANY = { opening: OPENINGS.server, tableBytes: 0, callsMax: 1_000, callsInAllMax: Number.POSITIVE_INFINITY }
+  const MANY = { opening: OPENINGS.server, tableBytes: 0, callsMax: 1_000, lifetimeCallsMax: Number.POSITIVE_INFINITY }
 
   it('closes the connection when incomplete messages take too much memory', async () => {
     const server = serve(true, MANY)

@@ -59,13 +59,13 @@ export interface ServerProfile {
    * that resets each call immediately has few concurrent calls, but can start calls faster than the server handles
    * them.
    */
-  readonly callsInAllMax: number
+  readonly lifetimeCallsMax: number
 }
 
 /**
  * The profile for Decree's own clients. They need only two calls per connection: one for requests and one for watches.
  */
-const DIRECT_PROFILE: ServerProfile = { opening: OPENINGS.server, tableBytes: 0, callsMax: 16, callsInAllMax: 1_000 }
+const DIRECT_PROFILE: ServerProfile = { opening: OPENINGS.server, tableBytes: 0, callsMax: 16, lifetimeCallsMax: 1_000 }
 
 /** An HPACK instruction that sets the size of the sender's dynamic header table to 0. */
 const EMPTY_TABLE = Buffer.of(0x20)
@@ -382,10 +382,10 @@ export class Http2Connection implements StreamConnection {
     if ((this.#socket?.writableLength ?? 0) > UNWRITTEN_HEADERS_BYTES_MAX)
       throw new Violation('calls whose responses are not read')
     this.#lastId = id
-    const { callsMax, callsInAllMax } = this.#profile
+    const { callsMax, lifetimeCallsMax } = this.#profile
     if (this.#isRetired || this.#streams.size >= callsMax) this.#reply(numbersFrame(RST_STREAM, id, REFUSED_STREAM))
     else this.#events.called(headers, (events) => this.#add(id, true, events))
-    if (id >= 2 * callsInAllMax - 1) this.goAway()
+    if (id >= 2 * lifetimeCallsMax - 1) this.goAway()
   }
 
   /**

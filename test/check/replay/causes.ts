@@ -105,9 +105,9 @@ class CauseTracer {
     }
     const places = this.#places.get(key) ?? new Set()
     this.#places.set(key, places)
-    // Suppose that a committed program last used the key between positions 4 and 5. The key looked correct then, so the
-    // missing write probably came later. We try 5, 6, … and only then 4, 3, …. Staying close to that program leaves the
-    // most room to insert other missing writes.
+    // Record the points in the history at which a missing write of this key may have happened, most likely first. The
+    // key looked correct when a committed program last used it, so the write probably came after that program. Among
+    // those points we prefer the earliest, which leaves the later ones free for other missing writes.
     for (const at of [...recent.reverse(), ...earlier]) places.add(at)
   }
 }

@@ -103,7 +103,7 @@ export class Sequence {
     return revisions
   }
 
-  /** Whether each program that was inserted before group `at` can be assigned an unused revision. */
+  /** Whether there are enough unused revisions for the programs that we inserted at position `at` of the history. */
   fits(at: number): boolean {
     return this.revisions(at, this.groups[at]?.lastFree ?? 0) !== undefined
   }
