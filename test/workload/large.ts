@@ -48,13 +48,14 @@ const STATEMENTS = ['= 1 + 2;', '= 1; if 1 < 2 { x = 3; }', '= [1, 2, 3][0];', '
 /** Generates a large program. Programs with the same `shape` differ only in `literal`. */
 function largeText(shape: number, literal: number): string {
   const statement = (n: number) => STATEMENTS[(shape >> (n % 3)) % 2 ? n % 4 : (n + shape) % 3]
-  // The program must be expensive enough to go to the parser thread. Repeated statements are parsed only once, so use a
-  // different variable in each.
+  // The program must be expensive enough to go to the parser thread. Similar top-level statements are parsed only once,
+  // so wrap the padding in a single `if`.
   const padding = Array.from({ length: 60 }, (_, n) => `x${n} ${statement(n)}`)
-  return `${padding.join(' ')} ${INCREMENT} x = ${literal};`
+  return `if true { ${padding.join(' ')} } ${INCREMENT} x = ${literal};`
 }
 
-const LARGE_PROGRAMS: readonly string[] = Array.from({ length: SHAPES * 3 }, (_, n) =>
+/** The valid large programs that the workload can send. */
+export const LARGE_PROGRAMS: readonly string[] = Array.from({ length: SHAPES * 3 }, (_, n) =>
   largeText(n % SHAPES, Math.floor(n / SHAPES)),
 )
 
