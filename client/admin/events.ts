@@ -20,7 +20,10 @@ const EVENTS_MAX = 100
  */
 const TOLERANCE_MS = 2_000
 
-/** Combines the nodes' recent events, the latest first. Overlapping reports from different nodes become one event. */
+/**
+ * Merges the nodes' recent events into one list, newest first. Overlapping reports from different nodes become one
+ * event.
+ */
 export function mergeEvents(servers: readonly ServerStatus[]): readonly ReportedEvent[] {
   const reports = servers.flatMap((server) => {
     const events = server.reached ? (server.status.recent?.events ?? []) : []

@@ -15,14 +15,11 @@ const CALLERS_MAX = 1_024
 const GAIN = 1 / 8
 const SPREAD_GAIN = 1 / 4
 /**
- * A caller may take longer than usual to send its next request. The leader allows a margin of this many mean deviations
- * above the caller's average.
+ * The safety margin that the leader adds when predicting a caller's next request, as a multiple of the caller's mean
+ * deviation.
  */
 const MARGIN_DEVIATIONS = 2
-/**
- * The minimum margin for a late request. A very regular caller has almost no deviation, so it would otherwise get
- * almost no margin.
- */
+/** The minimum safety margin. Without it, a caller with very steady timing would get almost no margin. */
 const MARGIN_MS_MIN = 0.5
 
 /**
@@ -37,10 +34,10 @@ interface Caller {
   /** Mean deviation from `gapMs`. */
   spreadMs: number
   /**
-   * The caller already has the responses to all requests numbered below this.
+   * The caller has acknowledged the responses to all requests numbered below this.
    *
-   * It may have them before the leader responds. A follower that forwards a request can answer it directly from the
-   * chosen decree.
+   * An acknowledgement can arrive even before the leader responds. If a follower forwarded the request, that follower
+   * can answer as soon as it sees the chosen decree.
    */
   settledBelow: number
 }
@@ -68,7 +65,10 @@ export class SlotTiming {
   #slotMs = 0
   /** Number of requests that have arrived since the last slot began and have no response yet. */
   #waiting = 0
-  /** The leader delays the next slot until `#awaited` more callers have sent a request, but not beyond `#untilMs`. */
+  /**
+   * The leader delays the next slot until `#awaited` more callers have sent a request. `#untilMs` is the deadline for
+   * that wait.
+   */
   #untilMs = 0
   #awaited = 0
 
@@ -93,7 +93,7 @@ export class SlotTiming {
    */
   trackRequest(request: Pick<Request, 'session' | 'number' | 'acked'>, respond: Respond, nowMs: () => number): Respond {
     const { session, number, acked } = request
-    // Only the client library reuses a session. Other sessions end after one request, so there is no next request to
+    // Only the client library reuses a session. Other sessions carry a single request, so there is no next request to
     // predict.
     const isCaller = isOfKind('client', session)
     if (isCaller) this.#recordRequest(session, acked, nowMs())
@@ -159,11 +159,11 @@ export class SlotTiming {
 
   #recordResponse(session: string, number: number, nowMs: number): void {
     const caller = this.#callers.get(session) ?? { answeredAtMs: null, gapMs: null, spreadMs: 0, settledBelow: 0 }
-    // The caller may already have got this response from a follower and sent its next request. In that case, there is
-    // nothing left to wait for.
+    // The caller may have already received this response from a follower and sent its next request. If so, there is
+    // nothing to wait for.
     if (number < caller.settledBelow) return
     caller.answeredAtMs = nowMs
-    // Reinserting the caller moves it to the end of the eviction order.
+    // Move the caller to the end of the map, so that it is evicted last.
     this.#callers.delete(session)
     this.#callers.set(session, caller)
     if (this.#callers.size <= CALLERS_MAX) return

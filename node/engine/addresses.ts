@@ -14,7 +14,7 @@ export class Addresses {
     return this.#addressOf.get(id)
   }
 
-  /** The nodes at this address. There are two if one has replaced the other. */
+  /** Returns the nodes at this address. There can be more than one, because a replacement node may reuse an address. */
   at(address: string): readonly NodeId[] {
     return [...this.#addressOf].flatMap(([id, known]) => (known === address ? [id] : []))
   }
@@ -33,7 +33,7 @@ export class Addresses {
     }
   }
 
-  /** Starts using a member's new address at once, without waiting for the cluster configuration to include it. */
+  /** Switches to a member's new address immediately, without waiting for the cluster configuration to change. */
   move(id: NodeId, address: string): void {
     if (id !== this.#own && this.#config !== null && isMemberOf(this.#config, id)) this.#addressOf.set(id, address)
   }

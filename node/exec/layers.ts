@@ -15,7 +15,7 @@ import { Heads } from './heads.ts'
 import type { Respond, Response } from './requests.ts'
 import { FIELD_BYTES, NUMBER_BYTES } from './size.ts'
 
-/** A response that is held back until consensus has confirmed the state that it depends on. */
+/** A response that we cannot send yet, because consensus must first confirm the state that the request saw or wrote. */
 export interface HeldResponse {
   readonly respond: Respond
   readonly response: Response
@@ -28,7 +28,7 @@ export interface LayerSession {
   dropped: boolean
   acked: number
   readonly results: Map<number, Uint8Array>
-  /** Total size of the results added to `results`. It does not shrink when the client acknowledges one. */
+  /** Total size of all results ever added to `results`, including those that the client has since acknowledged. */
   bytes: number
 }
 
@@ -44,15 +44,15 @@ export class Layer implements Patch {
   /** Number of transactions. */
   count = 0
   /**
-   * How many sessions the batch may have opened. This sets the pace for cleaning up idle sessions. It can be too high:
-   * if a session needs no explicit open, we count each of its requests as if it were the first.
+   * An upper bound on the number of sessions that the batch opened. The higher the count, the faster we clean up idle
+   * sessions. Some sessions open implicitly, so we count every request in such a session as a new session.
    */
   opened = 0
   /** Upper bound for the size of the encoded patch. */
   bytes = 2 * NUMBER_BYTES + FIELD_BYTES
   /**
-   * How many reads had arrived when we proposed the batch. If the batch is chosen, we were still the leader after they
-   * arrived, so they need no heartbeat round to confirm that.
+   * The number of reads that arrived before we proposed the batch. Getting the batch chosen proves that we were still
+   * the leader, so those reads can skip the heartbeat round.
    */
   readsBefore = 0
   revision: number
@@ -63,8 +63,9 @@ export class Layer implements Patch {
    */
   isWatched = false
   /**
-   * Whether the votes for this batch go to every member. If so, a client may hear of its commit from a follower before
-   * the leader knows. That client's next read must see the commit, so the leader makes all reads wait for the batch.
+   * Whether every member receives the votes for this batch. If so, a follower may report a commit to a client before
+   * the leader learns that the batch is chosen. The client's next read must see that commit, so all reads wait for the
+   * batch.
    */
   isLearnedByAll = false
   /**
@@ -79,9 +80,7 @@ export class Layer implements Patch {
   /** Approximate memory used by `answers`. */
   answersBytes = 0
   readonly #entries = new Map<string, PatchEntry>()
-  /**
-   * For each owner, the keys that this layer has assigned to it. A key stays listed even if its owner changes later.
-   */
+  /** The keys that this layer has attached to each owner. A key stays listed even if its owner changes later. */
   readonly #owned = new Map<string, Set<string>>()
   /** The keys of `#entries` in sorted order; null until the first scan. */
   #keys: SortedKeys | null = null
@@ -117,7 +116,7 @@ export class Layer implements Patch {
     return this.#owned.size > 0
   }
 
-  /** The keys that this layer has assigned to the owner, including any that it later detached. */
+  /** The keys that this layer has attached to `owner`. Some may have been detached since. */
   keysAssignedTo(owner: string): Iterable<string> {
     return this.#owned.get(owner) ?? []
   }
@@ -206,7 +205,10 @@ export class Layers implements ProgramView {
    */
   #hasReadUnchosen = false
 
-  /** A new leader may have to re-propose an earlier decree for `slot`. If so, `reproposed` is that decree's body. */
+  /**
+   * Creates the layer stack for a new leader. If the leader must re-propose an earlier decree for `slot`, `reproposed`
+   * is that decree's body.
+   */
   constructor(view: ReadView, slot: number, reproposed: Uint8Array | null) {
     this.view = view
     this.heads = new Heads(view)
@@ -227,7 +229,7 @@ export class Layers implements ProgramView {
     else if (this.#markedOwners.size > 0) this.#markedOwners.delete(key)
   }
 
-  /** The layer that we have proposed but that is not yet chosen in our current ballot; null if there is none. */
+  /** The layer that we have proposed in our current ballot, until it is chosen. Null if no proposal is pending. */
   get flight(): Layer | null {
     return this.#flight
   }
@@ -316,8 +318,8 @@ export class Layers implements ProgramView {
   }
 
   /**
-   * A function that lists the keys that belong to an owner. If there are no owners at all, this is undefined, so that
-   * deletes can skip the lookup.
+   * A function that lists an owner's keys. Undefined if there are no owners at all, so that deletes can skip the
+   * lookup.
    */
   get owned(): ProgramView['owned'] {
     if (!this.view.expires && !this.fromTop.some(({ hasOwners }) => hasOwners)) return undefined

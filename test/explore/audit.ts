@@ -6,8 +6,8 @@ import { messageText, writesText } from './texts.ts'
 import type { Worlds } from './world.ts'
 
 /**
- * A twin is a node state that the explorer treats as equal to one that it has already seen. We check up to this many
- * twins per state. We take the first ones found, because they have the shortest traces.
+ * The maximum number of twins to check per node state. Two states are twins if the explorer treats them as equal. We
+ * keep the first twins that we find, because they have the shortest traces.
  */
 const TWINS_MAX = 3
 

@@ -67,8 +67,8 @@ test('every command-line option of version 0.1.0 is still accepted', async () =>
   const [address = ''] = await freeAddresses(1)
   const alone = ['--my-ip', address, '--listen', address, '--node-ips', address, '--memory', '--exit-with-stdin']
   expect((await run(SERVER, alone)).status).toBe(0)
-  // Check that these options are recognized without starting or deleting anything. `--memory` and `--fresh` conflict,
-  // so the command exits after parsing them.
+  // We only want to check that these options are recognized. `--memory` and `--fresh` conflict, so the command exits
+  // before it can start or delete anything.
   const start = await run(CLIENT.replace('main.js', 'start.js'), ['--memory', '--fresh', '--yes', '--port', '50999'])
   expect(start.stderr).toMatch(/^--memory and --fresh cannot be used together/)
 })

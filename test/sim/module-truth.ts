@@ -4,14 +4,14 @@ import type { Patch } from '../../node/store/index.ts'
 import { Failure } from './failure.ts'
 
 /**
- * In the simulation, a stored program that writes leaves a record of how it ran. The record's key is `call/<call id>`,
- * and its value is `<module version> <token hash>`.
+ * The key prefix for call records. Whenever a stored program writes in the simulation, it also records the call under
+ * `call/<call id>`. The value is `<module version> <token hash>`.
  */
 export const CALL_PREFIX = 'call/'
 
 /**
- * The module version and access tokens in effect from `revision` until the next change. The tokens determine whether a
- * call is allowed, and the version determines which code it runs.
+ * The module version and access tokens in effect from `revision` until the next change. The tokens determine who may
+ * call the module, and the version determines which code runs.
  */
 export interface Rules {
   readonly revision: number
@@ -38,7 +38,7 @@ export class ModuleTruth {
     return this.#history.at(-1) ?? INITIAL_RULES
   }
 
-  /** Returns every state of the module and tokens, from the given state up to the current one. */
+  /** Returns the given `Rules` and all later ones, oldest first. */
   since({ revision }: Rules): readonly Rules[] {
     return this.#history.filter((rules) => rules.revision >= revision)
   }

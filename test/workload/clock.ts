@@ -2,8 +2,8 @@ import type { Random } from '../support/random.ts'
 import type { ObservedResult, Workload, WorkloadCall } from './workload.ts'
 
 /**
- * Tests `now()` and `uuid()`. Calls write the current time to a key, and that time must never decrease between
- * transactions, even if the nodes' clocks are wrong. The calls also generate UUIDs, which must be unique.
+ * Tests that `now()` never goes backwards between transactions, even if the nodes' clocks are wrong. Also tests that
+ * `uuid()` never returns a duplicate.
  */
 export function clockWorkload(): Workload {
   return {

@@ -7,13 +7,16 @@ const POLL_MS = 100
 /** How long a health check waits for a leader change to finish, in ms. */
 const HEALTH_MS = 500
 
-/** Tracks whether the node knows a leader, for health checks and for calls with the header `hasleader: true`. */
+/** Tracks whether the node has a leader. Used by health checks and by calls with the header `hasleader: true`. */
 export class Leadership {
   readonly #leaderlessMs: Int32Array
   readonly #listeners = new Set<() => void>()
   #timer: NodeJS.Timeout | undefined
 
-  /** `leaderlessMs` is a shared array in which the node stores how long it has had no leader. See `ServingOptions`. */
+  /**
+   * `leaderlessMs` holds how long the node has been without a leader. The node updates it through shared memory (see
+   * `ServingOptions`).
+   */
   constructor(leaderlessMs: Int32Array = new Int32Array(1)) {
     this.#leaderlessMs = leaderlessMs
   }
@@ -24,8 +27,8 @@ export class Leadership {
   }
 
   /**
-   * Notifies `listener` once the node has had no leader for longer than an election takes, and again every `POLL_MS`
-   * until a leader appears. Returns an unsubscribe function, which must eventually be called.
+   * Calls `listener` when the node has had no leader for longer than an election takes. The call repeats every
+   * `POLL_MS` until a leader appears. Returns an unsubscribe function, which must eventually be called.
    */
   onLost(listener: () => void): () => void {
     this.#listeners.add(listener)

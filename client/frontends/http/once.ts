@@ -21,7 +21,7 @@ import { asString } from '../../wire/parts.ts'
 import type { PooledSession } from '../shared/session-pool.ts'
 import { HttpError } from './problem.ts'
 
-/** How long one node may take to respond before another one is asked, in ms. */
+/** How long we wait for a node to respond before trying another node, in ms. */
 const ATTEMPT_TIMEOUT_MS = 2_000
 /** The delay between attempts while there is no leader, in ms. */
 const RETRY_MS = 50
@@ -40,17 +40,17 @@ export interface WaitOptions {
 }
 
 /**
- * Reserves an idempotency key. `$request` is a digest of the HTTP request. The cluster runs this program only once per
- * key and remembers the result, so every caller gets back the first caller's digest. If that differs from ours, the key
- * is taken.
+ * The program that claims an idempotency key for an HTTP request. `$request` is the request's digest. The cluster runs
+ * the program only once per key and remembers the result. So if a different digest comes back, another request claimed
+ * the key first.
  *
- * The cluster remembers results only for programs that may write, hence the dummy `delete`.
+ * The dummy `delete` is needed because the cluster does not remember the results of read-only programs.
  */
 const CLAIM = 'for key in [] { delete key; } return $request;'
 
 /**
- * Executes a program under the caller's `Idempotency-Key`. For ten minutes, any node answers a retry with the original
- * result. Each access token has its own keys.
+ * Executes a program under the caller's `Idempotency-Key`. For ten minutes, a retry on any node returns the original
+ * result. Idempotency keys are scoped to the access token.
  *
  * `name` identifies the program. Throws an `HttpError` if the key was already used with a different program or
  * different parameters.
@@ -75,8 +75,9 @@ export async function executeOnce(
       'Another request has used this Idempotency-Key within the last ten minutes. Each request needs a new one.'
     throw new HttpError('key_reused', 422, detail)
   }
-  // Our claim expires slightly before our result does. Another request could then reuse the key and receive our result.
-  // Adding the digest to the id prevents that.
+  // The cluster forgets the claim slightly before it forgets the program's result. In that gap, a different request
+  // could claim the same idempotency key. Add this request's digest to the id, so that the other request cannot receive
+  // our result.
   return execute(program, `${id}.${request}`)
 }
 

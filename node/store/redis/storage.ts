@@ -12,8 +12,8 @@ import { MARK_REPLICAS } from './scripts.ts'
 import { redisWriter, type WriterOptions } from './writer.ts'
 
 /**
- * Options for Redis storage. By default, the node gives up when Redis has been unavailable for 30 s or 256 MiB of
- * writes are queued.
+ * Options for Redis storage. By default, the node gives up on Redis after a 30 s outage, or when the write queue
+ * reaches 256 MiB.
  */
 export interface RedisOptions extends Pick<WriterOptions, 'onSync' | 'warn' | 'patienceMs' | 'waitingBytesMax'> {
   /** Interval between health checks of the Redis instance, in ms. Default 2 s. */
@@ -28,7 +28,7 @@ const DEFAULTS: RedisOptions = {
   checkMs: 2_000,
 }
 
-/** How long a starting node waits for Redis to rewrite its append-only file, in ms. */
+/** How long a node waits at startup for Redis to rewrite its append-only file, in ms. */
 const REWRITE_MS_MAX = 60_000
 
 /** Opens a store in a dedicated Redis instance. `url` starts with `redis://` or `rediss://`. */
@@ -94,8 +94,8 @@ function instanceMonitor(warn: (message: string) => void) {
   const see = async (connection: Connection, { place, info, settings }: Instance): Promise<void> => {
     const maxBytes = Number(settings.get('maxmemory')) || Number.POSITIVE_INFINITY
     usage = {
-      // Report 0 instead of the size of the append-only file. That size would be misleading, because overwritten values
-      // stay in the file until Redis rewrites it.
+      // The append-only file keeps overwritten values until Redis rewrites it. Its size would overstate the amount of
+      // data, so report 0.
       fileBytes: 0,
       freeBytes: Math.max(0, maxBytes - Number(info.get('used_memory') ?? 0)),
       diskBytes: maxBytes,
