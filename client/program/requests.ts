@@ -13,8 +13,8 @@ export type SendProgram = (program: WireProgram, options: CallOptions) => Promis
 export type Request = (program: WireProgram) => Promise<ProgramResult>
 
 /**
- * Returns a function that sends the library's own programs through `session`. The application never sees their source
- * code, so the function strips line and column numbers from errors.
+ * Returns a function that sends the library's own programs through `session`. The function strips line and column
+ * numbers from errors, because they refer to code that the application never sees.
  */
 export function createRequester(session: Pick<Session, 'execute'>): SendProgram {
   return async (program, options) => {
@@ -66,8 +66,8 @@ export interface State {
   /** The state includes every transaction up to this revision. */
   readonly at: bigint
   /**
-   * False if the read may also have seen transactions after revision `at`, which happens only on PostgreSQL. Two reads
-   * at the same revision can then return different data.
+   * False if the read may also have seen transactions after revision `at`. In that case, two reads at the same revision
+   * can return different data. This happens only on PostgreSQL.
    */
   readonly isExact: boolean
 }

@@ -47,8 +47,8 @@ const SESSION: Method<ClientFrame, ServerFrame> = { name: 'session', sent: Clien
 const WATCH: Method<WatchRequest, WatchResponse> = { name: 'watch', sent: WatchRequest, received: WatchResponse }
 
 /**
- * Creates a channel to the server at `address`. The channel starts its gRPC calls through `begin`. `credentials` are
- * only for the separate connections that measure and report the latency to each node.
+ * Creates a channel to the server at `address`. The channel uses `begin` to start its gRPC calls. Only the latency
+ * reporter needs `credentials`, because it opens separate connections.
  */
 export function channelOf(address: string, credentials: ChannelCredentials, begin: BeginCall): Channel {
   const nearness = new LatencyReporter(address, credentials)
@@ -158,8 +158,8 @@ const PERMANENT_HTTP_ERRORS: ReadonlyMap<number | undefined, ErrorCode> = new Ma
 ])
 
 /**
- * Like `statusToEnding`, for a stream that a proxy rejected with an HTTP error. The proxy may have forwarded some
- * requests first, so no HTTP status proves that they had no effect.
+ * Like `statusToEnding`, for a stream that a proxy rejected with an HTTP error. Whatever the HTTP status, the proxy may
+ * already have forwarded some requests, so they may have taken effect.
  */
 function httpStatusToEnding(address: string, cause: Status, wasSent: boolean): Ending {
   const code = PERMANENT_HTTP_ERRORS.get(cause.httpStatus)

@@ -65,8 +65,8 @@ const GROUPS = [
   ['a type', 'Type', ''],
   ['a statement', 'Statement', ''],
   ['an operator', 'Coalesce', 'null ;'],
-  // Comparisons cannot be chained (`a < b < c`). The parser therefore expects fewer operators after a comparison, and
-  // the group above would not match.
+  // Comparisons cannot be chained as in `a < b < c`, so fewer operators are valid after a comparison. That smaller set
+  // needs its own group.
   ['an operator', 'Coalesce', 'null < null ;'],
 ] as const
 
@@ -75,7 +75,7 @@ let groups: readonly { readonly name: string; readonly members: readonly string[
 const END = 'end of input'
 const SPACES = ['a space', 'a comment', '" "', '"\\t"', '"\\n"', '"\\r"', '"\\u0001"']
 /**
- * Tokens that the grammar allows but does not require, e.g. `limit` after a scan. An error message suggests them only
- * if it has nothing else to suggest.
+ * Tokens that the grammar allows but does not require, e.g. `limit` after a scan. We mention them in an error message
+ * only if nothing else was expected.
  */
 const OPTIONAL = new Set([END, ...'( ? for ttl from to after reverse limit'.split(' ').map((token) => `"${token}"`)])

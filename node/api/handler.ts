@@ -8,7 +8,7 @@ import type { NodeStatus } from './status.ts'
 
 /** A node's view of the cluster membership. */
 export interface Membership {
-  /** Increases with each change. */
+  /** Increases with each membership change. */
   readonly version: number
   /** `host:port` of each member. */
   readonly addresses: readonly string[]
@@ -34,7 +34,7 @@ export interface ApiHandler {
    * leadership.
    */
   submit(request: Request, respond: Respond): void
-  /** If `hash` is true, the status includes a hash of the whole state, which requires reading every entry. */
+  /** Returns the node's status. Set `hash` to include a hash of the whole state, at the cost of reading every entry. */
   status(hash: boolean): Promise<NodeStatus>
   /** The node's current load; undefined if it is not reported. */
   load?(): LoadStatus | undefined
@@ -46,7 +46,7 @@ export interface ApiHandler {
   /** Returns the node's monotonic time in ms. `Request.deadlineMs` uses the same clock. */
   nowMs(): number
   /**
-   * The member addresses for which clients should report their round-trip times. The cluster uses the reports to move
+   * The addresses of the members whose latency clients should measure and report. The cluster uses the reports to move
    * leadership close to its clients. Empty if that feature is off.
    */
   readonly measured?: readonly string[]

@@ -66,7 +66,8 @@ test('with a slow disk, a read of unrelated keys waits for neither the pending s
   const other = cluster.run('l4', 1, 'get a')
   expect(cluster.executor.wantsRound).toBe(true)
   cluster.confirm()
-  // The read must report revision 1. `put b` is not chosen yet, so revision 2 could still go to another transaction.
+  // `get a` must report revision 1. `put b` is not chosen yet, so revision 2 could still be assigned to a different
+  // transaction.
   expect(other.responses).toEqual(seen(1, { a: 'A' }))
   expect(reader.responses).toEqual([])
   cluster.propose()

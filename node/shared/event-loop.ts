@@ -27,7 +27,7 @@ export function after(ms: number, { later }: EventLoop = EVENT_LOOP): Promise<vo
 
 /** The pause after reading a snapshot or backup chunk, as a multiple of the read time. */
 const CHUNK_PAUSE_FACTOR = 5
-/** Caps the pause, so that whoever is waiting for the next chunk does not give up and switch to another node. */
+/** The maximum pause between chunks. After a longer pause, the receiver might give up and switch to another node. */
 const CHUNK_PAUSE_MS_MAX = 250
 
 /**

@@ -67,7 +67,7 @@ export class HistoryReader {
     const machine = this.#random.pick(machines)
     const revisionMin = query.revision || truth.watches.revision
     machine.readRows(query, revisionMin, TIMEOUT_MS, (result) => {
-      // The node catches exceptions from this callback, which would hide a failed check. So check in a separate event.
+      // The node would swallow an exception thrown in this callback, so run the checks in a separate event.
       schedule.after(0, () => {
         if ('code' in result) return this.#checkRejection(result)
         this.#check(machine, query, revisionMin, result)
@@ -104,7 +104,7 @@ export class HistoryReader {
     if (found.length > 0 && changed !== -1) this.#world.witness.record('read of entries that have changed since')
   }
 
-  /** Sometimes reads the next page, probably from another node. */
+  /** Randomly decides whether to read the next page. Each page is read from a random node. */
   #continue(query: RowsQuery, { entries, more, revision }: Page): void {
     const [last] = entries.at(-1) ?? []
     if (!more || last === undefined || revision === 0 || this.#isOver || this.#random.chance(0.3)) return

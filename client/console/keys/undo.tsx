@@ -23,10 +23,10 @@ export function recordChange(key: string, change: Change): void {
 }
 
 /**
- * Restores a key's value and expiry from `before`. If the key is no longer at `revision`, someone has changed it again,
- * so this writes nothing and returns false.
+ * Restores a key's value and expiry from `before`. If the key has changed since `revision`, writes nothing and returns
+ * false.
  *
- * We save the `current` entry so that the undo can itself be undone.
+ * `current` is the entry being replaced. We save it so that the undo can itself be undone.
  */
 async function undo(
   key: string,

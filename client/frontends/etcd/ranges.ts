@@ -13,7 +13,7 @@ const LEASE_KEYS: readonly Span[] = [[LEASE_KEY_PREFIX, afterPrefix(LEASE_KEY_PR
  * Converts the etcd range [`key`, `end`) to Decree keys. As in etcd, an empty `end` selects only `key`, and a single
  * zero byte means "no bound".
  *
- * Decree stores leases as keys too, so those are cut out of the range.
+ * Ranges exclude the keys in which Decree stores leases.
  */
 export function rangeOf(key: Buffer, end: Buffer): KeyRange {
   if (end.length === 0) return keyOf(key)
@@ -55,8 +55,8 @@ function spansBetween(from: Buffer, to: Buffer): readonly Span[] {
 /**
  * Whether we can read the range with a prefix scan. For example, the range from `a/` to `a0` is the prefix `a/`.
  *
- * This does not work if the prefix ends in a partial UTF-8 character. A partial character gets escaped, so it would no
- * longer match the complete character in a key.
+ * The prefix must not end in the middle of a UTF-8 character. Converting it to a Decree key would escape the leftover
+ * bytes, so the scan would miss keys that contain the whole character.
  */
 function isPrefixRange(from: Buffer, to: Buffer): boolean {
   const last = from.length - 1
@@ -64,7 +64,7 @@ function isPrefixRange(from: Buffer, to: Buffer): boolean {
   return from.compare(to, 0, last, 0, last) === 0 && ((from[last] ?? 0) < 0x80 || isPlain(from))
 }
 
-/** Returns the length of the common prefix, shortened if it might otherwise split a UTF-8 character. */
+/** Returns the length of the common prefix in bytes. May round down to avoid splitting a UTF-8 character. */
 function commonLength(one: Buffer, other: Buffer): number {
   let length = 0
   while (length < one.length && one[length] === other[length]) length += 1

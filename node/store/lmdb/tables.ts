@@ -97,9 +97,8 @@ export class LmdbTables implements Tables {
   }
 
   /**
-   * Scans a range of rows. The caller may skip some, e.g. rows that it has already deleted in memory, but lmdb's
-   * `getRange` copies every value regardless. So once we meet a large value, we scan only the keys and fetch values on
-   * demand.
+   * Scans a range of rows. lmdb's `getRange` copies every value, which is wasteful when the caller skips rows, e.g.
+   * those already deleted in memory. So after the first large value, we scan only the keys and fetch values on demand.
    */
   *#scan(table: Table, range: Range): Iterable<Row> {
     const rows = this.#tables[table]
@@ -207,11 +206,14 @@ export interface StoredRow extends Row {
 export type Convert = (table: Table, rows: readonly Row[]) => readonly StoredRow[]
 
 const ON_HEAP_BYTES_MAX = 64
-/** For values of this size or more, a wasted copy costs more than an extra lookup. See `#scan`. */
+/**
+ * The value size at which `#scan` switches to fetching values on demand. From this size up, a separate lookup is
+ * cheaper than copying a value that may go unused.
+ */
 const LARGE_ROW_BYTES = 4 * 1024
 /**
- * Used when a scan lists a key but the lookup of its value finds nothing. This empty row has no valid checksum, so it
- * is reported as corrupt.
+ * A placeholder for a row whose key appears in a scan but whose value is missing. The placeholder fails the checksum
+ * test, so the row is reported as corrupt.
  */
 const NO_ROW = new Uint8Array()
 
@@ -222,8 +224,8 @@ function rangeAfter(after: Uint8Array, transaction: Transaction): Range {
 }
 
 /**
- * Validates a key's length. Call this before starting a batch: if a bad key threw midway, lmdb would commit half of the
- * batch.
+ * Validates a key's length. Check all keys before starting a batch, because an exception midway would make lmdb commit
+ * a partial batch.
  */
 function checkKey(table: Table, key: Uint8Array): void {
   if (key.length > 0 && key.length <= LIMITS.rowKeyBytesMax) return

@@ -79,8 +79,8 @@ const WINDOW_BYTES = 2 ** 30
  */
 const UNWRITTEN_BYTES_MAX = 2 ** 20
 /**
- * Flow control does not cover response headers, so a client could fill our memory by starting calls and never reading.
- * We close the connection if a call arrives while the write buffer exceeds this size.
+ * We close the connection if a call arrives while the write buffer exceeds this size. Flow control does not cover
+ * response headers, so a client could otherwise exhaust our memory by starting calls and never reading the responses.
  */
 const UNWRITTEN_HEADERS_BYTES_MAX = 8 * 2 ** 20
 /**
@@ -91,7 +91,7 @@ const UNREAD_BYTES_MAX = 256 * 2 ** 20
 const UNREAD_CHECK_BYTES = 4 * 2 ** 20
 /** The maximum size of an incoming header block. If the peer sends a larger one, the connection is closed. */
 const HEADERS_BYTES_MAX = 64 * 1024
-/** If this many replies to the peer are waiting to be written, the next one closes the connection. See `#reply`. */
+/** The maximum number of queued reply frames, such as PING acknowledgements. Exceeding it closes the connection. */
 const REPLIES_MAX = 1_000
 /**
  * If one socket read contains more than this many frames and messages, yield to the event loop before reading again.
@@ -117,8 +117,8 @@ export class Http2Connection implements StreamConnection {
   readonly #profile: ServerProfile
   readonly #table: HeaderTable
   /**
-   * If the client shrinks the dynamic header table, HPACK requires us to confirm the new size, even though we never use
-   * the table. When this flag is set, our header blocks start with that confirmation.
+   * Whether our header blocks start with a dynamic table size update. HPACK requires this update after the client
+   * shrinks the table, even though we never use the table.
    */
   #sendsTableSizeUpdate = false
   #socket: Socket | null = null
@@ -158,8 +158,8 @@ export class Http2Connection implements StreamConnection {
   }
 
   /**
-   * Starts using the socket. On a client, the caller must already have sent the HTTP/2 connection preface. On a server,
-   * it must have checked the preface without consuming it.
+   * Attaches the connection to a socket. A client must already have sent the HTTP/2 connection preface. A server must
+   * already have checked the preface, but left it in the socket's read buffer.
    */
   attach(socket: Socket): void {
     this.#socket = socket

@@ -7,8 +7,8 @@ import type { Append, Element, List, Read } from './lists.ts'
 export interface Order {
   readonly list: List
   /**
-   * For each element of the longest read, the append that wrote it. Undefined if the element is a duplicate, or if no
-   * successful operation wrote it.
+   * The append that wrote each element of the longest read. The array holds undefined for a duplicate element, and for
+   * an element that no successful operation wrote.
    */
   readonly appends: readonly (Append | undefined)[]
   /** The reads that are prefixes of the longest read. In a valid history, this includes every read. */
@@ -118,8 +118,7 @@ function checkNeighbours(
   for (const [index, append] of appends.entries()) {
     if (append?.earlier === undefined) continue
     const before = appends[index - 1]
-    // A gap in `appends` marks an invalid element. `resolve` has already reported it, so do not blame its neighbour
-    // too.
+    // Skip the check if the preceding element is invalid, because `resolve` has already reported that anomaly.
     if (before === append.earlier || (before === undefined && index > 0)) continue
     const { operation, earlier, element } = append
     const message =

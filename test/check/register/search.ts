@@ -2,7 +2,7 @@ import { ABSENT, type Access, apply, type State } from './steps.ts'
 
 export type SearchResult =
   | { readonly type: 'linearizable' }
-  /** No valid order exists. `stuck` is the access that blocked the search at its furthest point. */
+  /** No valid order exists. `stuck` is the access that blocked the attempt that got furthest. */
   | { readonly type: 'impossible'; readonly stuck: Access; readonly state: State }
   /** The search reached its step limit without a result. */
   | { readonly type: 'exhausted' }
@@ -197,8 +197,8 @@ class Linearization {
   /**
    * Marks the current search state as visited, and returns whether this is the first visit.
    *
-   * Accesses are applied roughly in order, so a count and a list of gaps make a short key for the state. In effect, we
-   * record "the first 100 accesses, except 97".
+   * Accesses are applied roughly in order, so we can describe a state compactly, as in "the first 100 accesses, except
+   * number 97".
    */
   #isNew(): boolean {
     let name = `${this.#state}/${this.#left}/`
@@ -208,7 +208,7 @@ class Linearization {
     for (let place = this.#next[this.#knownCount] ?? 0; place !== this.#knownCount; place = this.#next[place] ?? 0) {
       waiting += 1
       name += `/${place}`
-      // Nothing after this access has been applied, so the key is complete.
+      // No later access has been applied, so `name` already identifies the state.
       if (place + 1 - waiting === appliedCount) break
     }
     if (this.#visited.has(name)) return false

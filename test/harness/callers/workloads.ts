@@ -10,7 +10,7 @@ export const WORKLOADS: readonly Workload[] = ['rmw', 'put', 'read', 'transfer',
 /** The workloads that use documents as values. */
 export const DOCUMENT_WORKLOADS: readonly Workload[] = ['read', 'put', 'update']
 
-/** A description of each workload for readers of the results. */
+/** Human-readable workload descriptions, shown with the results. */
 export const WORKLOAD_DESCRIPTIONS: Readonly<Record<Workload, string>> = {
   rmw: 'reads a key, overwrites it, and checks the old value',
   put: 'writes a key without reading it',
