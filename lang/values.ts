@@ -67,8 +67,8 @@ function rank(unit: number): number {
 }
 
 /**
- * A callback that charges for work whose cost depends on the data size. It is called before the work is done, and can
- * throw to prevent it.
+ * A callback that charges for work whose cost depends on the data size. We charge up front, so the callback can prevent
+ * the work by throwing.
  */
 export type Spend = (units: number) => void
 
@@ -169,5 +169,5 @@ function FREE(): void {}
 
 /** Up to this length, looping over code units is as fast as the native string comparison. */
 const SHORT_UNITS = 64
-/** Matches code units from U+D800 upwards. V8 knows that a Latin-1 string cannot match, so it does not scan one. */
+/** Matches code units from U+D800 upwards. V8 skips the scan for Latin-1 strings, since they cannot match. */
 const HIGH_CODE_UNIT = /[\ud800-\uffff]/

@@ -91,7 +91,7 @@ export async function fetchClusterStatus(
 
 /**
  * Returns the addresses that a node reports in its status: the members, and any node that is joining. If the reporting
- * node has no cluster yet, the result also includes the peers that it is waiting for.
+ * node does not belong to a cluster yet, the result also includes the peers that it is waiting for.
  */
 export function reportedAddresses({ cluster, members, change, process }: StatusResponse): readonly string[] {
   const awaited = cluster === '' ? (process?.settings?.nodeIps ?? []) : []
@@ -154,8 +154,8 @@ export function subjectOfStatus({ code, details, metadata }: ServiceError): stri
 
 function classifyStatusError(error: ServiceError): Pick<NoStatus, 'isRefusal' | 'isUnauthenticated' | 'isStopped'> {
   const { code, details } = error
-  // A node that is cut off from the cluster may have stale tokens, so it rejects an unknown token with UNAVAILABLE.
-  // Only the error's metadata then shows that the token was the problem.
+  // A node that is cut off from the cluster may have an outdated token list, so it rejects an unknown token with
+  // UNAVAILABLE. We check the error's metadata to distinguish that rejection from an outage.
   const isAboutAccess = code === codes.PERMISSION_DENIED || subjectOfStatus(error) === TOKEN_SUBJECT
   return {
     isRefusal: isAboutAccess || describeTlsError(details) !== undefined,

@@ -38,8 +38,8 @@ export type Result<Returned extends Value = Value, Aborted extends Value = Retur
     }
 
 /**
- * The result of calling a module's program. `value` has the program's return type only if `complete` is true, so check
- * that first.
+ * The result of calling a module's program. Check that `complete` is true to narrow `value` to the program's return
+ * type.
  */
 export type CallResult<Returned = Value> = { readonly notes?: readonly Note[] } & (
   | { readonly status: 'committed'; readonly revision: bigint; readonly complete: true; readonly value: Returned }

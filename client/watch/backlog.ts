@@ -21,7 +21,7 @@ class Link {
   forward: Link | undefined
   /** The cached result of merging the batches that start here. Other lagging readers can reuse it. */
   merged: Span | undefined
-  /** Whether a merged batch ends here. Other readers try to end theirs here too (see `mergeFrom`). */
+  /** Whether a merged batch ends here. Other readers try to stop merging at the same point (see `mergeFrom`). */
   isBoundary = false
 }
 
@@ -122,8 +122,8 @@ function isOverdue({ span, arrivedMs }: Link, nowMs: number): boolean {
 /**
  * Merges a lagging reader's unread batches into one, starting at `first`.
  *
- * Readers at the same position can share one merged batch. So if another reader's merge recently ended somewhere ahead
- * of us, we stop there too. The two readers can then share their next merge.
+ * We stop early if we reach a point where another reader recently stopped merging. That puts both readers at the same
+ * position, so they can share the next merged batch.
  */
 function mergeFrom(first: Link, nowMs: number): Span | undefined {
   if (first.merged !== undefined && !isOverdue(follow(first.merged.next), nowMs)) return first.merged
@@ -136,7 +136,7 @@ function mergeFrom(first: Link, nowMs: number): Span | undefined {
     link = follow(link.span.next)
     const more = link.span !== undefined && (!link.isBoundary || isOverdue(link, nowMs))
     if (count === 1 && !more) break
-    // A reset batch is a full snapshot, so set `again` to discard the changes collected before it.
+    // A reset batch is a full snapshot, so earlier changes are obsolete. The `again` flag discards them.
     const batch = parts.add({ revision, changes, merged: true, reset, more, again: reset })
     if (batch === undefined) continue
     link.isBoundary = true

@@ -5,13 +5,13 @@ import type { WatchBatch, WatchChange } from './options.ts'
 import type { WholeBatch } from './parts.ts'
 
 /**
- * Several watches can receive the same batch, so we decode it only once. Each watch gets a copy, because the
- * application may modify what it receives.
+ * Caches decoded batches, since several watches can receive the same batch. Each watch gets its own copy, which the
+ * application is free to modify.
  */
 const DECODED = new WeakMap<WholeBatch, readonly WatchChange[]>()
 /**
- * A watch that falls behind combines its pending batches into a new one, which is not in `DECODED`. To avoid decoding
- * large changes again, we also cache them individually.
+ * Caches large decoded changes individually. A lagging watch merges its pending batches into a new batch, so the
+ * `DECODED` cache does not help it.
  */
 const DECODED_LARGE = new WeakMap<KeyChange, WatchChange>()
 const LARGE_BYTES = 512

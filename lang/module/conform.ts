@@ -11,7 +11,7 @@ import { formatType } from './signature.ts'
 /** The type that a value is expected to have, with the context needed to report a mismatch. */
 export interface Expectation {
   readonly type: Type
-  /** Describes the value in error messages, such as `the argument cents`. */
+  /** How error messages refer to the value, e.g. "the argument cents" for an argument named `cents`. */
   readonly subject: string
   /** The parameter's name, if the value is an argument from the client. */
   readonly parameter?: string

@@ -22,8 +22,8 @@ interface ClockSample {
 
 /**
  * The clock that a leader uses. It normally follows the local wall clock, but switches to the majority's time if the
- * two differ by more than a second. The majority's time is the latest time that a majority of the members' clocks has
- * reached. With three members, this is the median.
+ * two differ by more than a second. With three members, the majority's time is the median of their clocks. In general,
+ * it is the latest time reached by a majority of the members.
  *
  * The clocks are compared periodically. Between comparisons, cluster time follows the monotonic clock, so a wall clock
  * jump is detected before it can affect a decree.
@@ -38,8 +38,8 @@ export class ClusterClock {
   /** Stands in for `#baseMs` in a new cluster, before the clocks have been compared. See `readInitial`. */
   #firstMs: number | null = null
   /**
-   * When a test last skipped ahead in time, on the monotonic clock. Pings sent before then may return outdated clock
-   * readings, so we ignore their responses.
+   * The monotonic time at which a test last moved the clocks forward. Earlier pings may return outdated clock readings,
+   * so we ignore their responses.
    */
   #advancedAtMs = Number.NEGATIVE_INFINITY
 
@@ -88,8 +88,8 @@ export class ClusterClock {
   /**
    * Returns the time for a new cluster's first decrees, in ms since 1970.
    *
-   * Until other members report their clocks, a jump in our wall clock would go unnoticed. So we read it only once, and
-   * follow the monotonic clock from there.
+   * We cannot detect a wall clock jump until other members report their clocks. So we read the wall clock only once,
+   * and follow the monotonic clock from there.
    */
   readInitial(nowMs: number): number {
     this.#firstMs ??= this.#wallClockMs() - nowMs

@@ -9,8 +9,8 @@ export interface Change {
 }
 
 /**
- * After this many linear searches, a block sorts its keys and switches to binary search. A block with at most this many
- * keys is never worth sorting.
+ * The number of linear searches after which a block sorts its keys and switches to binary search. Also serves as a size
+ * threshold: a block with this many keys or fewer is not worth sorting.
  */
 const SCANS_MAX = 16
 /** The cost of comparing a key with a prefix, relative to the cost of reading one row. */
@@ -24,8 +24,8 @@ export class ChangeBlock {
   readonly keys: readonly string[]
   readonly revisions: readonly number[]
   /**
-   * Whether the next block continues the same batch of changes. A batch, usually one transaction, is split if it does
-   * not fit in one block. If true, all changes in this block belong to that batch.
+   * Whether this block holds part of a large batch that continues in the next block. If so, the block holds nothing
+   * else. A batch is usually the changes of one transaction.
    */
   readonly isContinued: boolean
   /**

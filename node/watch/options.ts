@@ -1,8 +1,8 @@
 /** Limits on the CPU time and memory that watches use. */
 export interface WatchOptions {
   /**
-   * Recent decrees are cached so that watches can catch up. When the cache exceeds this many bytes, the oldest decrees
-   * drop their values and keep only their keys.
+   * The size limit of the decree cache, in bytes. Watches use this cache to catch up. Above the limit, we discard the
+   * oldest decrees' values and keep only their keys.
    */
   readonly valueBytesMax: number
   /** Maximum total number of keys in the cached decrees. */
@@ -10,8 +10,8 @@ export interface WatchOptions {
   /** Maximum number of decrees kept. */
   readonly decreesMax: number
   /**
-   * The node stops caching decrees once it has had no watches for this many ticks. With Infinity, it caches from
-   * startup and never stops.
+   * The node stops caching decrees after this many ticks without a watch. If set to Infinity, the node always caches
+   * decrees, even before the first watch.
    */
   readonly quietTicksMax: number
   /**
@@ -25,16 +25,16 @@ export interface WatchOptions {
   readonly lagRevisions: number
   /** Memory limit for the changes buffered for lagging watches, in bytes. See `MergedBatches`. */
   readonly mergedBytesMax: number
-  /** How many rows a watch processes before it yields to other work. This many rows take about a millisecond. */
+  /** How many rows a watch processes before it yields to other work. Sized to take about a millisecond. */
   readonly rowsAtOnce: number
   /**
-   * A catch-up batch (see `CatchUp`) includes every change from this many of the newest slots. For older changes, it
-   * includes only the latest state of each key.
+   * A watch that is catching up receives every change once it is at most this many slots behind. Until then, it
+   * receives only the latest state of each key. See `CatchUp`.
    */
   readonly nearSlots: number
   /** The size at which a response is considered full, in bytes. A larger transaction is sent in parts. */
   readonly responseBytes: number
-  /** If a client reads too slowly, we pause the watches on its stream. This happens at about this many unread bytes. */
+  /** We pause the watches on a stream when the client has left about this many bytes unread. */
   readonly unreadBytesMax: number
 }
 

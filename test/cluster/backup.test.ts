@@ -292,8 +292,9 @@ describe('client restore', () => {
   it('makes the cluster reject programs until it completes, and can be undone', () =>
     withCluster([], async (cluster, db) => {
       await beginRestore(cluster, file)
-      // Make the calls one at a time, starting with the write. A write must first wait for the client to open a
-      // session. If the read were rejected during that wait, the write could fail without ever reaching the server.
+      // After an `overloaded` error, the client may fail a queued call without sending it, e.g. a write that had to
+      // wait for a session. We want the server's error for both calls, so make them one at a time, starting with the
+      // write.
       const options = { timeoutMs: 500 }
       for (const call of [() => db.put('k', 1, options), () => db.get('key 000000001', options)]) {
         const why = `^no program can run until the restore of a backup is completed, 1000 of ${COUNT} entries are restored`

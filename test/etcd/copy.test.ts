@@ -91,7 +91,7 @@ test('copying works from an etcd cluster with authentication enabled', async () 
   ]
   for (const command of commands) await etcdctl(etcd, ...command.split(' '))
   expect((await copy()).stderr).toContain('user name is empty')
-  // The previous test has already copied this data, so this also checks that a copy can be repeated.
+  // The previous test already copied the same data, so we also check here that copying twice works.
   expect(await copy('alice:p%40ss@')).toMatchObject({ status: 0, stderr: '' })
 })
 

@@ -15,7 +15,7 @@ interface Server {
 
 /**
  * Delivers ticks to a simulated node. As in production, an idle node sleeps through its ticks and catches up on them
- * when it wakes. This class checks that the node never oversleeps time-critical work.
+ * when it wakes. This class checks that sleeping never delays time-critical work.
  */
 export class RestingTicks {
   readonly ticker: Ticker
@@ -50,8 +50,8 @@ export class RestingTicks {
   sent({ body }: Message): void {
     if (!this.#isTicking || !URGENT.has(body.type)) return
     this.#urgent = body.type
-    // The node should have set its timer for the tick that sends this message. If the timer is not due yet, something
-    // else happened to wake the node. Left alone, it would have overslept.
+    // The node must set its timer to wake up for an urgent message. If the timer is not due yet, the node is awake only
+    // by luck and could have sent this message late.
     if (this.#restMs > ROUNDING_MS) this.#fail(`had set no timer for its ${body.type}`)
   }
 
@@ -71,9 +71,8 @@ export class RestingTicks {
 
   #tick(engine: Engine): void {
     const { now } = this.#world.schedule
-    // Two ticks at the same instant mean that the node slept through the first and is catching up. That is a bug if the
-    // first tick had an urgent message to send. But do not blame the node if its timer fired late, because then the
-    // process was paused.
+    // If two ticks run at the same instant, the first one is late. That is a bug if the late tick sent an urgent
+    // message. Skip the check if the timer itself fired late, which means that the process was paused.
     if (now === this.#tickedAt && now <= this.#timerDueAt) {
       this.#world.witness.record('tick postponed')
       if (this.#urgent !== null) this.#fail(`deferred the tick for its ${this.#urgent}`)

@@ -148,8 +148,8 @@ describe('callers', () => {
     second.start({ workload: 'rmw', callers: 5 })
     while (own.calls < 200) await new Promise(setImmediate)
     const { operations } = await second.stop()
-    // Callers 0 to 4 alternate between the two processes, so this one runs 1 and 3. Caller n uses the keys with
-    // `key % 5 === n`.
+    // Callers 0 to 4 are assigned to the two processes in turn, so the second process runs callers 1 and 3. Caller n
+    // uses the keys with `key % 5 === n`.
     expect([...own.keys].sort()).toEqual([1, 3])
     expect(operations.length % FIELDS).toBe(0)
   })
