@@ -14,24 +14,24 @@ export function valueBytes(value: Value, bytesMax: number = limits.resultBytesMa
 }
 
 /**
- * Like `valueBytes`, but measures encoded lists and maps as if they were decoded. The size limit uses this larger
- * estimate. Otherwise a value could exceed the limit just by being decoded.
+ * Like `valueBytes`, but measures encoded lists and maps as if they were decoded. We check the size limit against this
+ * larger estimate, so that decoding a value cannot push it over the limit.
  */
 export function decodedBytes(value: Value, bytesMax: number): number {
   return addValueBytes(0, value, 0, bytesMax, true)
 }
 
 /**
- * `decodedBytes` exceeds `valueBytes` by at most this factor. The gap arises because `decodedBytes` assumes the longest
- * encoding of every field. For example, it counts 29 bytes for the map entry `"": 1`, which really takes 6.
+ * The maximum ratio of `decodedBytes` to `valueBytes`. The two differ because `decodedBytes` assumes the longest
+ * encoding of every field. For example, it counts 29 bytes for the map entry `"": 1`, whose actual size is 6 bytes.
  */
 export const DECODED_RATIO_MAX = 5
 
 /**
  * Returns `bytes` plus the size of `value`.
  *
- * Do not inline the list and map loops. V8 deoptimizes this function whenever it sees a new type of value, and a long
- * loop would be stuck in the slow code.
+ * Keep the list and map loops in separate functions. V8 deoptimizes this function whenever it sees a new type of value,
+ * so a long loop here would be left running unoptimized.
  */
 function addValueBytes(bytes: number, value: Value, depth: number, bytesMax: number, asDecoded: boolean): number {
   if (value === null) return bytes + 2
@@ -87,9 +87,9 @@ function addMapBytes(
 }
 
 /**
- * Charges the program for reading `value` from the store. An encoded list or map costs as much as a string of the same
- * size, plus a charge for each level that is decoded later. Use the returned value from then on, or the decoding will
- * not be charged.
+ * Charges the program for reading `value` from the store. An encoded list or map initially costs as much as a string of
+ * the same size. Each nesting level costs extra when it is decoded. Only the returned value tracks that extra cost, so
+ * callers must use it in place of `value`.
  */
 export function spendRead(value: Value, spend: Spend): Value {
   if (!(value instanceof Encoded)) {

@@ -24,8 +24,8 @@ const MEASURE_MS = 5_000
 /** The measured round-trip times between the regions. */
 export interface Distances {
   /**
-   * The proxies' own latency for each round trip in `ROUND_TRIPS_MS`, in ms. We subtract it from the delay that we
-   * inject. Each value is a median, capped at `OVERHEAD_MS_MAX`.
+   * The median overhead that the proxies add to each round trip in `ROUND_TRIPS_MS`, in ms, capped at
+   * `OVERHEAD_MS_MAX`. We subtract this overhead from the injected delay.
    */
   readonly ownMs: readonly number[]
   /** The round-trip times measured after correcting for the overhead, in ms. */

@@ -30,7 +30,8 @@ export function openWriter(
   let hasSent = false
 
   /**
-   * Builds the load's error. Once any batch has been sent, the load may be partly stored, so the outcome is `unknown`.
+   * Builds the error that a failed load throws. Once a batch has been sent, some entries may already be stored, so the
+   * outcome is `unknown`.
    */
   const failure = ({ code, message, outcome, retryAfterMs, readable, subject, cause }: DecreeError): DecreeError => {
     const details = { retryAfterMs, readable, subject, cause }
@@ -93,7 +94,7 @@ export function openWriter(
     if (error.code !== 'limit_exceeded' || item === undefined) throw failure(error)
     if (part.items.length > 1) for (const half of splitInHalf(part)) await write(half)
     else if (item.bytes > limits.valueBytesMax) reject(error, item.entry, item.index)
-    // Even a single entry of legal size was rejected, so the cluster must be full.
+    // The batch has only one entry, and that entry is within the size limit. So the cluster must be out of space.
     else throw failure(withEntryContext(error, item.entry, item.index))
   }
 

@@ -44,15 +44,15 @@ export class FakeServer {
   behave: Behaviour = defaultBehaviour
   /** The only valid access token, or undefined if none is required. */
   token: string | undefined
-  /** If undefined, the server behaves like an older version without watch support. */
+  /** The handler for watch requests. If undefined, the server behaves like an older version without watch support. */
   behaveWatched: WatchBehaviour | undefined
-  /** Whether the server announces that it forwards requests. */
+  /** Whether the server announces that it forwards requests to the leader instead of redirecting the client. */
   forwardsRequests = false
-  /** Whether the server offers to forward requests on demand. */
+  /** Whether the server announces that clients can ask it to forward a request to the leader. */
   forwardsOnRequest = false
   /** The member addresses that the server announces, if any. */
   members: readonly string[] = []
-  /** Whether the server behaves like an older one, which needs a session for every program. */
+  /** Whether the server behaves like an older version that requires a session for every program. */
   isOld = false
   status: StatusResponse | undefined
   /** If false, status requests that ask for a hash of the data fail. */
@@ -178,8 +178,8 @@ export function defaultBehaviour({ request, reply }: ReceivedRequest): void {
 }
 
 /**
- * Returns a handler that passes the test's programs to `behave`. The requests that a client sends automatically, when
- * it connects or opens a session, get the default response.
+ * Returns a handler that passes the test's programs to `behave`. Clients also send requests automatically when they
+ * connect or open a session. Those requests get the default response.
  */
 export function programs(behave: Behaviour): Behaviour {
   return (met) => (met.request.kind?.$case === 'open' || isGreeting(met.request) ? defaultBehaviour(met) : behave(met))

@@ -8,7 +8,7 @@ import { manageConnections } from './connections.ts'
 import { NodeServer } from './node-server.ts'
 import type { ListenerTlsOptions } from './secure-listener.ts'
 
-/** The test never begins a handshake, so it needs no certificates. */
+/** Listener options that require TLS. They need no certificates, because the test never starts a handshake. */
 const TLS_REQUIRED: ListenerTlsOptions = {
   identity: { serverOptions: {} } as NodeIdentity,
   isOptional: false,

@@ -77,8 +77,8 @@ export class SecureListener {
   }
 
   /**
-   * Whether the remote end could be a node. This is true if its certificate names a host, or if it connected without
-   * TLS while TLS is optional.
+   * Whether the remote end could be a node. Over TLS, a node must present a certificate with a host name or IP address.
+   * If TLS is optional, any plaintext connection could also come from a node.
    */
   mayBeNode(tcpSocket: Socket): boolean {
     return this.#remoteCertificates.get(tcpSocket)?.mayBeNode !== false

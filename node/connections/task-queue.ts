@@ -2,8 +2,8 @@
 const TURN_BUDGET_MS = 10
 
 /**
- * Runs tasks in order. Tasks start immediately until the current event loop turn has spent a few milliseconds on them.
- * The rest wait for later turns, so that timers and other messages are handled in between.
+ * Runs tasks in order, spending only a few milliseconds on them per event loop turn. A task starts immediately if there
+ * is time left. Otherwise it waits for a later turn, so that timers and other messages are handled in between.
  */
 export class TaskQueue {
   readonly #waiting: (() => void)[] = []

@@ -86,11 +86,11 @@ export class Core {
   }
 
   /**
-   * Whether this node may serve a read forwarded by `node` without a heartbeat round.
+   * Whether we can skip the heartbeat round for a read that the member `node` forwarded to us.
    *
-   * Before a read, a majority must confirm that this node still leads (rule E). The forwarded request counts as its
-   * sender's confirmation, unless the sender has promised a higher ballot than ours. In a three-node cluster, for
-   * example, the leader and the sender already form a majority.
+   * Before we serve a read, a majority must confirm that we are still the leader (rule E). Forwarding the read counts
+   * as a confirmation, unless the sender has promised a higher ballot than ours. In a three-node cluster, for example,
+   * the leader and the sender already form a majority.
    */
   isBackedBy({ node, promised }: Backing): boolean {
     const { id, phase } = this.#state
@@ -193,9 +193,9 @@ function receive(step: Step, { cluster, from, to, body }: Message): void {
   const { state } = step
   if (cluster !== state.config.cluster) return
   if (to !== state.id) {
-    // The message is for a node that used to have our address. After a long absence, a removed node may know only
-    // members that have since been replaced. Send such a node the configuration, or it would never learn of its
-    // removal.
+    // The message is for a node that used to have our address. The sender may have been removed during a long absence,
+    // and all the members it knows may have been replaced. Reply with the configuration, because the sender has no
+    // other way to learn of its removal.
     const needsConfig = body.type === 'preVote' || body.type === 'config'
     if (needsConfig && !membersAndLearner(state.config).some(({ id }) => id === from)) sendConfig(step, from)
     return

@@ -13,8 +13,8 @@ const CONFIG: Config = {
 const PONG_TICKS = 50
 
 /**
- * Runs node `a` for the given number of ticks, and returns the slot up to which it may then drop tombstones. The
- * `isWatched` callback decides whether node `b` has watchers at each tick.
+ * Runs node `a` for the given number of ticks, and returns the highest slot whose tombstones may be dropped. At each
+ * tick, `isWatched` decides whether node `b` has watchers.
  */
 async function collectedAfter(ticks: number, isWatched: (tick: number) => boolean): Promise<number> {
   const { restored: nothing, merged, view } = await openMemoryStore()

@@ -26,7 +26,8 @@ export function lookUp(layers: Layers, id: string, number: number): RequestStatu
   for (const layer of layers.fromTop) {
     const update = layer.sessions.get(id)
     if (update === undefined) continue
-    // This batch dropped the session, so stop searching. `exists` is true only if a newer batch has reopened it.
+    // If this batch dropped the session, older records no longer apply. A newer batch may have reopened the session, in
+    // which case `exists` is true.
     if (update.dropped) return statusWithoutResult(id, number, exists, acked)
     const result = update.results.get(number)
     if (result !== undefined) return { type: 'recorded', result, layer }
@@ -88,8 +89,7 @@ function bytesOf(session: Session): number {
 
 /**
  * Returns the status of a request that has no recorded result. Clients open their sessions explicitly, so a missing
- * client session must have expired. Other sessions, such as that of an `Execute` call, are created by their first
- * request.
+ * client session must have expired. Other sessions (e.g. for `Execute` calls) are created by their first request.
  */
 function statusWithoutResult(id: string, number: number, exists: boolean, acked: number): RequestStatus {
   if (!exists && isOfKind('client', id)) return { type: 'expired' }

@@ -7,7 +7,7 @@ import type { MergeObserver, Patch, PatchEntry } from '../store/index.ts'
 export interface HistoryBounds {
   /** The maximum age of a change, in ticks. Default: 30,000 (five minutes). */
   readonly ticksMax: number
-  /** The limit on the estimated memory of all changes, including their old and new values. Default: 64 MiB. */
+  /** The maximum estimated memory usage of all changes, including their old and new values. Default: 64 MiB. */
   readonly bytesMax: number
 }
 
@@ -26,8 +26,8 @@ export interface Change {
 const CHANGE_BYTES = 256
 
 /**
- * The maximum number of changes that may wait to enter the window. Beyond this, we discard the history. Waiting changes
- * are all added in one go, and this many block the event loop for about 30 ms.
+ * The maximum number of changes that may wait to enter the window. If more pile up, we discard the history. Waiting
+ * changes are all added in one go, which blocks the event loop for about 30 ms at this limit.
  */
 const WAITING_CHANGES_MAX = 100_000
 

@@ -15,16 +15,17 @@ export interface WatchCall {
 }
 
 /**
- * A stream may do only so much work per turn of the event loop. Sending one byte counts as one unit of work. Examining
- * a chunk of rows costs `ROWS_UNITS`, and polling a watch for changes costs `READ_UNITS`.
+ * The cost of examining a chunk of rows (`ROWS_UNITS`) and of polling a watch for changes (`READ_UNITS`). One unit is
+ * the cost of sending one byte. A stream may spend only so many units per event loop turn.
  */
 const ROWS_UNITS = 256 * 1024
 const READ_UNITS = 1_024
 /** Typical encoded size of a watch id. A shared batch carries one id for each watch that receives it. */
 const ID_BYTES = 2
 /**
- * When several watches need the same batch, we send it once with a list of their ids. These limits keep the ids from
- * bloating a response. The first applies to each list, and the second to all the lists in a run of shared batches.
+ * Limits that keep watch ids from bloating a response. When several watches need the same batches, we send each batch
+ * once, with a list of their ids. `SHARING_WATCHES_MAX` limits the length of that list, and `SHARED_IDS_MAX` limits its
+ * length times the number of batches.
  */
 const SHARING_WATCHES_MAX = 1_000
 const SHARED_IDS_MAX = 100_000
@@ -32,7 +33,7 @@ const SHARED_IDS_MAX = 100_000
 /** The part of a `Watch` that a `WatchStream` uses. */
 export type StreamedWatch = Pick<Watch, 'prefix' | 'isBehind' | 'effort' | 'read'>
 
-/** The source of the watches, such as a `WatchHub`. */
+/** The part of a `WatchHub` that a `WatchStream` uses. */
 export interface StreamHub<W> {
   readonly options: Pick<WatchOptions, 'responseBytes' | 'unreadBytesMax'>
   readonly isReady: boolean
@@ -144,8 +145,8 @@ export class WatchStream<W extends StreamedWatch = Watch> {
     for (const open of this.#ready) {
       const last = parts.at(-1)
       const isFull = spent >= units || bytes >= bytesMax
-      // Stop when the response is full, unless this watch may need the batches that we just added. Sharing them is
-      // almost free, because we only add the watch's id.
+      // Even a full response can take another watch that shares the batches we just added, because that costs only the
+      // watch's id. Stop if this watch cannot share them.
       if (isFull && (last === undefined || !mayShare(last, open))) break
       const batches = this.#read(open)
       spent += READ_UNITS + open.watch.effort * ROWS_UNITS
@@ -239,7 +240,7 @@ interface Part {
 
 /**
  * Whether the watch is a candidate for sharing this part of the response. Watches on the same prefix usually need the
- * same batches, but the caller must still check.
+ * same batches, but not always, so the caller must still compare the batches.
  */
 function mayShare({ ids, prefix, batches }: Part, { id, watch }: OpenWatch<StreamedWatch>): boolean {
   const hasRoom = ids.length < SHARING_WATCHES_MAX && ids.length * batches.count < SHARED_IDS_MAX

@@ -22,16 +22,16 @@ export interface NodeState {
   readonly isLeader: boolean
   readonly canAsk: boolean
   /**
-   * Cached transitions from this state. `byLetter[n]` is the result of delivering the message with id `n`. `byKey`
+   * Cached transitions from this state. `byMessageId[n]` is the result of delivering the message with id `n`. `byKey`
    * holds the results of all other actions.
    */
   readonly byMessageId: (Transition | undefined)[]
   readonly byKey: Map<number, Transition>
-  /** For each message, how the node reacts to it; see `Nodes.reactionTo`. */
+  /** The cached results of `Nodes.reactionTo` for this state, indexed by message id. */
   readonly reactions: (Reaction | undefined)[]
   /**
-   * Caches copies of this state that differ only in their `AllowedActions`. For example, once the search has used up
-   * its elections, each node switches to a copy in which no election may start.
+   * Cached variants of this state that differ only in their `AllowedActions`. For example, when the search reaches its
+   * limit on elections, each node switches to a variant that cannot start an election.
    */
   readonly withAhead: Map<string, NodeState>
   /** The state's hash under each permutation of the node names, computed on demand. */
@@ -58,8 +58,8 @@ export interface Transition {
   /** Whether the node's state is unchanged. */
   readonly isPure: boolean
   /**
-   * The ids of the messages that the node queued to send after a pending disk write. Null unless queuing them was the
-   * event's only change to the node's state.
+   * The ids of the newly queued messages, which the node will send once a pending disk write completes. Null if the
+   * event queued nothing, or if it also changed the node's state in some other way.
    */
   readonly queuedMessageIds: readonly number[] | null
 }
@@ -119,7 +119,7 @@ export class Nodes {
       local,
       text,
       canPropose: local.core.canPropose && phase.type === 'leading' && phase.chosen < this.#bounds.slots,
-      // A leader can step down and start a new election, unless it is the only member.
+      // Even a leader can start an election, by stepping down first. The leader of a one-node cluster never steps down.
       canStand: isMemberOf(state.config, state.id) && (phase.type !== 'leading' || majority(phase.ruling) > 1),
       isLeading: phase.type === 'leading',
       isLeader: local.core.role === 'leader',
@@ -140,8 +140,8 @@ export class Nodes {
   }
 
   /**
-   * The search discarded `twin` as a duplicate of `state`. This method builds a `NodeState` for it anyway, so that
-   * `audit.ts` can check that the two really behave alike. They share no cached transitions.
+   * Builds a `NodeState` for `twin`, which the search discarded as a duplicate of `state`. The result has no cached
+   * transitions, so `audit.ts` can use it to check that the two states really behave alike.
    */
   withTwin(state: NodeState, twin: NodeModel): NodeState {
     return { ...state, local: twin, byMessageId: [], byKey: new Map(), reactions: [], withAhead: new Map() }
@@ -176,8 +176,8 @@ export class Nodes {
     if (known !== undefined) return known
     const message = this.#messages.at(messageId)
     const transition = this.#run(state, { type: 'deliver', message })
-    // Heartbeat responses matter here only for reads and membership changes, so ignore them otherwise. They also keep a
-    // real leader from stepping down, but the explorer itself decides when a leader steps down.
+    // Ignore a heartbeat response unless a read or a membership change may need it. In production, these responses also
+    // keep the leader from stepping down, but the explorer makes that decision itself.
     const isIrrelevant =
       !needsFollowerProgress(this.#bounds) &&
       message.body.type === 'heartbeatAck' &&
@@ -201,9 +201,9 @@ export class Nodes {
     const what = happening()
     const transition = this.#run(state, what)
     const { core, firstNonce } = transition.next.local
-    // A new leader may ask its peers for missing data on every tick, which would make the search infinite. So after
-    // `bounds.questions` requests, we ignore any tick that asks again. We cannot ignore all ticks, because the leader
-    // needs one to proceed once the data arrives.
+    // A new leader may request missing data from its peers on every tick, which would make the search infinite. So
+    // after `bounds.questions` requests, we ignore any tick that would send another. Other ticks still run, because the
+    // leader needs a tick to proceed after receiving the data.
     const asks = core.state.nonce > state.local.core.state.nonce
     const isTooMuch = what.type === 'tick' && asks && core.state.nonce - firstNonce > this.#bounds.questions
     const allowed = isTooMuch && transition.violation === null ? asNoOp(state, transition) : transition

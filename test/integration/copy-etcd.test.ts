@@ -81,7 +81,7 @@ it('reports how many entries were written to etcd during the copy', async () => 
   let reads = 0
   etcd.onRange = () => {
     reads += 1
-    // The first read fetches etcd's revision, the second validates the keys, and the third copies them.
+    // The command reads from etcd first to get the revision, then to validate the keys, and a third time to copy them.
     if (reads === 3) etcd.put('b', '2')
   }
   expect(await copyError()).toMatch(

@@ -30,13 +30,13 @@ export interface AdminModules {
   /** Returns a module with its source and signatures, or null if it is not deployed. */
   get(name: string, options?: CallOptions): Promise<DeployedModule | null>
   /**
-   * Removes a module, and returns whether it existed. Access tokens keep their permissions to call the module's
-   * programs.
+   * Removes a module, and returns whether it existed. Removing a module does not revoke any access token's permission
+   * to call its programs.
    */
   remove(name: string, options?: RemoveModuleOptions): Promise<boolean>
 }
 
-/** Options of `AdminModules.deploy`. */
+/** Options for `AdminModules.deploy`. */
 export interface DeployOptions extends CallOptions {
   /**
    * Deploys only if the stored module has this hash. Pass null to deploy only if the module does not exist yet. By
@@ -47,7 +47,7 @@ export interface DeployOptions extends CallOptions {
   readonly force?: boolean | undefined
 }
 
-/** Options of `AdminModules.remove`. */
+/** Options for `AdminModules.remove`. */
 export interface RemoveModuleOptions extends CallOptions {
   /** Removes the module only if it has this hash. Default: no condition. */
   readonly ifHash?: string | undefined

@@ -175,8 +175,8 @@ describe('verification after a copy', () => {
     expect(await compared(created), 'not every store keeps `created`').toEqual({ changed: 0, wrong: null })
     rmSync(to, { recursive: true })
     expect(await compared(without)).toEqual({ changed: 0, wrong: 'key 1000' })
-    // An owned key that exists in only one store is not a mismatch. Its owner may have just expired in the other store,
-    // taking the key with it.
+    // A key is deleted when its owner expires, which may happen in one store before the other. So if a key has an
+    // owner, its absence from one store does not count as a mismatch.
     const owned = ({ state, entries }: BackupPiece): BackupPiece => {
       const more = entries.map((entry) => ({ ...entry, key: `${entry.key}!`, owner: 'session' }))
       return { state, entries: [...entries, ...more.slice(-1)] }

@@ -13,7 +13,7 @@ export const OUTAGE_PLACEHOLDER = 'This will load once a majority of the nodes i
 
 /**
  * Runs a read-only program and returns each field of the response as JSON text. During an outage, waits for the cluster
- * to recover. A request that an outage interrupts is sent again afterwards.
+ * to recover. If an outage interrupts the request, retries after the recovery.
  */
 export async function read(
   program: string,
