@@ -102,7 +102,7 @@ export class DecreeError extends Error {
     if (details.program !== undefined) this.program = details.program
     if (details.notes !== undefined && details.notes.length > 0) this.notes = details.notes
     if (details.readable !== undefined) this.readable = details.readable
-    // An error that wraps another error with the same code only adds context, so it inherits the `subject` by default.
+    // If the cause has the same code, this error only adds context. In that case, default to the cause's `subject`.
     const { cause, subject = cause instanceof DecreeError && cause.code === code ? cause.subject : undefined } = details
     if (subject !== undefined) this.subject = subject
   }

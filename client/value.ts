@@ -162,7 +162,7 @@ class Encoder {
     this.#name = name
   }
 
-  /** `floats` marks the positions at which whole numbers are encoded as floats. */
+  /** Encodes `value`. `floats` specifies which of its numbers must be encoded as floats even if they are whole. */
   value(value: unknown, depth: number, floats: Floats): void {
     const writer = this.#writer
     if (depth > limits.valueNestingMax) throw tooDeep(this.#path(depth))
@@ -265,8 +265,8 @@ const PATH_SHOWN_MAX = 60
  * Checks at compile time that values of type `T` can be stored. Each unsupported part of `T`, such as a function,
  * becomes `never`. Object properties may be undefined, because encoding omits them.
  *
- * Functions cannot simply take an `Input`. TypeScript would reject objects typed with an `interface`, because an
- * interface has no implicit index signature.
+ * Declaring a parameter as `Input` would be too strict. TypeScript would reject objects typed with an `interface`,
+ * because an interface has no implicit index signature.
  */
 export type Storable<T> = T extends Input
   ? T

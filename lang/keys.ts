@@ -23,8 +23,8 @@ export function endOfScan(prefix: string, to: string): string {
 }
 
 /**
- * A string that sorts after every valid key. It repeats the highest code point, which takes four bytes in UTF-8, until
- * it exceeds the maximum key length.
+ * A string that sorts after every valid key. It is longer than any key, and consists entirely of the highest code point
+ * (four bytes in UTF-8).
  */
 const AFTER_ALL_KEYS = '\u{10ffff}'.repeat(limits.keyBytesMax / 4 + 1)
 
@@ -41,8 +41,8 @@ export function prefixProblem(value: Value): string | undefined {
 }
 
 /**
- * Returns `value`, or throws `invalid_key` if the validator `problemOf` rejects it. The error message refers to the
- * value as `role`.
+ * Returns `value`, or throws `invalid_key` if the validator `problemOf` rejects it. `role` is the subject of the error
+ * message, such as "a key".
  */
 export function checkedKey(
   value: Value,

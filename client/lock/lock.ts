@@ -57,8 +57,8 @@ export function hold(what: string, ttlMs: number, place: LockPlace): Lock {
     if (leaving !== undefined) return leaving
     clearTimeout(renewal)
     clearTimeout(expiry)
-    // `leave` sends its request asynchronously, so the abort below still happens first. This matters because the
-    // application must learn that the lock is gone before another client can take it.
+    // The application must learn that the lock is gone before another client can take it. Calling `leave` first is
+    // still safe, because its request is sent asynchronously, after the abort below.
     leaving = place.leave(place.leftMs)
     end.abort(reason)
     return leaving

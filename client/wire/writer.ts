@@ -43,8 +43,8 @@ export class ValueWriter extends Output {
   }
 
   /**
-   * Finishes a field by filling in its length prefix. `open` reserves only one byte for the prefix. If the prefix is
-   * longer, the contents are shifted to make room.
+   * Finishes a field by filling in its length prefix. `open` reserves only one byte for the prefix. If the prefix needs
+   * more bytes, the contents are shifted to make room.
    */
   close(start: number): void {
     const length = this.length - start

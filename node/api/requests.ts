@@ -45,7 +45,7 @@ export function readProgram(reader: WireReader, end: number): Request['kind'] {
   }
 }
 
-/** Returns the effective timeout in ms. `allowedMs` is the caller's timeout, or 0 if it set none. */
+/** Returns the effective timeout in ms. `allowedMs` is the caller's timeout, or 0 to use the default. */
 export function timeoutMs(allowedMs: number | bigint): number {
   if (allowedMs <= 0) return LIMITS.requestTimeoutMs
   return allowedMs > LIMITS.requestTimeoutMsMax ? LIMITS.requestTimeoutMsMax : Number(allowedMs)
@@ -66,7 +66,7 @@ function readProgramFields(reader: WireReader, end: number): Request['kind'] {
     const tag = reader.uint32()
     if (tag === ProgramTag.parameters) {
       count += 1
-      // It takes a token to mention a parameter, so a program cannot use more parameters than it has tokens.
+      // Each parameter takes up a token in the program text, so the token limit also bounds the number of parameters.
       if (count > limits.programTokensMax)
         throw protocolViolation('A request has more parameters than any program can use.')
       readParameter(reader, reader.partEnd(end), values, parameters)
@@ -128,8 +128,8 @@ function readParameter(reader: WireReader, end: number, values: ValueReader, par
 }
 
 /**
- * Decodes the string field at offset `at`, without moving the reader. Protobuf allows duplicates of a field, and the
- * last one wins. Callers can remember the last offset and decode the string just once.
+ * Decodes the string field at offset `at`, without moving the reader. Protobuf allows a field to appear several times,
+ * and the last occurrence wins. This function lets callers skip over every occurrence and then decode only the last.
  */
 export function stringAt(reader: WireReader, at: number): string {
   const after = reader.pos

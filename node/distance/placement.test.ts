@@ -73,8 +73,8 @@ describe('leader placement', () => {
   })
 
   it('does not move the leader for a small gain', () => {
-    // Moving the leader to `far` would save the callers there a 169 ms round trip. But the leader would then need 169
-    // ms to reach a majority.
+    // Moving the leader to `far` gains nothing. The callers there would save a 169 ms round trip, but the leader would
+    // need just as long to reach a majority.
     expect(decide(WEST, { far: 40 })).toBeNull()
     expect(decide(WEST, { west: 20, middle: 22 })).toBeNull()
     expect(decide(WEST, { west: 40 })).toBeNull()

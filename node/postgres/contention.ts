@@ -1,6 +1,6 @@
 /**
- * Bounds on how many batches run under the lock after a conflict (see `Contention`). Each further conflict doubles the
- * number.
+ * The minimum and maximum number of batches that take the exclusive lock after a conflict (see `Contention`). Each
+ * further conflict doubles the number.
  */
 const LOCKED_BATCHES_MIN = 8
 const LOCKED_BATCHES_MAX = 512

@@ -13,7 +13,7 @@ interface Pending {
   /** Iterators over the rows that the background merge has not processed yet. */
   entries: Iterator<[string, PatchEntry]>
   sessions: Iterator<[string, SessionUpdate]>
-  /** The sessions already merged from this patch. Without this set, every request would merge its session again. */
+  /** The ids of this patch's sessions that have been merged, so that we do not merge them again for every request. */
   readonly mergedSessions: Set<string>
 }
 
@@ -78,8 +78,8 @@ export class PendingPatches {
         if (this.#mergeNext(pending)) budget?.charge()
         else this.#pending.shift()
       } catch (error) {
-        // The iterator has already moved past the failed row. Start over, or the next merge would skip that row and
-        // expose an incomplete patch to readers.
+        // Reset the iterators, because they have already moved past the failed row. Otherwise the next merge would skip
+        // that row, and readers would see an incomplete patch.
         pending.entries = pending.patch.entries.entries()
         pending.sessions = pending.patch.sessions.entries()
         throw error

@@ -28,8 +28,8 @@ import { waitFor } from '../support/wait.ts'
 const program = (text: string) => ({ text, parameters: [] })
 
 /**
- * Test requests for every gRPC method. They try to read `secret/key` where the method allows it, and are otherwise
- * empty.
+ * The requests used to probe each gRPC method. If the method can read keys, its requests try to read `secret/key`. The
+ * other requests are empty.
  */
 const PROBES: Readonly<Record<string, readonly Uint8Array[]>> = {
   '/client.KV/execute': [LattiStoreRequest.encode({ id: 1n, timeout: 0n, body: 'get "secret/key";' }).finish()],

@@ -47,8 +47,8 @@ export function runProduction(
 }
 
 /**
- * The outcome that both interpreters produced. `skipped` means that the case exceeded the cost limit. Such a case
- * cannot be compared, because the naive interpreter does not model costs.
+ * The outcome that both interpreters produced. A test case is `skipped` if it exceeds the cost limit, because the naive
+ * interpreter does not model costs.
  */
 export type AgreedOutcome = 'committed' | 'wrote' | 'aborted' | 'skipped' | LanguageErrorCode
 

@@ -869,8 +869,8 @@ export const MUTANTS: readonly Mutant[] = [
         'RENEW = `if !exists $place { return null; }\nput $place get $place ttl $ms;',
         'RENEW = `put $place "renewed" ttl $ms;',
       ),
-      // We want the lock workload to catch this bug. But renewing a lost lock recreates its key, which would trip the
-      // simulator's check that versions increase. So exempt lock keys from that check.
+      // Renewing a lost lock recreates its key, so the simulator would complain that the key's version did not
+      // increase. Exempt lock keys from that check, because we want the lock workload to catch this bug.
       change('test/sim/decrees.ts', "key.startsWith('mixed')", "key.startsWith('lock/') || key.startsWith('mixed')"),
     ],
   },

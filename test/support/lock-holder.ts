@@ -8,8 +8,8 @@ export interface LockEvent {
   /** `lost` means that the holder knows it may have lost the lock, and has stopped writing. */
   readonly what: 'begin' | 'write' | 'lost'
   /**
-   * For `begin` and `write`, a time at which the process believed that it held the lock. For `lost`, the time at which
-   * it noticed the loss.
+   * For a `begin` or `write` event, a time when the process believed it held the lock. For a `lost` event, the time
+   * when the process noticed the loss.
    */
   readonly atMs: number
 }

@@ -25,8 +25,8 @@ export async function supportsOwners(request: Request): Promise<boolean> {
 }
 
 /**
- * Whether a program exceeded one of the language's limits. Such an error names the limit in `subject`. That
- * distinguishes it from a full disk, which has the same error code.
+ * Whether a program exceeded one of the language's limits. A full disk produces the same error code, but only errors
+ * about a language limit have a `subject`.
  */
 export function isTooLarge(error: unknown): boolean {
   return error instanceof DecreeError && error.code === 'limit_exceeded' && error.subject !== undefined

@@ -25,8 +25,8 @@ export interface WholeEntry {
 type Lifetime = Pick<WholeEntry, 'expiresMs' | 'owner'>
 
 /**
- * Reads an entry. Adding the value to the returned map could exceed the nesting limit. So we just `get` the value, and
- * pick it up from the response's `reads` field.
+ * A program that reads a key and returns its metadata as a map. The value is left out of the map, because the extra
+ * level could exceed the nesting limit. We take the value from the response's `reads` field instead.
  */
 const READ = `
 if !exists $key { return null; }
@@ -84,8 +84,8 @@ export async function writeEntry(
   { expiresMs, owner }: Lifetime = { expiresMs: null, owner: null },
   current: Lifetime | null = null,
 ): Promise<Outcome> {
-  // A PUT drops the key's owner unless we pass the owner again, and our access token may not let us read it. So if only
-  // the value changes, run a program that leaves the owner alone.
+  // A PUT detaches the key from its owner unless we name the owner again. But the owner may be hidden from our access
+  // token. So to change only the value, run a program that preserves the owner.
   if (revision !== null && expiresMs === null && current?.expiresMs === null && current.owner === owner) {
     const answer = await run(REPLACE, key, revision, json)
     if (answer?.get('value') === 'true') return { revision: answer.get('revision') ?? '' }

@@ -4,8 +4,8 @@ import { signal } from '@preact/signals'
 const COOLDOWN_FACTOR = 10
 const COOLDOWN_MS_MIN = 500
 /**
- * The longer a query takes, the longer we pause before refreshing it. Each request counts for at most this many ms, so
- * that a request stuck in an outage does not cause a long pause.
+ * The most that one request can add to a query's measured running time, in ms. Without this cap, a request stuck in an
+ * outage would cause a long pause before the next refresh.
  */
 const STEP_MS_MAX = 50
 

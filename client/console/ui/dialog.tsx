@@ -35,8 +35,8 @@ export function Dialog({ title, onClose, children }: DialogProps) {
         event.preventDefault()
         onClose?.()
       }}
-      // Reopen a dialog that must not be dismissed. Browsers close a dialog when the user presses Escape twice, even if
-      // the first key press was prevented.
+      // Browsers close a dialog when the user presses Escape twice, even though we call `preventDefault`. Reopen the
+      // dialog if it must not be dismissed.
       onClose={() => (onClose === undefined ? place.current?.showModal() : onClose())}
     >
       <div class="stack">
@@ -53,7 +53,9 @@ interface FormDialogProps extends DialogProps {
   readonly submit: string
   readonly disabled?: boolean
   readonly onSubmit: () => Promise<void>
-  /** Called when the user dismisses the dialog. The form keeps its input unless the user clicked “Cancel”. */
+  /**
+   * Called when the user dismisses the dialog. Unsaved input is kept for next time, unless the user clicked “Cancel”.
+   */
   readonly onClose: () => void
 }
 

@@ -6,9 +6,9 @@ import { HttpError, invalid } from './problem.ts'
 declare module 'fastify' {
   interface FastifyContextConfig {
     /**
-     * Tells the parser where to find Decree values in the JSON body, so that it can convert them straight to the wire
-     * format (see `parseEncoding`). Use 0 if the whole body is a value, 1 if each top-level field is a value, and so
-     * on. Omit this option if the body contains no Decree values.
+     * The nesting level at which the JSON body contains Decree values: 0 if the whole body is a value, 1 if each
+     * top-level field is a value, and so on. The parser converts these values straight to the wire format (see
+     * `parseEncoding`). Omit this option if the body contains no Decree values.
      */
     readonly valueDepth?: number
   }

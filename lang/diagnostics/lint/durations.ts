@@ -3,7 +3,8 @@ import { childrenOf, type TreeNode } from '../../walk.ts'
 import { type Context, calledBuiltin } from './rule.ts'
 
 /**
- * Detects a probable missing time unit. For example, `ttl 3600` means 3600 ms, but the author probably meant seconds.
+ * Detects durations that seem to be missing a unit. For example, `ttl 3600` means 3600 ms, but the author probably
+ * meant seconds.
  */
 export function durations(node: TreeNode, context: Context): void {
   if (node.type === 'put' && node.ttl !== null) {

@@ -52,8 +52,8 @@ export async function setAside(directory: string): Promise<string | null> {
   const aside = join(place, DAMAGED_DIRECTORY)
   const lock = await lockDirectory(place)
   try {
-    // Delete the files from an earlier call, but only if it finished. If it crashed halfway, we pick up where it left
-    // off. We move the data file last, so that file marks a finished call.
+    // An earlier call may have left files here. The data file is moved last, so its presence means that the call
+    // finished and we can delete those files. Otherwise the call crashed halfway, and we pick up where it left off.
     if (existsSync(join(aside, DATA_FILE))) rmSync(aside, { recursive: true })
     mkdirSync(aside, { recursive: true, mode: OWNER_ONLY })
     syncDirectory(place)
