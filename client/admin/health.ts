@@ -68,8 +68,8 @@ export function assessHealth(servers: readonly ServerStatus[]): Health {
   }
   if (formed.length === 0) {
     const empty = listText(answers.map(({ address }) => address))
-    // Wrong credentials can make a healthy cluster look empty. Its members reject us, while a node without data has no
-    // access tokens and answers anyone.
+    // With the wrong credentials, a healthy cluster can look empty. The nodes with data reject us. Only the empty nodes
+    // respond, because they have no access tokens to check against.
     if (isRefused) {
       const why = 'and the other nodes cannot be queried: a token or a certificate is wrong'
       return unhealthy(`${empty} ${answers.length === 1 ? 'has' : 'have'} no data, ${why}`, 'no-access')
@@ -125,8 +125,8 @@ export function authoritativeStatus(servers: readonly ServerStatus[]): StatusRes
 }
 
 /**
- * Whether the servers store their data in PostgreSQL. Such a server does not run Paxos. It can be recognized because it
- * claims to be the leader but reports ballot 0.
+ * Whether the servers store their data in PostgreSQL. Such a server does not run Paxos, so it reports itself as the
+ * leader with ballot 0.
  */
 export function usesPostgres(servers: readonly ServerStatus[]): boolean {
   const status = authoritativeStatus(servers)

@@ -9,9 +9,7 @@ import type { Line } from './channel.ts'
 export class Link {
   readonly #address: string
   readonly #credentials: ChannelCredentials
-  /**
-   * The open connections. All but the latest are draining, which means that the server is letting their calls finish.
-   */
+  /** The open connections. All but the latest are draining: they stay open only so that existing calls can finish. */
   readonly #connections = new Set<OutgoingConnection>()
   #latest: OutgoingConnection | undefined
   /**
@@ -102,8 +100,8 @@ export class Link {
   }
 
   /**
-   * Starts the reconnect backoff. After a failed connection attempt, pass the reason as `failure`, and calls will fail
-   * with it until the backoff ends. After losing an established connection, pass undefined, so that the next call can
+   * Starts the reconnect backoff. If a connection attempt failed, `failure` is the reason, and calls fail with that
+   * reason during the backoff. If an established connection was lost, `failure` is undefined, and the next call can
    * reconnect immediately.
    */
   #startBackoff(failure: string | undefined): void {

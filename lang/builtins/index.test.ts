@@ -23,7 +23,7 @@ test.each(all)('the arity of $name matches its signature', ({ name, signature, a
     .split(', ')
     .filter(Boolean)
   const isVariadic = parameters.at(-1) === '...'
-  // A variadic function also accepts its values as a single list, so it never needs more than one argument.
+  // One argument is always enough for a variadic function, because the values can be passed as a single list.
   const least = isVariadic
     ? Math.min(1, parameters.length - 1)
     : parameters.filter((parameter) => !parameter.endsWith('?')).length

@@ -58,8 +58,8 @@ export class JsonScanner {
   }
 
   /**
-   * Whether the scanner is at `"$bytes"`, the key that marks a byte string. We compare the raw text on purpose: an
-   * ordinary map that would look like a byte string spells the key `"\u0024bytes"`.
+   * Whether the scanner is at `"$bytes"`, the key that marks a byte string. We compare the raw text on purpose. An
+   * ordinary map can escape the key as `"\u0024bytes"` to avoid being mistaken for a byte string.
    */
   isAtBytesKey(): boolean {
     return this.units[this.at + 1] === DOLLAR && this.text.startsWith('"$bytes"', this.at)

@@ -23,8 +23,8 @@ export function compareValues(left: Value, right: Value, at: number, spend: Spen
 /**
  * Compares two strings by code point. Reports the cost in bytes to `weigh`, which may throw to stop the program.
  *
- * Long strings that differ early should be cheap, so we try a short prefix first. If the prefixes match, we charge for
- * the full comparison before we run it.
+ * We compare a short prefix first, so that the cost stays low when long strings differ near the start. If the prefixes
+ * match, we charge for the full comparison before we run it.
  */
 export function compareStrings(left: string, right: string, weigh: (weight: number) => void): number {
   const shorter = Math.min(left.length, right.length)

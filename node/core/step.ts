@@ -94,8 +94,8 @@ export class Step {
   }
 
   /**
-   * Assigns a sequence number (token) to this step's writes. Messages passed to `sendWhenDurable` are held back until
-   * the host reports that the writes with this token are durable.
+   * Assigns this step's writes a sequence number, called a token. Messages passed to `sendWhenDurable` are held back
+   * until the host reports that those writes are durable.
    */
   #assignWriteToken(): void {
     const { state } = this

@@ -14,8 +14,8 @@ export function isInternalKey(key: string): boolean {
 }
 
 /**
- * Returns the lower bound for a scan that resumes just after `key`. The bound is never a real key, because U+0000 can
- * only be a key's first character. An empty `key` means "start at the beginning", and is returned unchanged.
+ * Returns the lower bound for a scan that resumes just after `key`. The bound is never a real key, because no key
+ * contains U+0000 after its first character. An empty `key` means "start at the beginning", and is returned unchanged.
  */
 export function successorKey(key: string): string {
   return key === '' ? '' : `${key}\0`

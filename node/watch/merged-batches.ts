@@ -113,17 +113,18 @@ export class MergedBatches {
 }
 
 /**
- * The backlog of a lagging watch, reduced to the last change to each key under its prefix.
+ * The backlog of a lagging watch, reduced to the last change to each key under the watched prefix.
  *
- * The batch ends at a fixed slot and is built backwards from there, with one part for each `ChangeBlock`. Watches that
- * lag by different amounts can therefore share it: each one reads the parts from its own position onward. Later writes
- * do not affect the batch, so even a client that is slower than the writers can finish reading it.
+ * The batch ends at a fixed slot, so even a client that is slower than the writers can finish reading it.
+ *
+ * We build the batch backwards from that slot, one part per `ChangeBlock`. This lets watches share the batch even if
+ * they lag by different amounts. Each watch reads the parts from its own position onward.
  */
 class MergedBatch {
   readonly prefix: string
   readonly slot: number
   readonly tick: number
-  /** Sent if nothing in the watch's backlog matches the prefix. It only advances the client's revision. */
+  /** An empty batch that only advances the client's revision. We send it if no change matches the watch's prefix. */
   readonly empty: EncodedBatches
   /** The encoded parts of the batch, newest first. They are sent oldest first. */
   parts: { readonly position: Position; readonly batches: EncodedBatches }[] = []
@@ -196,8 +197,8 @@ class MergedBatch {
   }
 
   /**
-   * Reads a change from the store after its value has been evicted from memory. Returns null if the key was written
-   * again after this batch's slot, or if its tombstone has been dropped.
+   * Reads a key's last change from the store. Used when the value is no longer in memory. Returns null if the key was
+   * written again after this batch's slot, or if its tombstone has been dropped.
    */
   #readRow(key: string): Uint8Array | null {
     const row = this.#hub.rows.entry(key)

@@ -49,7 +49,9 @@ describe('a data directory', () => {
   const REMEDY =
     'restore a backup, or if there are other members, list them in --node-ips and start the node with --join'
 
-  /** Makes the node appear to have crashed, by deleting the data file digest that a clean shutdown leaves behind. */
+  /**
+   * Makes the node appear to have crashed. A clean shutdown leaves a digest of the data file, so delete that digest.
+   */
   const simulateCrash = () => rmSync(join(data, 'compacted.tmp'), { recursive: true })
 
   /** Modifies a killed node's data file, and checks that the server rejects the file without changing it. */

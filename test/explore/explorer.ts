@@ -23,7 +23,7 @@ export interface Report {
   readonly steps: number
   /** The search depth: the number of steps needed to reach the most distant state. */
   readonly depth: number
-  /** Number of states found at the last depth and not explored further. */
+  /** The number of states at the deepest level, which the search has not finished exploring. */
   readonly frontier: number
   readonly seconds: number
   /** The number of distinct node states. The next two fields count distinct messages and vote histories. */

@@ -22,8 +22,8 @@ export function isObsolete({ from, body }: Message, local: NodeModel): boolean {
         if (phase.type !== 'leading' || !leads(body.ballot)) return true
         return body.slot <= phase.chosen || (phase.inFlight?.slot === body.slot && phase.inFlight.votes.has(from))
       }
-      // Here votes also go to followers. A node counts votes for a decree once it has accepted that decree, and stops
-      // if it restarts. Keep the vote if the receiver is counting now or may start later.
+      // In this mode, votes are sent to all members, not just the leader. A member starts counting a decree's votes
+      // when it accepts the decree, and stops if it restarts. The vote is obsolete if the receiver will never count it.
       if (covers(disk.marks, body.slot)) return true
       if (matchesVote(disk.accepted, body))
         return !matchesVote(accepted, body) || votesHeard === null || votesHeard.has(from)
@@ -37,8 +37,8 @@ export function isObsolete({ from, body }: Message, local: NodeModel): boolean {
       return isDoneWithReads(local) && body.applied <= (phase.inFlight?.slot ?? phase.chosen)
     case 'refused':
       if (leads(body.ballot) || prepares(body.ballot)) return false
-      // A late refusal matters only if it could raise the ballot of the node's next election. Compare with the promise
-      // on disk, because a crash would make the node forget any higher ballot that it has seen.
+      // A late refusal matters only if it could make the node pick a higher ballot in its next election. A crash erases
+      // any ballots that the node holds only in memory, so compare with the promise on disk.
       return !ahead.ballots || body.promised.counter <= disk.promised.counter
     case 'chosen':
       return body.slot <= disk.marks.complete

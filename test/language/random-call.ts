@@ -122,7 +122,7 @@ function argument(choices: Choices, name: string, kind: Kind, make: Arguments): 
   return { type: 'list', items: choices.list(4, () => make.expression(element)), at: 0 }
 }
 
-/** For each function that expects a list of uniform elements, the element kinds to generate. */
+/** The kinds of list elements to generate, by function name. These functions expect all elements to be of one kind. */
 const ELEMENTS: ReadonlyMap<string, readonly Kind[]> = new Map([
   ['sort', ['string', 'int', 'float', 'bytes', 'map', 'list']],
   ['max', ['string', 'int', 'float', 'bytes']],

@@ -55,7 +55,7 @@ test("a repeated call fetches its keys and the module's summary in one query, an
   const fetched = query.mock.calls
     .map(([sent]) => sent as unknown as { text: string; values: Buffer[][] })
     .filter(({ text }) => text.includes('WHERE key = ANY'))
-    // The first key in every query is the one that holds the access tokens. Only the other keys matter here.
+    // Every query also fetches the access tokens as its first key. Ignore that key.
     .map(({ values: [keys = []] }) => keys.slice(1).map(String))
     .filter((keys) => keys.length > 0)
   expect(fetched).toEqual([[keysOfModule('counter')[0], 'count/b']])

@@ -1,5 +1,6 @@
 /**
- * How long a reading of this clock can affect other members. They keep it for 5 s, and we add 1 s for network delay.
+ * How long a reading of this clock can affect other members. Members remember each reading for 5 s, and we add 1 s for
+ * network delay.
  */
 const READING_LIFETIME_MS = 6_000
 
@@ -7,8 +8,8 @@ const READING_LIFETIME_MS = 6_000
 export class MachineClock {
   readonly #nowMs: () => number
   /**
-   * Lets the timestamp checker sample the skew just before it changes. Otherwise the checker could reject a valid
-   * decree that was timestamped under the old skew.
+   * Called just before the skew changes, so that the timestamp checker can record the old skew. Otherwise the checker
+   * could reject a valid decree that was timestamped before the change.
    */
   readonly #beforeChange: () => void
   #aheadMs = 0

@@ -45,12 +45,12 @@ export class Shadow {
   }
 
   /**
-   * Checks this process's response to a request that arrived after it lost its disk. Its own vote no longer counts,
-   * because its successor may have promised a higher ballot. So it may answer a read only if its peers alone form a
-   * majority.
+   * Checks the response to a request that arrived after this process lost its disk. The new process may have promised a
+   * higher ballot, so the old process must not count itself toward a majority. It may answer a read only if its peers
+   * form a majority without it.
    *
-   * We check this rule directly, because breaking it rarely causes a stale read. This process usually receives a write
-   * or hands off leadership before a new leader can commit anything.
+   * Looking for stale reads would rarely catch a violation of this rule. The old process usually receives a write or
+   * hands off leadership before a new leader can commit anything.
    */
   checkResponse({ kind }: Request, response: Response): void {
     if (kind.type !== 'program' || canWrite(kind.text) || response.type !== 'committed') return

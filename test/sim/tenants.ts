@@ -152,8 +152,9 @@ export class Tenants {
   }
 
   /**
-   * Checks that the cluster enforced the token's permissions. The request may commit only if the token's state at send
-   * time, `before`, is in `allowed`. A permitted request may still be denied if it raced with a change to the token.
+   * Checks that the cluster enforced the token's permissions. `before` is the token's state when the request was sent.
+   * The request may commit only if that state is in `allowed`. A permitted request may still be denied if it raced with
+   * a change to the token.
    */
   #check(tenant: Tenant, before: State, allowed: readonly State[], text: string, response: Response): void {
     const isRefused = response.type === 'failed' && response.code === 'not_allowed'

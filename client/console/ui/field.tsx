@@ -21,7 +21,7 @@ interface FieldProps extends Pick<TextAttributes, 'required' | 'readOnly' | 'pla
   readonly onText: (text: string) => void
 }
 
-/** An input with its label, a hint and an error. */
+/** A labelled form field with an optional hint and error message. */
 export function Field({ label, hint, error = '', as = 'input', isCode = false, onText, ...attributes }: FieldProps) {
   const id = useId()
   const Input = as as 'textarea'

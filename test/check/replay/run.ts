@@ -17,7 +17,10 @@ export type Rerun =
       readonly difference: string
     }
 
-/** Runs a committed or aborted program on a state, and compares the result with the reported one. */
+/**
+ * Replays a program against `state`, and compares the result with what the history reports. The original run must have
+ * committed or aborted.
+ */
 export function rerun(entry: Entry, state: ProgramView): Rerun {
   const { operation } = entry
   const result = execute(entry, state)
