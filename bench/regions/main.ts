@@ -17,15 +17,15 @@ import { callersOf, directAddressOf, injectRegionDelays, REGIONS } from './regio
 import { pageOf, type Run } from './report.ts'
 
 /**
- * How long the callers and servers warm up before network delays are injected, in ms. After the warm-up, they perform
- * like long-running processes.
+ * The warm-up time before network delays are injected, in ms. It lets the callers and servers reach their steady-state
+ * performance.
  */
 const UNDELAYED_WARM_UP_MS = 6_000
 /** The time allowed for the servers to move the leader to the best region before measuring starts, in ms. */
 const PLACEMENT_MS_MAX = 25_000
 const CALL_MS_MAX = 10_000
 /**
- * `placeLeader` gives up after this many handoffs. Two are normally enough, because leadership passes around the three
+ * `placeLeader` gives up after this many handoffs. Two are normally enough, because leadership rotates among the three
  * nodes in a fixed order.
  */
 const HANDOFFS_MAX = 10
@@ -129,8 +129,8 @@ async function startCaller(network: Network, region: number): Promise<Callers> {
 }
 
 /**
- * Forces handoffs until `wanted` is the leader. Network delays must be turned off, because they make nodes appear
- * distant, and a leader skips distant nodes when it chooses a successor.
+ * Forces handoffs until the node at address `wanted` is the leader. Turn off network delays first, because a leader
+ * skips distant nodes when choosing a successor.
  */
 async function placeLeader(nodes: Nodes, wanted: string): Promise<void> {
   for (let times = 0; times < HANDOFFS_MAX; times += 1) {

@@ -17,8 +17,8 @@ export interface Schema<T = unknown> {
    * Converts an application value to its stored form, reversing `validate`. Schemas from zod and ArkType provide this
    * method.
    *
-   * Without it, each value passes through `validate` twice: once when written and again when read. The second pass must
-   * not change the value.
+   * If a schema has no encoder, each value passes through `validate` twice: once when written and again when read. The
+   * second pass must not change the value.
    */
   encode?(value: never): unknown
   /** The asynchronous version of `encode`. It takes precedence if both are present. */
@@ -48,8 +48,8 @@ export async function encodeWithSchema<T>(schema: Schema<T>, key: string, value:
 }
 
 /**
- * Returns the schema's encoder, if any. ArkType throws on access to `encode` if it cannot provide an encoder, e.g.
- * because the type's conversion is not reversible.
+ * Returns the schema's encoder, if any. With ArkType, merely reading the `encode` property can throw, e.g. if the
+ * schema's conversion is not reversible.
  */
 function encoderOf(schema: Schema): Schema['encode'] {
   try {

@@ -23,7 +23,8 @@ export class Lexemes implements ScanListener {
   /** Indexed by token number. */
   readonly tokens: TokenLexeme[] = []
   /**
-   * The comments before each token, keyed by token number. Comments after the last token are keyed by the token count.
+   * Maps each token's index to the comments before that token. Comments at the end of the text are stored under
+   * `tokens.length`.
    */
   readonly #comments = new Map<number, Lexeme[]>()
 

@@ -30,7 +30,7 @@ const RETRY_AFTER_MS = 100
  * - that reads need no session
  * - which nodes are members
  * - which nodes to report round-trip times for
- * - whether this node forwards requests to the leader always, or only on demand
+ * - whether this node forwards requests to the leader automatically or only when the client asks
  */
 function responseHeaders(handler: ApiHandler): Metadata {
   const { measured = [], forwarder, membership = null } = handler
@@ -52,8 +52,8 @@ export class SessionStream implements AnswerStreamOwner {
   readonly #onEnded: () => void
   readonly #answers: AnswerStream
   /**
-   * A made-up session name for reads that have no session, since the leader queues all requests by session. Other nodes
-   * forward reads to the same leader, so the name is random to avoid collisions.
+   * A stand-in session name for reads that are sent without one. The leader needs a name because it queues requests by
+   * session. The name is random, so that streams on different nodes do not end up sharing a queue.
    */
   readonly #placeholderSession = sessionName('reads', randomInt(1, PLACEHOLDER_ID_MAX))
   /** Frames with unread requests. We pause the stream until they are read, so there is rarely more than one. */
@@ -82,8 +82,8 @@ export class SessionStream implements AnswerStreamOwner {
   }
 
   /**
-   * Sends the new membership to the client. This lets the client find the cluster even after all the original nodes
-   * have left.
+   * Sends the new membership to the client, so that the client can still find the cluster after every node has been
+   * replaced.
    */
   sendMembers(): void {
     const { membership = null } = this.#handler
@@ -143,8 +143,8 @@ export class SessionStream implements AnswerStreamOwner {
   }
 
   /**
-   * Schedules more reading and applies backpressure. The stream stays paused while we are behind on reading requests,
-   * or the client is behind on reading responses.
+   * Schedules any unread requests for reading, and applies backpressure. The stream stays paused while we have unread
+   * requests or the client has too many unread responses.
    */
   #continueReading(): void {
     if (this.#answers.isOver) return

@@ -6,7 +6,7 @@
  */
 export type NodeId = string
 
-/** Ordered by counter, then by the id of the proposing node. See `compareBallots`. */
+/** A Paxos ballot number. Ballots are ordered by counter, then by the proposer's node id (see `compareBallots`). */
 export interface Ballot {
   /** A positive safe integer, except in `NO_BALLOT`, where it is 0. */
   readonly counter: number
@@ -16,9 +16,10 @@ export interface Ballot {
 export const NO_BALLOT: Ballot = { counter: 0, node: '' }
 
 /**
- * Before serving a read, the leader needs a majority to confirm that it still leads. To save a heartbeat round, a
- * follower attaches its promised ballot when it forwards a request. Any ballot up to the leader's own counts as a
- * confirmation.
+ * A follower's promised ballot, sent along with a forwarded request.
+ *
+ * Before serving a read, the leader must confirm its leadership with a majority. If `promised` is no higher than the
+ * leader's ballot, the follower counts towards that majority. This can save a heartbeat round.
  */
 export interface Backing {
   readonly node: NodeId
@@ -103,8 +104,10 @@ export interface Accepted {
   readonly ballot: Ballot
   readonly slot: number
   /**
-   * The ballot in which this decree was first proposed; never above `ballot`. The previous slot was already decided by
-   * then. So a node that accepted the previous slot in `origin` or later holds that slot's chosen decree.
+   * The ballot in which this decree was first proposed; never above `ballot`.
+   *
+   * A new leader uses this to recover the previous slot. That slot was decided before this decree was proposed. So any
+   * decree accepted for that slot with a ballot of at least `origin` must be the chosen one.
    */
   readonly origin: Ballot
   readonly decree: Decree
@@ -136,13 +139,13 @@ export interface SyncMark {
   /** Cursor of the last row received. */
   readonly cursor: string
   /**
-   * All chunks received so far are current as of at least this slot. When the sync finishes, the node has caught up
-   * this far.
+   * The slot that the node will have reached when the sync finishes. Each chunk may reflect a different slot, so this
+   * is the lowest one seen so far.
    */
   readonly upTo: number
   /**
-   * The nodes that sent the chunks may have dropped tombstones up to this slot. If it ends up above `upTo`, the sync
-   * must start over. Otherwise we might never learn that a key was deleted after we copied it.
+   * The nodes that sent the chunks may have dropped tombstones up to this slot. If `floor` exceeds `upTo` at the end of
+   * the sync, we may have copied a key and missed its later deletion. The sync must then start over.
    */
   readonly floor: number
 }

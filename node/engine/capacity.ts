@@ -8,8 +8,8 @@ const MiB = 2 ** 20
 /** Thresholds that determine when a node's storage counts as full or nearly full. */
 export const CAPACITY = {
   /**
-   * The amount of space to keep free on the file system. If less is free, the node rejects writes that need more space.
-   * On a file system smaller than 1 GiB, the node keeps a quarter of the file system free instead.
+   * The amount of space to keep free on the file system. Below this threshold, the node rejects writes that need more
+   * space. On a file system smaller than 1 GiB, the threshold is a quarter of the total size instead.
    *
    * The free space is needed for the write-ahead log (160 MiB at most), for checkpoints, and for writes that arrive
    * before all nodes have learned of the shortage.
@@ -18,13 +18,13 @@ export const CAPACITY = {
   /** The node warns that it is nearly full when this fraction of its space is in use. */
   warningShare: 0.9,
   /**
-   * The node logs "no longer full" when usage falls below this fraction. The gap to `warningShare` keeps the warning
-   * from flapping.
+   * The node logs "no longer full" when usage falls below this fraction. The value is well below `warningShare` to keep
+   * the warning from flapping.
    */
   reliefShare: 0.8,
   /**
-   * The disk space that the write-ahead log needs to keep working: two segments. That is enough because a full node
-   * checkpoints every second, which frees the old segments.
+   * The disk space that the write-ahead log needs to keep working. Two segments are enough: when storage is full, the
+   * node frees old segments by checkpointing every second.
    *
    * The value is capped at 1/16 of the file system's size.
    */
@@ -49,7 +49,7 @@ const CHECKPOINT_TICKS: Readonly<Record<Fill, number>> = {
   'nearly full': 1_000,
   full: 100,
 }
-/** A member's report of full storage expires after this many ticks. Live members repeat the report every 0.5 s. */
+/** How long a member's "storage is full" report stays valid. A running member repeats its report every 0.5 s. */
 const REPORT_EXPIRY_TICKS = 200
 
 const INITIAL_USAGE: Usage = { ...UNMEASURED, usedBytes: 0, reusableBytes: 0 }
@@ -114,8 +114,8 @@ export class Capacity {
 
   tick(): void {
     if (this.#ticks % this.#measureTicks === 0 && !this.#isMeasuring) {
-      // Keep forcing checkpoints until we have logged "no longer full", even if usage is already below the warning
-      // level. The operator is waiting for that message, and their deletes free no space until a checkpoint.
+      // The operator may be deleting data and waiting for the "no longer full" message. The space is only freed at a
+      // checkpoint. So keep forcing checkpoints until we log that message, even below the warning level.
       const fill = this.#fill === 'ample' && this.#loggedFill !== 'ample' ? 'nearly full' : this.#fill
       this.#checkUsage(this.#ticks - this.#checkpointedAt >= CHECKPOINT_TICKS[fill])
     }
@@ -131,8 +131,8 @@ export class Capacity {
       this.#isMeasuring = false
       this.#measureTicks = room.bytes - usage.usedBytes < LOW_SPACE_BYTES ? LOW_SPACE_MEASURE_TICKS : MEASURE_TICKS
       this.#usage = usage
-      // We may only appear to be running into `maxBytes`, because old rows still count until the next checkpoint. So
-      // checkpoint and measure again before raising the alarm. A shortage of actual disk space is reported immediately.
+      // A warning about `maxBytes` could be a false alarm, because deleted rows still count until the next checkpoint.
+      // So checkpoint and measure again first. If the disk itself is filling up, we report that immediately.
       if (!forcesCheckpoint && room.leftBytes === null && SEVERITY[fill] > SEVERITY[this.#fill]) {
         if (this.#ticks - this.#checkpointedAt >= MEASURE_TICKS) this.#checkUsage(true)
         return
@@ -169,8 +169,8 @@ interface SpaceLimit {
   /** Space to be kept free on the file system. */
   readonly reservedBytes: number
   /**
-   * Whether deleting data would help. It does not if the write-ahead log is out of disk space, because the freed pages
-   * stay inside the data file.
+   * Whether deleting data would relieve the shortage. False if the write-ahead log is out of disk space: deletions only
+   * free pages inside the data file, and the log cannot use those.
    */
   readonly wouldDeletesHelp: boolean
 }

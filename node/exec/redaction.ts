@@ -48,7 +48,7 @@ export class Redactor {
 }
 
 /**
- * A caller could flood the log by repeating a failing call. Above this rate, we stop logging duplicates until the next
- * second. A duplicate has the same program, line and error code.
+ * How many failures we log in one second before we start skipping duplicates (same program, line and error code).
+ * Without this limit, a caller could flood the log by repeating a failing call.
  */
 const LOGGED_PER_SECOND = 20

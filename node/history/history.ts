@@ -31,8 +31,8 @@ export interface RowsRead {
 /** Number of rows read per step, which is about a millisecond of work. */
 const ROWS_PER_STEP = 1_000
 /**
- * A read reconstructs a past state by undoing later changes. Undoing this many costs about as much as reading one row,
- * because changes outside the queried prefix need very little work.
+ * How many changes we can undo for the cost of reading one row. A read undoes changes to reconstruct a past state. This
+ * is cheap, because changes outside the queried prefix need very little work.
  */
 const CHANGES_PER_ROW = 4
 /**
@@ -76,8 +76,8 @@ export class History {
   }
 
   /**
-   * Starts recording history after `slot`, unless the store is still busy merging decrees. In that case `window.isOpen`
-   * stays false, and the caller must try again later.
+   * Starts recording history after `slot`. If the store is still busy merging decrees, `window.isOpen` stays false and
+   * the caller must try again later.
    */
   open(slot: number, revision: number): void {
     if (this.mergePending()) this.window.open(slot, revision)
@@ -104,8 +104,9 @@ export class History {
   }
 
   /**
-   * The store may have deferred the merging of some rows. A scan would merge them all in one go and block the event
-   * loop, so we merge a limited number per call beforehand. Returns true when none are left.
+   * Merges a limited number of pending rows into the store. Returns true when none are left.
+   *
+   * Call this before scanning. Otherwise the scan would merge the whole backlog in one go and block the event loop.
    */
   mergePending(): boolean {
     let rows = 0

@@ -95,8 +95,8 @@ class Run {
     this.#workloads = WORKLOADS.filter(() => this.#random.chance(0.5)).map((make) => make())
     if (this.#workloads.length === 0) this.#workloads = [this.#random.pick(WORKLOADS)()]
     if (bounds.ownedMax === 1 && random.stream('owner deletion').chance(0.3)) {
-      // Deleting a key and all the keys that it owns can take several decrees. Calls rarely arrive in the middle of
-      // such a deletion, so make that more likely by drawing half of all calls from the `owners` workload.
+      // Deleting a key and all the keys that it owns can take several decrees. We want calls to arrive in the middle of
+      // such a deletion, so draw half of all calls from the `owners` workload.
       this.#workloads = [...this.#workloads.slice(0, 1), ownersWorkload()]
     }
     this.#clients = Array.from(
@@ -131,7 +131,7 @@ class Run {
     for (const machine of machines) schedule.after(this.#random.between(0, 300), () => machine.start())
     const setup = this.#workloads.flatMap((workload) => workload.setup)
     const begin = (): void => {
-      // Start these clients here rather than earlier. They write data, and a restore can begin only on an empty store.
+      // A restore needs an empty store, so these clients must not start writing until any restore has begun.
       this.#tenants?.begin()
       this.#moduleCallers?.begin()
       this.#runSequentially(setup, () => {
@@ -177,8 +177,8 @@ class Run {
 
   #nextCall(): WorkloadCall {
     const workload = this.#random.pick(this.#workloads)
-    // A deposed leader is most likely to serve a stale read when it has no write in flight. Mix in extra reads to
-    // provoke that bug.
+    // Mix in extra reads to expose stale-read bugs. A deposed leader is most likely to serve stale data when it has no
+    // write in flight.
     return this.#random.chance(this.#swarm.readShare) ? this.#random.pick(workload.final) : workload.next(this.#random)
   }
 
@@ -313,8 +313,8 @@ class Run {
     const { config } = truth
     if (config === null || !truth.isFormedEverywhere || !truth.areMembersSettled) return []
     const members = machines.filter(({ identity }) => config.members.some(({ id }) => id === identity))
-    // A member whose files were deleted keeps running, and will try to save its data again. It may crash before then,
-    // so count it as lost.
+    // If a member's files were deleted, count the member as lost. It is still running, but it could crash before it has
+    // recreated the files.
     const lost = truth.lostMembers.length + members.filter(({ disk }) => disk.isDeleted).length
     const spare = Math.floor((config.members.length - 1) / 2) - lost
     return members.slice(0, Math.max(0, spare))

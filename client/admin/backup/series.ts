@@ -70,8 +70,9 @@ export function removePartial(directory: string): void {
 }
 
 /**
- * Returns the timestamps of the backups to delete. `all` must be sorted newest first. We keep the latest `keep`
- * backups, the daily and weekly ones (see `RETENTION_TIERS`), and any that are dated in the future.
+ * Returns the timestamps of the backups to delete. `all` must be sorted newest first. `keep` is the number of recent
+ * backups to retain. We also retain daily and weekly backups (see `RETENTION_TIERS`), and any that are dated in the
+ * future.
  *
  * A clock that jumps ahead would make every backup look old. So we compute ages from this machine's time (`nowMs`) or
  * the cluster's time (`clusterMs`), whichever is earlier.
@@ -83,8 +84,8 @@ export function outdatedBackups(
   clusterMs = nowMs,
 ): readonly number[] {
   const times = all.filter((ms) => !isInFuture(ms, nowMs))
-  // If the clock was set back, the backup that we just took may not look like the newest. Keep it explicitly. Its
-  // timestamp is `nowMs`, truncated to seconds as in the file name.
+  // Always keep the backup that we just took, even if a clock change makes other backups look newer. Its timestamp is
+  // `nowMs`, truncated to seconds as in the file name.
   const kept = new Set([...times.slice(0, keep), Math.floor(nowMs / 1_000) * 1_000])
   for (const { periodMs, offsetMs, keptMs } of RETENTION_TIERS) {
     const periods = new Set<number>()

@@ -25,8 +25,8 @@ export interface EtcdEndpoint {
 /**
  * Creates etcd's Cluster service.
  *
- * The member list builds each client URL from the member's host and our own etcd port. Clients connect to those URLs,
- * so all nodes must serve etcd on the same port.
+ * All nodes must serve etcd on the same port, because `memberList` advertises this node's port in every member's client
+ * URL.
  */
 export const cluster = ({ url }: EtcdEndpoint): ServiceHandlers<typeof ClusterDefinition> => ({
   async memberList(call, { linearizable }) {

@@ -40,8 +40,8 @@ export class Admission {
   /**
    * Throws `not_allowed` if the token is invalid. Pass an empty string if the client sent no token.
    *
-   * The local node cannot check tokens while it is starting or partitioned. We then let the token through, and rely on
-   * the other nodes to check it.
+   * The local node cannot check tokens while it is starting or partitioned. In that case, we let the token through and
+   * rely on the other nodes to check it.
    */
   async check(token: string): Promise<void> {
     await this.#status(token).catch((error: ServiceError) => {
