@@ -26,7 +26,7 @@ async function all<T>(source: AsyncIterable<T>): Promise<T[]> {
   return items
 }
 
-/** Collects a watch's changes until it reaches revision `last`. */
+/** Collects changes until the watch reaches revision `last`. */
 async function changesUntil<T>(watch: AsyncIterable<WatchBatch<T>>, last: bigint) {
   const all = []
   for await (const { changes, revision } of watch) {
@@ -137,8 +137,8 @@ describe('reads at a revision', () => {
     const scan = db.scan('restart/', { at: 'now' })
     await scan.next()
     const at = await db.revision()
-    // We want the restarted node to have forgotten revision `at`. It may still remember its last few decrees, so write
-    // a few more first.
+    // A restarted node may still remember its last few decrees. Add a few writes, so that revision `at` is old enough
+    // to be forgotten.
     for (const value of [1, 2, 3]) await db.put('restart/later', value)
     await cluster.nodes[0]?.restart()
     expect(await codeOf(all(scan))).toBe('compacted')

@@ -215,7 +215,10 @@ class Endpoint {
     }
   }
 
-  /** A network may drop messages while it connects. Sends probes until one of each traffic class reaches `other`. */
+  /**
+   * Waits until `other` is reachable for both traffic classes. Sends probes repeatedly, because a network may drop
+   * messages while it connects.
+   */
   async reach(other: Endpoint): Promise<void> {
     other.#probed.clear()
     for (const traffic of ['liveness', 'bulk'] as const) {

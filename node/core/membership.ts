@@ -18,8 +18,8 @@ import {
 const REMOVALS_MAX = 8
 
 /**
- * How long a joining node may be silent, as a multiple of `suspectTicksMax`. After that, the membership change is
- * cancelled so that it does not block other changes.
+ * The timeout for an unresponsive joining node, as a multiple of `suspectTicksMax`. On timeout, we cancel the join so
+ * that it does not block other membership changes.
  */
 const LEARNER_TIMEOUT_FACTOR = 200
 
@@ -59,8 +59,8 @@ function withoutRemoved(config: Config, { add, remove, timeMs }: MemberChange): 
  * Returns the configuration that the decree for `slot` should introduce, or null if there is nothing to change yet.
  *
  * We add or remove one member at a time, so that the old and new majorities always overlap. We also wait for a majority
- * of the new configuration to catch up. Otherwise, a series of changes could produce a majority in which no node has
- * some old decree.
+ * of the new configuration to catch up. Otherwise, after several changes, an entire majority could be missing an old
+ * decree.
  */
 export function nextConfig(step: Step, phase: Leading, slot: number): Config | null {
   const { ruling, requested } = phase
@@ -120,24 +120,24 @@ function isReachable({ state, options }: Step, phase: Leading, id: NodeId): bool
   return follower !== undefined && state.tick - follower.heardAt <= options.suspectTicksMax
 }
 
-/** Returns the highest slot up to which the node is known to have durably applied every decree. */
+/** Returns how far a node is known to have caught up. It has durably applied every decree up to the returned slot. */
 function knownComplete({ state }: Step, phase: Leading, id: NodeId): number {
   if (id === state.id) return state.durableComplete
   const follower = phase.followers.get(id)
   if (follower === undefined) return -1
   const { complete, votedFrom, votedTo } = follower
-  // Under load, the follower's reported progress (`complete`) is stale, so use its votes too. A vote for slot n proves
-  // that it has applied slot n - 1.
+  // Under load, the follower's progress report (`complete`) lags behind, so we also look at its votes. A follower votes
+  // for a slot only after applying the previous one.
   //
-  // For example, votes for 11 to 15 prove slots 10 to 14. If it has reported 9, it now has everything up to 14. If it
-  // has reported only 8, slot 9 may still be missing.
+  // For example, a follower that voted for slots 11 to 15 has applied slots 10 to 14. If `complete` is 9, there is no
+  // gap and we return 14. If `complete` is 8, slot 9 may be missing and we return 8.
   return complete >= votedFrom - 2 ? Math.max(complete, votedTo - 1) : complete
 }
 
 /** Whether the leader must propose a decree to advance a membership change, even with no client requests waiting. */
 export function wantsDecree(step: Step, phase: Leading): boolean {
-  // An election may still need a removed member until a slot has been chosen under the new configuration. The member
-  // cannot shut down before then, so propose an extra decree after each change.
+  // A removed member cannot shut down right away, because an election might still need its vote. It is free to go once
+  // a decree is chosen under the new configuration. So propose an extra decree after each change.
   return step.state.settledVersion < phase.ruling.version || nextConfig(step, phase, phase.chosen + 1) !== null
 }
 
@@ -156,8 +156,8 @@ export function learnConfig(step: Step, config: Config): void {
 }
 
 /**
- * Updates the leader's follower list. A newly chosen configuration may not be in effect yet, so we track the nodes of
- * both the old and the new one.
+ * Updates the leader's follower list. A newly chosen configuration may not be in effect yet, so the list covers both
+ * the old and new configurations.
  */
 export function updateFollowers({ state }: Step, phase: Leading): void {
   const needed = new Set([...membersAndLearner(phase.ruling), ...membersAndLearner(state.config)].map(({ id }) => id))
@@ -185,8 +185,8 @@ function newFollower(tick: number): Follower {
 /**
  * Sends the configuration to a node whose copy may be outdated.
  *
- * A node shuts down when it learns of its removal. So we withhold the news while an election might still need that
- * node.
+ * A node shuts down when it learns of its removal. So we do not notify a removed node while an election might still
+ * need its vote.
  */
 export function sendConfig(step: Step, to: NodeId): void {
   const { config, settledVersion } = step.state
@@ -195,7 +195,7 @@ export function sendConfig(step: Step, to: NodeId): void {
 }
 
 /**
- * Sends this node's configuration to all members. A member that has a newer configuration sends that one back. This is
+ * Sends this node's configuration to all members. Any member with a newer configuration replies with its own. This is
  * how a removed node learns of its removal.
  */
 export function shareConfig(step: Step): void {

@@ -66,11 +66,11 @@ export class Retention {
     this.#tombstones = tombstones
     const samples = [...this.#samples, { tick, slot, tombstonesCreated: this.#tombstonesCreated }]
     const { keptTicks, tombstonesMax } = this.#options
-    // Tombstones are retained back to the oldest sample, so discarding samples releases them. Normally we keep
-    // `keptTicks` of history. If there are too many tombstones, we keep only the newest, up to half of `tombstonesMax`.
+    // Pick a sample as the cutoff: tombstones older than that sample may be dropped. Normally the cutoff is `keptTicks`
+    // ago. If there are too many tombstones, move it forward until at most `tombstonesMax / 2` remain.
     //
-    // Released tombstones stay in the `tombstones` count until the next checkpoint. So we go by the number created
-    // since each sample instead.
+    // To see how many would remain, count those created since the sample. The `tombstones` total is no help here,
+    // because it does not shrink until the next checkpoint.
     const old = samples.findLastIndex((sample) => tick - sample.tick >= keptTicks)
     const isOverLimit = tombstones > tombstonesMax
     const half = isOverLimit

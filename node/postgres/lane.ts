@@ -49,7 +49,7 @@ interface Attempt {
 /** The maximum retry delays. Conflicts and lost connections have separate limits. */
 const CONFLICT_BACKOFF_MS_MAX = 64
 const RECONNECT_BACKOFF_MS_MAX = 500
-/** During retries, a request expires this long before its deadline, so that the error reaches the caller in time. */
+/** How early we expire a request during retries, so that the error reaches the caller before the deadline. */
 const RESPONSE_MARGIN_MS = 50
 
 /**
@@ -173,8 +173,8 @@ export function openLane(
    * first.
    */
   const unexpired = ({ works, tasks, mayBeCommitted }: Attempt, isRetry: boolean): Attempt => {
-    // During retries, expire requests slightly early. Callers then learn why the last attempt failed before their own
-    // timeouts fire.
+    // During retries, expire requests slightly early. Otherwise the caller would time out first and never see why the
+    // last attempt failed.
     const nowMs = performance.now() + (isRetry ? RESPONSE_MARGIN_MS : 0)
     const isLate = ({ deadlineMs }: { readonly deadlineMs: number }) => deadlineMs < nowMs || (isRetry && isClosed)
     for (const { request, respond } of works) {

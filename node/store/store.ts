@@ -63,8 +63,9 @@ export interface ReadView {
   /**
    * Merges chosen decrees into the store until `budget` is spent. Returns true if nothing is left to merge.
    *
-   * Merging normally runs in the background. But scans and record counts have to clear the whole backlog first, which
-   * can block the event loop. To avoid the stall, work off the backlog in small steps with this method.
+   * Merging normally runs in the background. But scanning or counting records forces the store to merge its whole
+   * backlog, which can block the event loop. To avoid that stall, first call this method to clear the backlog in small
+   * steps.
    */
   mergePending?(budget: Pick<TimeBudget, 'isSpent' | 'charge'>): boolean
   /** Whether any chosen decrees are still waiting to be merged into the store. */
@@ -84,13 +85,13 @@ export interface RecordCounts {
 /** A store's space usage, in bytes. */
 export interface Usage extends StorageUsage {
   /**
-   * The size of the tables' rows and overhead, plus the log records that have not reached the tables yet. Deleted rows
-   * still count until the next checkpoint.
+   * The space used by the tables (including overhead) and by log records that have not reached the tables yet. Deleted
+   * rows still count until the next checkpoint.
    */
   readonly usedBytes: number
   /**
-   * Free space inside the store's files. New rows can reuse this space. If there is a lot of it, the store returns it
-   * to the file system at the next startup.
+   * Free space inside the store's files, available for new rows. If there is a lot of free space, the store shrinks its
+   * files at the next startup.
    */
   readonly reusableBytes: number
 }

@@ -54,7 +54,8 @@ export function readHistory(
   let bytes = 0
   let lastRevision = 0
   const next = advance(window, cursor, ({ key, before, after }) => {
-    // The client is waiting for the end of a partly sent batch. Finish it even if no more keys match the prefix.
+    // If the client has received only part of a batch, it is waiting for the rest. Send a final part even if no more
+    // keys match the prefix.
     if (isOpen && lastRevision === 0) batchOf(after.revision)
     lastRevision = after.revision
     work.rows += KEY_COST_ROWS

@@ -32,7 +32,7 @@ import {
 } from './random-value.ts'
 import { render } from './spelling.ts'
 
-/** A program, its text in a random style, and its inputs. */
+/** A generated test case: a program, its source text and its inputs. */
 export interface RandomCase extends Case, LaidOut {
   readonly text: string
 }
@@ -310,7 +310,8 @@ export class TreeGenerator {
   }
 
   /**
-   * Generates an expression, usually of the given kind. The kind `'null'` means "anything", even an undefined variable.
+   * Generates an expression, usually of the given kind. Pass `'null'` to allow any expression, including a reference to
+   * an undefined variable.
    */
   expression(kind: Kind, depth: number): Expression {
     this.#nodesLeft -= 1

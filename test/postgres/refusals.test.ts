@@ -167,7 +167,7 @@ test('revisions keep increasing if the data was copied from a server with higher
   const before = await again.run('return revision "k";')
   const { revision } = await again.put('k', 2)
   expect(revision).toBeGreaterThan(BigInt(before.value as number))
-  // Revisions also keep rising if the data is replaced while the store is open.
+  // Revisions must keep increasing even if the data is replaced while the store is open.
   server.query('UPDATE decree.entries SET revision = revision + 1000000000', 'copy')
   expect((await again.put('k', 3)).revision).toBeGreaterThan(revision + 1_000_000_000n)
 })

@@ -91,9 +91,10 @@ function withReturningMember(swarm: Swarm): Swarm {
 }
 
 /**
- * A scenario in which several members return from a long absence and catch up from each other's snapshots. It also
- * exercises session tombstones. We expire sessions quickly to create tombstones, and checkpoint rarely to preserve
- * them.
+ * A scenario in which several members return from a long absence and catch up from each other's snapshots.
+ *
+ * We want those snapshots to include the tombstones of expired sessions. So we make sessions expire quickly. We also
+ * checkpoint rarely, because a checkpoint can drop tombstones.
  */
 function withAbsentMinority(swarm: Swarm): Swarm {
   const returns = withReturningMember(swarm)
@@ -132,8 +133,10 @@ function withEarlyLeaders(swarm: Swarm): Swarm {
 }
 
 /**
- * A scenario in which reads reach a leader that does not know it has been deposed. On a slow disk, a leader may answer
- * reads without waiting for its pending proposal. We slow the disks down to test that shortcut.
+ * A scenario in which reads reach a leader that does not know it has been deposed.
+ *
+ * A leader with a slow disk may take a shortcut: it answers reads without waiting for its pending proposal. We use slow
+ * disks to check that this shortcut never returns stale data.
  */
 function withStaleLeaders(swarm: Swarm): Swarm {
   const faults = FAULTS.filter(({ name }) => name === 'leader hears late' || name === 'disk taken over')
@@ -219,7 +222,7 @@ function drawAny(random: Random, hasModules: boolean): Swarm {
   // likely to reach a leader that does not know it has been deposed.
   const isStale = random.chance(0.15)
   // Some runs let a session hold only two unacknowledged results. Clients acknowledge in order, so one lost response
-  // soon fills the session. Skip this when provoking stale reads, which takes many calls.
+  // soon fills the session. Runs that provoke stale reads need many calls, so they keep the high limit.
   const sessionResultsMax = isStale ? 8_192 : random.stream('sessions').pick([8_192, 8_192, 2])
   const executor = { ...bounds, sessionResultsMax }
   const absence = random.stream('absence')
@@ -238,8 +241,8 @@ function drawAny(random: Random, hasModules: boolean): Swarm {
     // Never select this fault at random, because it has its own scenario (`withReturningMember`).
     [LEADER_CRASH_DURING_CATCH_UP.name, false],
   ])
-  // Some runs use failure detection timeouts about as short as one message delay or disk write, so that the leader
-  // changes constantly.
+  // Some runs force constant leader changes. Their failure detection timeouts are so short that one slow message or
+  // disk write can trigger an election.
   const hasFastTimeouts = random.chance(0.45)
   const timing = hasFastTimeouts ? { heartbeatTicks: 1, suspectTicksMin: 3, suspectTicksMax: 6, resendTicks: 4 } : {}
   const faults = FAULTS.filter(

@@ -8,8 +8,8 @@ import { lockDirectory } from '../lock.ts'
 import { beginCopy, DATA_FILE, finishCopy, installCopy } from './compaction.ts'
 
 /**
- * A data file that this process recreated after the original was deleted. We hold it open in case it is deleted again.
- * Nothing writes to it until the store is reopened.
+ * A replacement data file that this process wrote after the original was deleted. We hold the replacement open in case
+ * it gets deleted too. The file is not modified until the store is reopened.
  */
 interface SavedDataFile {
   readonly descriptor: number
@@ -25,10 +25,10 @@ const RETRY_DELAY_MS = 1_000
 const saved = new Map<string, SavedDataFile>()
 
 /**
- * Protects a recreated data file in case it is deleted again before the store reopens. We hold the file open, which
- * keeps it readable after deletion. `openSaved` can then copy it back.
+ * Holds the replacement for a deleted data file open until the store reopens. An open file stays readable after
+ * deletion. So if the replacement gets deleted too, `openSaved` can copy it back.
  *
- * Call this as soon as the file is in `directory`.
+ * Call this as soon as the replacement is in `directory`.
  */
 export function keepSaved(directory: string, segment: string, writeLog: () => Promise<void>): void {
   release(directory)
@@ -36,8 +36,8 @@ export function keepSaved(directory: string, segment: string, writeLog: () => Pr
 }
 
 /**
- * Opens the store. If `keepSaved` is protecting a data file and the store's files have disappeared, restores them
- * first. Retries for as long as they keep disappearing, and reports each error to `failed`.
+ * Opens the store. If its files were deleted after a call to `keepSaved`, restores them first. Keeps retrying if the
+ * files disappear again, and reports each error to `failed`.
  */
 export async function openSaved(
   directory: string,
