@@ -1,4 +1,4 @@
-// Generates names for the tags of protobuf fields, for the hand-written encoders and decoders. A tag is the number that
+// Generates the protobuf tag constants that our hand-written encoders and decoders use. A tag is the number that
 // precedes a field on the wire: the field number times eight, plus the wire type.
 import { createFileRegistry, fromBinary, ScalarType } from '@bufbuild/protobuf'
 import { WireType } from '@bufbuild/protobuf/wire'

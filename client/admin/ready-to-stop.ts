@@ -7,9 +7,7 @@ import { fetchStatusAwaitingLeader } from './leader-client.ts'
 import { changeOf, changeText } from './member-list.ts'
 import { listText } from './words.ts'
 
-/**
- * `readyToStop` fetches the cluster's status twice, this many ms apart, so that a slightly lagging node can catch up.
- */
+/** The pause between the two status checks in `readyToStop`, in ms. It lets a slightly lagging node catch up. */
 const SAMPLE_INTERVAL_MS = 1_000
 
 /** Whether the cluster would stay available if a given member stopped now. */

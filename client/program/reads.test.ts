@@ -17,7 +17,7 @@ afterEach(closeAll)
 
 const until = (condition: () => void) => vi.waitFor(condition, { timeout: 50_000, interval: 2 })
 
-/** The session of each program that the server received, in order. */
+/** Returns the session number that each program was sent with, in order of arrival. */
 function sessions(server: FakeServer): readonly number[] {
   return server.frames.flatMap(({ session, requests }) =>
     requests.filter((request) => server.programs.includes(request)).map(() => session),

@@ -17,8 +17,8 @@ export interface FeedConsumer {
   /** The id of the cluster that the `after` revision belongs to, if known. */
   cluster: string | undefined
   /**
-   * The server normally combines transactions when a watch lags. Set this to receive them one by one, provided that
-   * they are still in the server's history. See `WatchBegin` in store.proto.
+   * Whether to deliver transactions one by one even when the watch lags, instead of combining them. This works only
+   * while the transactions are still in the server's history. See `WatchBegin` in store.proto.
    */
   readonly exact?: boolean
   readonly previous?: boolean
@@ -42,8 +42,9 @@ export interface FeedEvents {
 interface ActiveWatch {
   readonly consumer: FeedConsumer
   /**
-   * The sequence number of the response that last brought this watch up to date. Revisions that the server reports from
-   * then on also apply to this watch. Infinity while it awaits its first batch or the rest of a batch.
+   * The sequence number of the response that completed this watch's latest batch. The watch may advance to any revision
+   * reported in that response or a later one. The value is Infinity while the watch is waiting for its first batch or
+   * the rest of a batch.
    */
   idleSince: number
   /** How many times the watch has been rejected since its last batch. */
@@ -60,8 +61,8 @@ export type Feed = ReturnType<typeof openFeed>
 export function openFeed(connection: Pick<Connection, 'routes' | 'renewed'>, events?: FeedEvents) {
   const servers = createServerPicker(connection)
   /**
-   * The connections in use when we opened the latest stream. Renewing the access token replaces `connection.routes`, so
-   * a mismatch means that the stream used an old token.
+   * The value of `connection.routes` when we opened the latest stream. Renewing the access token replaces that object,
+   * so comparing the two shows whether the stream used an old token.
    */
   let { routes } = connection
   /** All active watches, keyed by id. */
@@ -138,8 +139,8 @@ export function openFeed(connection: Pick<Connection, 'routes' | 'renewed'>, eve
   }
 
   /**
-   * Returns how many bytes have arrived from the node that serves the watches. If the connection goes through a proxy,
-   * only the watch stream is counted, because the connection's other streams may lead to other nodes.
+   * Returns how many bytes have arrived from the node that serves the watches. A proxy may route each stream to a
+   * different node, so on a proxied connection we count only the watch stream.
    */
   const arrivedFrom = (server: Stream): number => line?.proxiedBytes?.() ?? server.arrivedBytes
 
@@ -195,15 +196,15 @@ export function openFeed(connection: Pick<Connection, 'routes' | 'renewed'>, eve
     credit(watch)
     watch.refusals = 0
     watch.idleSince = part.more ? Number.POSITIVE_INFINITY : responses
-    // A revision is meaningful only in the cluster that assigned it. So update the cluster id when the watch updates
-    // its revision, at the end of the batch.
+    // A revision is meaningful only in the cluster that assigned it. The watch's revision does not advance until the
+    // end of the batch, so its cluster id must not change earlier.
     if (!part.more) watch.consumer.cluster = latestCluster
     watch.consumer.received(part)
   }
 
   /**
-   * Advances a watch to the latest revision that the server has reported. If the report arrived while the watch was
-   * waiting for a batch, we ignore it, because the watch could otherwise skip changes.
+   * Advances a watch to the latest revision that the server has reported. A report does not count if it arrived while
+   * the watch was waiting for a batch. Using such a report could make the watch skip changes.
    *
    * This runs on demand, since updating every watch on every response would be slow.
    */

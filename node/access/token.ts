@@ -40,8 +40,9 @@ export interface TokenGuard extends Guard {
   /** Whether the token has write access to at least one key. */
   readonly canWrite: boolean
   /**
-   * Whether the cluster records this holder's results, so that a retry cannot write twice. Read-only tokens do not need
-   * this. We treat any `call` grant as write access, because a read-only program may later be changed to write.
+   * Whether the cluster records the results of requests made with this token, so that a retry cannot write twice. False
+   * for read-only tokens. Any `call` grant counts as write access, because a later version of the stored program might
+   * write.
    */
   readonly mayRecord: boolean
   /** Whether the holder may call a stored program such as `bank.transfer`. */

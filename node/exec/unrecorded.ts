@@ -23,8 +23,8 @@ export const FIRST_UNRECORDED = 900_000_000_000_000
 
 /** Opens a session for a read-only caller without storing anything. */
 export function openUnrecorded({ reads, layers }: Term, respond: Respond): boolean {
-  // Vary the session number, because the leader serves sessions round-robin. Two callers may occasionally get the same
-  // number, but that only affects fairness.
+  // The leader serves sessions round-robin, so each caller needs its own session number to get a fair share. An
+  // occasional collision only affects fairness.
   reads.add(respond, { type: 'opened', session: FIRST_UNRECORDED + reads.arrived }, layers.unsettled)
   return true
 }
@@ -33,8 +33,8 @@ export function openUnrecorded({ reads, layers }: Term, respond: Respond): boole
  * Handles a write request from a read-only caller. Returns true if the request was answered, or false if the program
  * should run.
  *
- * The caller may have opened its session while it could still write. In that case, a retry gets its recorded result,
- * and a new request fails with `session_expired`.
+ * The caller may have lost write access after opening its session. In that case, retries get the recorded result, and
+ * new requests fail with `session_expired`.
  */
 export function tryAnswerWithoutRunning(
   term: Term,
@@ -45,14 +45,14 @@ export function tryAnswerWithoutRunning(
   const { session, number } = request
   if (isUnrecorded(session)) return false
   if (tryAnswerFromRecord(term, session, number, respond, context)) return true
-  // In a single-request session, just run the program. It fails if it tries to write. We do not record that failure, so
-  // a retry could succeed later. This is safe, because the error promises only that this attempt had no effect.
+  // In a single-request session, just run the program and let it fail if it tries to write. The failure is not
+  // recorded, so a retry could still succeed. That is safe, because the error describes only this attempt.
   if (!isOfKind('client', session)) return false
   term.reads.add(respond, WRITE_ACCESS_LOST, term.layers.unsettled)
   return true
 }
 
-/** Answers a read-only caller that asks what happened to its earlier request `number`. */
+/** Reports the outcome of an earlier request to a read-only caller. `number` identifies that request. */
 export function outcomeUnrecorded(
   term: Term,
   { session }: Request,

@@ -77,7 +77,8 @@ export class HttpThread {
     // loaded all its code.
     await tryListening(this.#options.address)
     return new Promise((resolve, reject) => {
-      // We may have been closed during the check above. Nobody is waiting for `open` then, so it need not settle.
+      // If `close` was called during the check above, do not start the thread. The promise can stay pending, because
+      // nothing is waiting for it any more.
       if (this.#isClosing) return
       const resourceLimits = { maxOldGenerationSizeMb: HEAP_MIB_MAX }
       // Give the worker its own output streams. Otherwise Node.js makes the process's stdout non-blocking, which also

@@ -39,14 +39,14 @@ export class Expiries {
   readonly #gaps = new Gaps()
   /** Whether the store has ever had an entry that expires or has an owner. */
   isUsed: boolean
-  /** Whether any key has ever had an owner. If not, deleting a key can skip the scan for keys that it owns. */
+  /** Whether any key has ever had an owner. If not, we can delete keys without scanning for owned keys. */
   hasOwners = false
   /**
    * A cache of the keys that own other keys, in hashed form (see `rowOf`). It may include former owners, but never
    * misses a current one. Null until built, or if there are too many owners.
    */
   #owners: Set<string> | null = null
-  /** Counts the lookups made without the `#owners` cache, to decide when it is worth building. */
+  /** The number of lookups made without the `#owners` cache. We use this count to decide when to build the cache. */
   #lookups = 0
 
   constructor(tables: Pick<Tables, 'scan' | 'get'>, isUsed: boolean) {
@@ -113,8 +113,7 @@ export class Expiries {
    * Builds the cache of owner keys. Without it, every deletion must scan the index for owned keys. That scan takes ten
    * times as long as the rest of the deletion.
    *
-   * Building the cache can itself take `OWNERS_MAX` scans, so we wait until we have spent that many on uncached
-   * lookups.
+   * Building the cache takes up to `OWNERS_MAX` scans, so we only do it after `OWNERS_MAX` uncached lookups.
    */
   #collectOwners(): void {
     this.#lookups = 0
@@ -138,7 +137,9 @@ export class Expiries {
     )
   }
 
-  /** Scans the index rows on disk. Pairs each row with true, or with undefined if a change in memory overrides it. */
+  /**
+   * Yields `[row, true]` for each index row on disk, or `[row, undefined]` if an in-memory change overrides the row.
+   */
   *#stored([prefix, from]: ScanRange): Iterable<Keyed<true | undefined>> {
     for (const { key } of this.#tables.scan('expiries', Buffer.from(prefix), Buffer.from(from))) {
       const row = textOf(key)
@@ -160,8 +161,8 @@ export class Expiries {
   }
 
   /**
-   * The write that adds the `PRESENT` marker, if the index is in use. The marker must reach the disk in the same commit
-   * as the `isUsed` flag. Otherwise a crash between the two would make the index look lost.
+   * The write that adds the `PRESENT` marker, if the index is in use. Commit it together with the `isUsed` flag.
+   * Otherwise a crash could leave the flag without the marker, and the next startup would needlessly rebuild the index.
    */
   get mark(): readonly RowChange[] {
     return this.isUsed ? [{ table: 'expiries', key: PRESENT, value: NOTHING }] : []

@@ -2,8 +2,8 @@ import type { Kind } from './actions.ts'
 import type { Bounds } from './bounds.ts'
 
 /**
- * How much of its budget of ballots, crashes and so on a run has used (see `Bounds`). The last two fields record
- * history that belongs to no single node.
+ * Counts the ballots, crashes and other actions in a run, so that the explorer can enforce `Bounds`. It also holds two
+ * facts about the run as a whole: `answered` and `candidateBits`.
  */
 export interface Spent {
   readonly ballots: number
@@ -82,8 +82,8 @@ export function unpack(packed: number): Spent {
 }
 
 /**
- * The kinds of action that the bounds still allow. The explorer uses this to treat more states as equal. For example,
- * once no more ballots can start, the nodes' ballot counters no longer matter.
+ * The kinds of action that the bounds still allow. The explorer uses this to ignore irrelevant differences between
+ * states. For example, once no more ballots can start, the nodes' ballot counters no longer matter.
  */
 export interface AllowedActions {
   readonly ballots: boolean

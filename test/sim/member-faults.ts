@@ -29,7 +29,7 @@ function newcomer(world: World, random: Random): Machine | undefined {
   return world.machines.length < MACHINES_MAX ? world.addMachine() : undefined
 }
 
-/** How long `removeLeader` drops handoff messages: long enough for the leader to try every other member and fail. */
+/** How long `removeLeader` drops handoff messages: long enough for the leader to try all the other members and fail. */
 const HANDOFF_LOSS_MS = 1_000
 
 /** How often to repeat a request to remove a member. The request is lost if the leadership changes hands. */

@@ -37,7 +37,7 @@ interface ModuleCall {
   readonly request: Request
   readonly isReadOnly: boolean
   /**
-   * The latest module version and tokens known to be committed when this call began. The call must not see older ones.
+   * The oldest module version and tokens that this call may see. They were known to be committed when the call began.
    */
   readonly confirmed: Rules
 }
@@ -156,8 +156,8 @@ export class ModuleCallers {
     if (!this.#truth.since(call.confirmed).some((rules) => mayFail(call, code, rules))) {
       fail(call, `failed without a reason: ${code}: ${message}`)
     }
-    // The cluster records failures too, so that a retry gets the same response. Skip `not_allowed`: if a token has no
-    // permission to call programs at all, the cluster records nothing.
+    // A failure must match the cluster's recorded result too, so that a retry gets the same response. The exception is
+    // `not_allowed`, because the cluster records nothing for a token that cannot call any program.
     if (code !== 'not_allowed') this.#checkRecord(call, response)
     if (message.includes('logged')) this.#world.witness.record('failure of a stored program redacted')
   }

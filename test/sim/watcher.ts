@@ -133,8 +133,8 @@ export class Watcher {
     this.#isResumed = this.#revision !== null
     this.#parts = []
     /**
-     * Runs `act` on the client after a network delay. It runs as a separate event, so the sending node cannot catch the
-     * error from a failed check.
+     * Runs `act` on the client after a network delay. We schedule a separate event, because the sending node might
+     * otherwise swallow the exception from a failed check.
      */
     const arrive = (act: () => void): void => {
       connection.arrivesAt = Math.max(connection.arrivesAt, schedule.now + this.#random.between(0, 3))
@@ -297,8 +297,8 @@ export class Watcher {
     } else if (last?.merged === true && parts.length > 1) witness.record('slow watch got latest states')
     if (parts.length > 1 && last?.merged === false && !last.reset)
       witness.record('transaction sent to a watch in parts')
-    // A lagging watch receives its backlog as one merged batch. Record whether we hit the tricky case: the batch
-    // arrived in several parts, and stayed at one revision although the watched keys had changed again.
+    // A lagging watch receives its backlog as one merged batch, which may be split into parts. Record coverage for a
+    // tricky case: the watched keys have changed again, but all parts still describe the same earlier revision.
     const hasFixedRevision =
       parts.length > 1 && parts.every(({ merged, revision }) => merged && revision === last?.revision)
     const { watches } = this.#world.truth

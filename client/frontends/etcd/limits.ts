@@ -6,9 +6,8 @@ export const LIMITS = {
    */
   requestBytesMax: 3 * 1024 * 1024,
   /**
-   * How much memory a connection may use for requests and for responses that the client has not read yet, in MB. A
-   * connection that is over the limit has its new requests rejected. The limit is high because a single range request
-   * may return many large values.
+   * The memory limit for one connection's requests and unread responses, in MB. Above this limit, new requests on the
+   * connection are rejected. The limit is high because a single range request may return many large values.
    */
   connectionMbMax: 256,
   /**

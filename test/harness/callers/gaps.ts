@@ -26,8 +26,8 @@ export const RESOLUTION_MS = 10
 export const OUTAGE_THRESHOLD_MS = 50
 
 /**
- * Returns the longest gap between responses during `span`. A gap may extend beyond the span. If no response marks its
- * start or end, the span's boundary is used instead.
+ * Returns the longest gap between responses during `span`. A gap may extend beyond the span. If no response precedes or
+ * follows a gap, the gap is cut off at the edge of the span.
  */
 export function longestGap(answersMs: readonly number[], span: Span): Span {
   return gaps(answersMs, span).reduce((longest, gap) => (lengthMs(gap) > lengthMs(longest) ? gap : longest))
