@@ -7,10 +7,7 @@ const MiB = 1024 * KiB
  * the amount requested.
  */
 export const limits = {
-  /**
-   * Maximum size of a program's source. Longer source takes longer to tokenize, so bulk data should be passed in
-   * parameters.
-   */
+  /** Maximum size of a program's source. Large programs are slow to tokenize, so pass bulk data as parameters. */
   programBytesMax: 64 * KiB,
   /**
    * Maximum number of tokens (words, literals and punctuation) in a program. Parsing takes up to 45 µs per token, so a
@@ -65,7 +62,9 @@ export const limits = {
   patchBytesMax: 3.5 * MiB,
   /** Maximum size of a transaction's result, including both `reads` and `value`. It must fit into one message. */
   resultBytesMax: 3.5 * MiB,
-  /** Maximum number of entries per `scan`, all of which are held in memory. To read more, continue with `after`. */
+  /**
+   * Maximum number of entries per `scan`. A scan holds all its entries in memory. To read more, continue with `after`.
+   */
   scanEntriesMax: 4_000,
   /**
    * Maximum cost of one execution (see `costs`), so that no program blocks the event loop for more than about 20 ms.
@@ -86,13 +85,13 @@ export const costs = {
   step: 1,
   /** The fixed cost of a function call, excluding work that grows with its arguments. */
   call: 4,
-  /** A call to another program costs one extra unit for this many variables in the callee, including parameters. */
+  /** A call to another program costs extra: the callee's number of variables and parameters, divided by this value. */
   variablesPerUnit: 8,
   /**
    * The cost of reading a key with `get`, `exists`, `version`, `revision` or `expires`.
    *
-   * Outside modules, the result's `reads` field includes the keys of `get "k"` and `get $key` even if their branch is
-   * not taken. Such a skipped `get` is therefore charged too, unless the caller turns `reads` off.
+   * Outside modules, `get "k"` and `get $key` are charged even if they never run, because the key is still fetched for
+   * the result's `reads` field. The caller can avoid this charge by turning `reads` off.
    */
   get: 25,
   /**
@@ -101,8 +100,8 @@ export const costs = {
    */
   untouched: 18,
   /**
-   * The cost of starting a scan, on top of `step`. It is higher than `get`, because seeking to the start of a range
-   * takes longer than reading a key. The scanned entries are charged separately.
+   * The cost of starting a scan, on top of `step`. A scan costs more than a `get`, because seeking to the start of a
+   * range is slower than reading a key. The scanned entries are charged separately.
    */
   scan: 50,
   /** The cost of each entry that a scan visits, including keys that the transaction itself has deleted. */
@@ -114,8 +113,8 @@ export const costs = {
   /**
    * The cost of decoding one level of a stored list or map, as a multiple of the cost of reading it.
    *
-   * Reading and decoding together cost 1 + 3 = 4 times the read cost, as in earlier releases. Do not raise this weight,
-   * or existing programs could exceed `costMax`.
+   * This weight keeps the combined cost of reading and decoding the same as in earlier releases. Do not raise it, or
+   * existing programs could exceed `costMax`.
    */
   openedWeight: 3,
 } as const

@@ -62,8 +62,8 @@ export function decreeOn(network: Network, options: readonly string[], ownDisks:
 }
 
 /**
- * Sets up an etcd cluster with default settings. Set `partitions` if `network` can isolate an etcd node. That takes
- * Linux namespaces, because etcd's peer traffic uses a second port and bypasses our proxies.
+ * Sets up an etcd cluster with default settings. Set `partitions` if `network` uses Linux namespaces. Our proxies
+ * cannot isolate an etcd node, because its peer traffic uses a second port.
  */
 export function etcdOn(version: string, network: Network, partitions: boolean): System {
   // A proxy already listens on each public address, so etcd must listen on the address that the proxy forwards to.

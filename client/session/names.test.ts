@@ -7,7 +7,7 @@ import { Database } from '../database.ts'
 import { closeAll, join, serve } from '../testing/connections.ts'
 import { defaultBehaviour } from '../testing/fake-server.ts'
 
-/** Once a server is listening and its host name resolves, a client must find it within this time. */
+/** How long a client may take to connect once the server is listening and its host name resolves. */
 const FOUND_MS_MAX = 5_000
 
 let names: FakeDns

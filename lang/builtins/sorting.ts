@@ -5,7 +5,7 @@ import { type BuiltinCall, define } from './call.ts'
 import { comparatorFor } from './order.ts'
 import { weights } from './weights.ts'
 
-/** The sort is stable. */
+/** The `sort` builtin. Equal elements keep their original order. */
 const sort = define(
   'sort(list, k?)',
   'the list in ascending order; with k, sorted by that field of each element, or of each value of a scan',
@@ -66,8 +66,7 @@ function sortedBy(list: readonly Value[], k: Value, call: BuiltinCall): readonly
 }
 
 function memberOf(element: Opened, k: string, index: number, call: BuiltinCall): Value {
-  // A scan returns `[key, value]` pairs, and users want to sort them by a field of the value. This is unambiguous,
-  // because the pair itself has no named fields.
+  // A scan returns `[key, value]` pairs. A pair has no named fields, so look up the field in the pair's value.
   const map = isList(element) && element.length === 2 ? opened(element[1] ?? null) : element
   if (isMap(map)) return lookUpInMap(map, k, call.context.spend)
   throw call.typeError(`element ${index} must be a map, or an entry of a scan with a map as its value`)

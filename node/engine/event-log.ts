@@ -110,7 +110,7 @@ export class EventLog {
     this.#log.warn({ peer: address }, 'lost a peer')
   }
 
-  /** Called when a message arrives from `address`. Logs the return of a peer that was reported as lost. */
+  /** Called when a message arrives from `address`. If that peer was reported as lost, logs that it is back. */
   recordContact(address: string | undefined): void {
     if (address !== undefined && this.#lost.delete(address)) this.#log.info({ peer: address }, 'a lost peer is back')
   }

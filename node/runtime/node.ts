@@ -155,8 +155,8 @@ export class Node implements ApiHandler {
   }
 
   /**
-   * This node's id and promised ballot, for attaching to forwarded requests. Before serving a read, the leader must
-   * confirm with a majority that it still leads. The ballot can count as our confirmation and save a heartbeat round.
+   * This node's id and promised ballot, sent with each forwarded request. They show the leader that this node still
+   * follows it, which can save a heartbeat round before a read.
    */
   get backing(): Engine['backing'] {
     return this.engine.backing
@@ -202,8 +202,8 @@ export class Node implements ApiHandler {
   }
 
   /**
-   * Calls `respond` if the result of a forwarded request appears in a chosen decree. This can happen before the
-   * leader's reply arrives. Returns a function that stops watching. See `ForwardedRequests.expect`.
+   * Watches chosen decrees for the result of a forwarded request, and passes the result to `respond`. This can be
+   * faster than waiting for the leader's reply. Returns a function that stops watching. See `ForwardedRequests.expect`.
    */
   watchForwarded(request: Request, respond: Respond): () => void {
     return this.engine.forwarded.expect(request, respond)

@@ -58,8 +58,8 @@ export class ClientServer {
     const clients = this.#clients
     if (clients === null) throw new Error('a call arrived before its handler was registered')
     const call = new ServedThreadCall(threadCall)
-    // The token check may have to wait for a new token to replicate to this node. The call has no handler until the
-    // check passes, so hold back its messages until then.
+    // Checking the caller's access token can take a while, because a new token must first replicate to this node. The
+    // call has no handler yet, so hold back its messages until the check passes.
     call.pause()
     this.#gate.enter(call, () => {
       clients.accept(threadCall.method, call)

@@ -20,13 +20,13 @@ const step = fc.oneof(
   { weight: 1, arbitrary: fc.record({ type: fc.constant('crash') }) },
 )
 
-/** A minimal store, backed by in-memory tables, that can simulate a crash and replay its log. */
+/** A minimal store on top of in-memory tables. It can simulate a crash and replay its log. */
 class Node {
   readonly tables = new MemoryTables('the test')
   entries = this.#open()
   /**
-   * The writes to replay after a crash. A checkpoint moves them to `#previousLog` when it starts, and discards them
-   * when it completes.
+   * The writes since the last checkpoint started, which are replayed after a crash. Earlier writes stay in
+   * `#previousLog` until that checkpoint completes.
    */
   #log: Parameters<Entries['merge']>[] = []
   #previousLog: Parameters<Entries['merge']>[] = []
@@ -151,7 +151,7 @@ test.each([3, 600])('with %i owners, all owned keys are found after many lookups
   own(2, 'o0')
   const scan = vi.spyOn(node.tables, 'scan')
   for (let index = 0; index < 2_000; index++) expect([...node.entries.expiries.ownedBy(`k${index}`)]).toEqual([])
-  // Most lookups avoid a scan, but only if all owners fit in the cache. Three owners fit, and 600 do not.
+  // The owner cache lets most lookups skip the scan. With 600 owners, the cache is over its limit and is disabled.
   expect(scan.mock.calls.length < 600).toBe(count === 3)
   own(3, 'late')
   for (const owner of [...owners, 'late']) expect([...node.entries.expiries.ownedBy(owner)]).toEqual([`of ${owner}`])

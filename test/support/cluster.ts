@@ -9,8 +9,8 @@ import { SERVER, stopOnError } from './commands.ts'
 import { leaderOf } from './status.ts'
 
 /**
- * Server options for tests that rely on a stable leader. They raise the failure detection timeout (`--suspect`),
- * because the default lets a brief stall on a busy machine trigger an election.
+ * Server options for tests that rely on a stable leader. By default, a brief stall on a busy machine can trigger an
+ * election, so we raise the failure detection timeout (`--suspect`).
  */
 export const STABLE_LEADER_OPTIONS: readonly string[] = ['--rotate', 'off', '--suspect', '3s']
 
@@ -30,14 +30,14 @@ export interface StartOptions {
   readonly nodeIps?: readonly string[]
   /** Extra command-line options for the server. They are appended to `Launch.options`. */
   readonly options?: readonly string[]
-  /** The address of another node whose data directory to use. By default, each node uses its own directory. */
+  /** Starts the node with the data directory of the node at this address. By default, each node uses its own. */
   readonly dataOf?: string
 }
 
 /** Manages the processes of a system under test. Each process has an address and a temporary directory. */
 export class Processes implements AsyncDisposable {
   readonly addresses: readonly string[]
-  /** Contains the directories of all processes. */
+  /** The temporary directory that holds one subdirectory per process. */
   readonly directory = mkdtempSync(join(tmpdir(), 'decree-test-'))
   /** Descriptions of unexpected process exits. */
   readonly strays: string[] = []
@@ -60,8 +60,8 @@ export class Processes implements AsyncDisposable {
   }
 
   /**
-   * Starts the child process for `address`. We keep its standard input open, so that a server started with
-   * `--exit-with-stdin` exits when we do.
+   * Starts the child process for `address`. We keep the child's standard input open, so a server started with
+   * `--exit-with-stdin` exits together with the test process.
    */
   protected run(address: string, [command = '', ...args]: readonly string[]): void {
     const process = spawn(command, args, { stdio: ['pipe', 'pipe', 'pipe'] })

@@ -24,8 +24,8 @@ export function parseExpiry(text: string, nowMs: number): number | null | undefi
 /**
  * Returns the expiry time to save with an edited value, or undefined if that time is invalid or has passed.
  *
- * Another client may renew the key while the user is editing, which moves its expiry from `shownMs` to `currentMs`. We
- * keep that renewal unless the user has changed the expiry field (`text`).
+ * While the user is editing, another client may change the key's expiry from `shownMs` to `currentMs`. We keep that
+ * change unless the user has edited the expiry field (`text`).
  */
 export function expiryToSave(
   text: string,

@@ -68,8 +68,8 @@ export class FakeCall {
 }
 
 /**
- * Fake in-process nodes. They report every program as committed at `revision`. Watch responses are supplied by the
- * test.
+ * Fake in-process nodes. Every program commits at the revision in the `revision` field. The test supplies the watch
+ * responses.
  */
 export class FakeNodes {
   readonly frames: ClientFrame[] = []
@@ -82,8 +82,8 @@ export class FakeNodes {
   /** The simulated number of bytes received from each node. */
   arrivedBytes = 0
   /**
-   * Set this to simulate a proxy. The client then counts these bytes, received on the watch stream alone, instead of
-   * `arrivedBytes`.
+   * The simulated number of bytes received on the watch stream alone. Set this to simulate a proxy: the client then
+   * ignores `arrivedBytes`.
    */
   proxiedBytes: number | undefined
 

@@ -4,8 +4,9 @@ import { forEachTable, type Row, type Table } from '../tables.ts'
 
 // Each value in lmdb ends with a CRC-32 of the table name, key and value.
 //
-// The checksum is disguised as a protobuf field (number 17, type fixed32), so versions that predate checksums skip it.
-// They can therefore still read the format number in the `State` record, and reject the store as too new.
+// Older Decree versions do not know about checksums. They must still be able to read the format number in the `State`
+// record and reject the store as too new. So we encode the checksum as a protobuf field (number 17, type fixed32),
+// which those versions skip.
 
 const TAG = Buffer.from([0x8d, 0x01]).readUInt16LE()
 const TAG_BYTES = 2
@@ -27,8 +28,8 @@ export function appendChecksum(table: Table, key: Uint8Array, value: Uint8Array)
 export function verifyChecksum(table: Table, key: Uint8Array, sealed: Uint8Array): Uint8Array | null {
   const end = sealed.length - CHECKSUM_TRAILER_BYTES
   if (end < 0) return null
-  // lmdb returns small values in a large reused buffer with a fake `length` property. Native code such as `crc32` would
-  // read the whole buffer, so pass it a view of the right size.
+  // lmdb returns small values in a large reused buffer and overrides the buffer's `length` property. Native code such
+  // as `crc32` ignores the override, so create a view of the right size.
   const value = sealed.subarray(0, end)
   const sum = readChecksum(sealed, end + TAG_BYTES)
   // For an empty value, also accept a checksum of 0. Older versions sometimes stored 0, because Node's `crc32` can
@@ -63,7 +64,7 @@ export function verifyOrThrow(place: string, table: Table, key: Uint8Array, seal
 
 /**
  * A row whose value is fetched and verified only on first access. A scan skips rows that have a newer version in
- * memory, and should not fail just because such an obsolete row is damaged.
+ * memory. If we verified those obsolete rows too, a damaged one would needlessly fail the scan.
  */
 export class ChecksummedRow implements Row {
   readonly key: Uint8Array

@@ -6,7 +6,7 @@ import type { Anomaly } from '../verdict.ts'
 
 type Events = readonly (Event | EndEvent)[]
 
-/** Introduces one error into a history. `anomalies` lists the names under which the checkers may report the error. */
+/** A way to introduce one error into a history. The checkers may report the error as any of the listed `anomalies`. */
 export interface Corruption {
   readonly name: string
   readonly anomalies: readonly Anomaly[]
@@ -16,7 +16,7 @@ export interface Corruption {
 
 type Read = readonly ['r', string, readonly number[]]
 
-/** Changes one random read among those for which `eligible` returns true. */
+/** Picks an eligible read at random and changes its result. Returns null if no read is eligible. */
 function changeRead(
   events: Events,
   random: Random,
@@ -143,8 +143,8 @@ export const listCorruptions: readonly Corruption[] = [
       )
       const lines = history.operations.flatMap(({ ops, outcome, completed }) => {
         const isSeen = ops.some((op) => op[0] === 'append' && seen.has(Number(op[2])))
-        // G1a requires that a different transaction saw the aborted write. Pick a writer with no reads, so that it
-        // cannot be the only one that saw its append.
+        // An aborted read (G1a) needs two transactions: a writer and a reader. Pick a writer that reads nothing, so the
+        // reader must be a different transaction.
         return outcome === 'committed' && isSeen && ops.every(([kind]) => kind === 'append') ? [completed] : []
       })
       if (lines.length === 0) return null

@@ -9,7 +9,7 @@ export const FIELDS = 5
 export const NOTHING = -1
 /** Sentinel for the read value: nothing was read. */
 export const UNREAD = -2
-/** Sentinel for the written value: the write may have happened, and its value is unknown. */
+/** Sentinel for the written value: the operation may have written something, but we do not know what. */
 export const ANY = -3
 /** Sentinel for the written value: the operation incremented the number in the previous value. */
 export const INCREMENTED = -4
@@ -25,7 +25,7 @@ export const UNCHANGED = -5
 export class Ledger {
   /** For each key, the number that its value should contain after the operations checked so far. */
   readonly #expected: Float64Array
-  /** For each key, values whose writes may or may not have happened. */
+  /** For each key, the values that may or may not have been written. */
   readonly #unknownWrites = new Map<number, number[]>()
   #batches: Float64Array[] = []
 

@@ -3,8 +3,8 @@ import { addressOf, namespacePrefix, runIpBatch, runTc, type Star } from './name
 import { CLIENTS, type Condition, type ConditionName, Network, type Party, type PathChange } from './network.ts'
 
 /**
- * A test network built from Linux network namespaces. Each node has its own namespace, and all clients share one more.
- * When a path is cut, the kernel drops every packet on it.
+ * A test network built from Linux network namespaces: one for each node, and one shared by all clients. When a path is
+ * cut, the kernel drops every packet on it.
  */
 export class NamespaceNetwork extends Network {
   readonly addresses: readonly string[]
@@ -14,8 +14,8 @@ export class NamespaceNetwork extends Network {
   readonly #rules = new Map<string, { readonly preference: number; readonly kind: string }>()
   #nextPreference = 100
   /**
-   * For each receiver, the senders whose traffic should be slow. We cannot throttle by sender, so all of a receiver's
-   * incoming traffic is slow until its set is empty.
+   * For each receiver, the senders whose traffic should be slow. We cannot throttle by sender, so a single slow sender
+   * slows down all traffic to that receiver.
    */
   readonly #slowFrom = new Map<Party, Set<Party>>()
 
