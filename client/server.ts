@@ -27,17 +27,18 @@ export interface ServerOptions extends SettingOptions {
    * A custom transport between nodes, used instead of gRPC. It must be the same on all nodes. Clients still use gRPC.
    */
   readonly network?: Network
-  /** Receives the log messages. Default: they are printed to standard output, according to `logLevel` and `logFormat`. */
+  /** A custom logger. By default, messages are printed to standard output, according to `logLevel` and `logFormat`. */
   readonly log?: Log
 }
 
 /** Why a server shut down. */
 export interface ServerEnd {
   /**
+   * The kind of shutdown:
    * - `stopped`: `stop` was called.
    * - `removed`: the node is no longer a member of its cluster.
-   * - `failed`: the node could not continue, for example because its disk was full. This applies even if `stop` was
-   *   called afterwards.
+   * - `failed`: the node could not continue, for example because its disk was full. Calling `stop` after the failure
+   *   does not change the reason.
    */
   readonly reason: 'stopped' | 'removed' | 'failed'
   /** The reason in one sentence; empty for `stopped`. */

@@ -29,7 +29,8 @@ export function unary<R>(
 }
 
 /**
- * A proxy reports UNIMPLEMENTED when it has no route to the node. That may be temporary, so convert it to UNAVAILABLE.
+ * Converts a proxy's UNIMPLEMENTED error to UNAVAILABLE. The error only means that the proxy has no route to the node,
+ * which may be temporary.
  *
  * A node's own UNIMPLEMENTED is always a gRPC status with a message. A proxy sends either a plain HTTP 404 or, like
  * Envoy, a status without a message.

@@ -21,7 +21,7 @@ export class Store {
   #revision = SESSION
   /** The clock that programs see, in ms since 1970. */
   clock: () => number = Date.now
-  /** Counts the executed requests that could write. A retried request counts once. */
+  /** The number of executed programs that contain `put` or `delete`. A retried request counts once. */
   executed = 0
 
   /** Sets the value of a key, as another client would. */
@@ -54,8 +54,8 @@ export class Store {
   readonly handle = (met: ReceivedRequest): void => met.reply(this.execute(met))
 
   /**
-   * Like `handle`, but loses the responses to half of the programs. It runs them, then closes the stream instead of
-   * replying.
+   * Like `handle`, but loses the response to every second program. The program still runs, but the stream closes
+   * without a reply.
    */
   readonly handleWithLostResponses = (met: ReceivedRequest): void => {
     const answer = this.execute(met)
@@ -101,7 +101,7 @@ export class Store {
 
 const compiled = new Map<string, ReturnType<typeof compile>>()
 
-/** Caches compiled programs, because parsing takes far longer than most tests and the same few programs recur. */
+/** Compiles a program and caches the result. Parsing is slow, and the tests keep using the same few programs. */
 function compileOnce(text: string): ReturnType<typeof compile> {
   const program = compiled.get(text) ?? compile(text)
   compiled.set(text, program)

@@ -30,15 +30,15 @@ export interface Interest {
 const CHECK_BYTES = LIMITS.watchBytesMax / 64
 
 /**
- * Maps a batch to the first subscription that received it. Later recipients with the same prefix find that subscription
- * here and merge into it.
+ * Maps a batch to the first subscription that received it. If another subscription to the same prefix receives the
+ * batch too, we merge the two subscriptions.
  */
 const FIRST_RECEIVERS = new WeakMap<WatchBatch, Subscription>()
 
 /**
- * One server-side watch and its subscribers, the application-level watches that read its batches. Each subscriber
- * starts with its own subscription. Subscriptions to the same prefix are merged when the server sends them the same
- * batch, because they need the same changes from then on.
+ * A server-side watch that is shared by one or more application-level watches, called subscribers. Each subscriber
+ * starts with its own subscription. Once two subscriptions to the same prefix receive the same batch, they are in step,
+ * so we merge them.
  *
  * When every subscriber's backlog is full, the subscription pauses by cancelling the server-side watch. It restarts
  * that watch once a subscriber has drained its backlog.
@@ -118,8 +118,8 @@ export class Subscription implements FeedConsumer {
   }
 
   #complete(batch: WholeBatch): void {
-    // A batch with `reset` replaces all the watched entries, and may come from a different cluster with unrelated
-    // revisions. So adopt its revision even if it is lower than ours.
+    // A reset replaces all the watched entries, and may come from a different cluster with unrelated revisions. So
+    // adopt the batch's revision even if it is lower than ours.
     if (batch.reset) this.after = batch.revision
     else this.progressed(batch.revision)
     const isShown = batch.changes.length > 0 || (this.#deliversEmptyFirstBatch ?? batch.reset)
@@ -142,8 +142,8 @@ export class Subscription implements FeedConsumer {
   }
 
   /**
-   * Keeps unread batches from piling up. A subscriber that falls far behind the others is split off. If they all fall
-   * behind, the subscription pauses.
+   * Keeps unread batches from piling up. A subscriber that falls far behind the others is moved to a separate, paused
+   * subscription. If every subscriber falls behind, this subscription pauses.
    */
   #checkBacklogs(): void {
     const bytes = this.batches.bytes + this.#parts.bytes

@@ -33,8 +33,8 @@ export function compileRoutineCall({ args, at }: CallExpression, routine: Routin
 /**
  * Checks an argument's type.
  *
- * A loop may pass the same large list or map on every iteration, so we skip the check if this call site passed the same
- * object last time. The object cannot have changed: once a value has been passed as an argument, updates go to a copy.
+ * A loop may pass the same large list or map on every iteration. So each call site remembers the last object that it
+ * checked. This is safe because an object is never modified in place once it has been passed as an argument.
  */
 function checkArgument(value: Value, expectation: Expectation, frame: Frame): Value {
   if (typeof value !== 'object' || value === null) return conform(value, expectation, frame.spend)

@@ -24,8 +24,8 @@ class Cluster {
   /** Nodes that answer neither requests nor pings. */
   readonly away = new Set<string>()
   /**
-   * Simulates older versions of Decree, whose ping responses omit the last accepted slot. A node repairs a damaged
-   * record only after a majority has reported that slot.
+   * If true, ping responses omit the last accepted slot, as in older versions of Decree. This blocks repairs, because a
+   * node waits for a majority to report their accepted slots first.
    */
   areOld = false
   #nowMs = 0

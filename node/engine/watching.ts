@@ -9,8 +9,8 @@ type State = Core['state']
 type Options = Pick<EngineOptions, 'merged' | 'view' | 'restored' | 'watches' | 'retention' | 'history'>
 
 /**
- * Serves watches and reads of past revisions on this node. Also decides how long to keep tombstones, which clients on
- * any node may need for these features.
+ * Serves watches and reads of past revisions on this node. Both rely on tombstones, so this class also decides how long
+ * to keep tombstones for clients anywhere in the cluster.
  */
 export class Watching {
   readonly watches: Watches
@@ -90,8 +90,8 @@ export class Watching {
     // a new leader catches up from a snapshot.
     if (this.#view.isMerging !== true && window.slot < (this.#state()?.marks.complete ?? 0)) window.close()
     if (!window.isOpen) {
-      // The history must start from the exact state at slot `complete`. But a node that is partway through a snapshot
-      // can hold newer rows before its slot numbers advance. Compare the store's revision to detect this.
+      // The history must start from the exact state at slot `complete`. While a snapshot is arriving, the store may
+      // already contain newer rows. So also check that the store's revision matches that slot's revision.
       const { complete, shown, body, isKnown } = this.#merged()
       const revision = body === null ? 0 : revisionOf(body)
       if (isKnown && shown === complete && revision === this.#view.revision) history.open(complete, revision)
@@ -126,7 +126,7 @@ function* mergedDecrees(writes: readonly Write[]): Iterable<{ readonly slot: num
   for (const write of writes) if (write.type === 'merge') yield { slot: write.slot, body: write.decree.body }
 }
 
-/** Twice a second, each member reports whether it has watchers. A report expires after three seconds. */
+/** How long we assume that a member still has watchers after its last report (3 s). Members report twice a second. */
 const REPORT_EXPIRY_TICKS = 300
 
 /** Tracks whether any other node has watchers. */
@@ -159,16 +159,16 @@ export class ContactMonitor {
   /** The latest heartbeat round that a majority confirmed while this node was the leader. */
   #confirmed = 0
   /**
-   * To measure lag, we note the latest chosen slot and the current tick (`at`), and see how long this node takes to
-   * reach that slot. Then we pick a new target. Null while the node is cut off.
+   * The slot that this node must reach next. It was the latest chosen slot at tick `at`, so the time since `at` is the
+   * node's lag. Null while the node is cut off.
    */
   #target: { readonly slot: number; readonly at: number } | null = null
 
   /**
    * Returns the reason why this node cannot serve watchers, or null if it can. Call this on every tick.
    *
-   * Watchers need to know the revision of the slot that this node has reached. Pass false for `isRevisionKnown` while
-   * that revision is unknown, so that the slot does not count as reached yet.
+   * `isRevisionKnown` is true if the node knows the revision of its last complete slot. Watchers need that revision, so
+   * the node does not count as caught up without it.
    */
   tick({ state }: Core, isRevisionKnown: boolean): string | null {
     const { tick, phase, marks, knownChosen } = state
@@ -181,8 +181,8 @@ export class ContactMonitor {
       this.#target = null
       return 'This node has lost contact with the other nodes.'
     }
-    // The node may have missed many slots while it was cut off. Backdate the first target, so that the node counts as
-    // lagging until it has caught up.
+    // The node may have missed many slots while it was cut off. Set `at` to the distant past, so that the node counts
+    // as lagging until it has caught up.
     this.#target ??= { slot: knownChosen, at: Number.NEGATIVE_INFINITY }
     if (isRevisionKnown && marks.complete >= this.#target.slot) this.#target = { slot: knownChosen, at: tick }
     return tick - this.#target.at > LAG_TICKS_MAX ? 'This node is catching up with the other nodes.' : null

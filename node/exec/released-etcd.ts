@@ -7,8 +7,8 @@ const LOOP = 'for piece in o.range {'
 /**
  * Keeps etcd requests from older nodes working during a rolling upgrade.
  *
- * Before 0.2.0, the etcd frontend's programs used `to ""` for a scan without an upper bound. That now means an empty
- * range, so rewrite those programs to use null instead.
+ * Before 0.2.0, the etcd frontend's programs passed `""` as a scan's upper bound to mean "no bound". Such a scan now
+ * returns nothing, so we rewrite those programs to pass null instead.
  */
 export function upgradeLegacyEtcdRequest(request: Request): Request {
   const { kind } = request

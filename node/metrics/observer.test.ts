@@ -84,8 +84,8 @@ describe('Observer', () => {
     observer.observe(following(B))
     observer.observe(leading(4, 0, null))
     observer.recordMessage(handoff, CONFIG)
-    // The handoff to this node does not succeed: node C becomes the leader instead, and later fails. This node then
-    // takes over because of C's failure, so the election must count as unplanned.
+    // B hands off to A (the observed node), but C becomes the leader instead. A takes over only after C fails, so that
+    // election must count as unplanned.
     observer.observe(following(C))
     observer.observe(following(null))
     observer.observe(leading(6, 0, null))

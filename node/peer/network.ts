@@ -24,8 +24,8 @@ export interface NetworkEvents {
   /** Delivers a message to the node. The node keeps the bytes, so they must not be modified afterwards. */
   received(bytes: Uint8Array): void
   /**
-   * Call this once per outage when a peer becomes unreachable. It lets the node detect the leader's exit without
-   * waiting for a timeout. Report only peers that the node has sent messages to.
+   * Call this once per outage when a peer becomes unreachable. If that peer is the leader, the node can then react
+   * without waiting for a timeout. Report only peers that the node has sent messages to.
    */
   unreachable(address: string): void
 }

@@ -8,8 +8,8 @@ type ReadStatementName = 'changes' | 'names' | 'range'
 const TRIES_MAX = 10
 
 /**
- * Runs the queries for watches, one at a time, on a dedicated connection. Each query reads a serializable snapshot.
- * Other applications may keep transactions open for hours, so a query must never wait for one to finish.
+ * Runs the queries for watches, one at a time, on a dedicated connection. Each query reads a serializable snapshot. A
+ * query must never wait for another application's transaction, which may stay open for hours.
  */
 export type ChangeReader = ReturnType<typeof changeReader>
 

@@ -16,10 +16,10 @@ export function sha256(text: string): string {
 }
 
 /**
- * Checks `--node-ips` against the membership stored in the data directory. `self` is this node's stored member record.
+ * Checks `--node-ips` against the member list stored in the data directory. `self` is this node's entry in that list.
  *
- * Throws an Error if the data appears to belong to another cluster. Otherwise, we warn about any unknown addresses and
- * use the stored membership.
+ * Throws an Error if the data appears to belong to another cluster. Otherwise the stored list takes precedence, and
+ * unknown addresses only cause a warning.
  */
 export function checkMembership(
   { members }: Config,

@@ -27,16 +27,18 @@ export interface OpenStorage {
    * Whether this process is certain that it still has exclusive access to the storage. Called often, so it must be
    * cheap. Defaults to true.
    *
-   * Another process could take over the storage and vote for a new leader in our name. If we kept vouching for the old
-   * leader, it could serve stale reads. So the node vouches for no leader while this returns false.
+   * Another process could take over the storage and vote for a new leader under this node's id. If we kept
+   * acknowledging the old leader, that leader could serve stale reads. So while this method returns false, the node
+   * does not confirm anyone's leadership.
    *
    * Even after a takeover, `tables` must never show the other process's writes.
    */
   isHeld?(): boolean
   /**
-   * Whether writes are slow. The leader normally delays a read's response until all pending writes have committed. On
-   * slow storage, it waits only for writes to the data that was read. Called often, so it must be cheap. Defaults to
-   * false.
+   * Whether writes are slow. Called often, so it must be cheap. Defaults to false.
+   *
+   * A read on the leader normally waits for all pending writes to commit. On slow storage, the read waits only for the
+   * writes that affect its data.
    */
   isSlow?(): boolean
   /**
@@ -48,9 +50,9 @@ export interface OpenStorage {
    * Rescues the data by copying the tables to new files with an empty log. Called as soon as `isDeleted` returns true,
    * and never before.
    *
-   * The latest writes may exist only in the old log. So take your snapshot of the tables in a callback passed to
-   * `checkpoint`, which flushes those writes to the tables first. Later writes miss the snapshot and never become
-   * durable.
+   * The latest writes may exist only in the old log. `checkpoint` flushes them to the tables and then runs your
+   * callback. Take a snapshot of the tables in that callback, and copy from the snapshot. Writes made after the
+   * snapshot never become durable.
    *
    * Rejects with an Error if saving is currently impossible. A `locked` StoreError means that another process is using
    * the same data, so this process must shut down.

@@ -3,7 +3,7 @@ import { RULES, type Rules } from '../../node/core/rules.ts'
 import { MUTANTS as WALK_MUTANTS } from '../walk/mutants.ts'
 
 /**
- * Deliberately broken versions of the protocol rules. We reuse the random walk test's mutants, and add some that
+ * Deliberately broken versions of the protocol rules. We reuse the ones from the random walk test, and add some that
  * violate an invariant within a few steps.
  */
 export const MUTANTS: Readonly<Record<string, Rules>> = {

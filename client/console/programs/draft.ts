@@ -31,9 +31,9 @@ askBeforeClosing(() => isUnsaved(program.value) || entered.value !== baseline.en
 const analysis = signal<{ readonly text: string; readonly outcome: Outcome<Explanation> } | undefined>(undefined)
 
 /**
- * What the editor knows about the last program that it analysed:
- * - `text` is that program. The user may have edited it since.
- * - `mistake` is its compile error, or else the error from its last run, if any.
+ * The result of the editor's latest analysis:
+ * - `text` is the program that was analysed. The editor may contain newer text by now.
+ * - `mistake` is the error to highlight, if any. It comes from the compiler or from the program's last run.
  * - `explanation` is undefined if the program is empty or does not compile.
  */
 export const examined = computed(() => {
@@ -48,7 +48,7 @@ export const examined = computed(() => {
   return { text, mistake, explanation }
 })
 
-/** Analyses the program, and publishes its explanation or compile error in `examined`. */
+/** Runs `explain` on the program, and publishes the result or the compile error in `examined`. */
 export async function analyse(text: string): Promise<void> {
   // Do not store an oversized program. Servers would reject it anyway, and browser storage is limited.
   if (text.length <= limits.programBytesMax) sessionStorage.setItem(STORAGE_KEY, text)

@@ -17,8 +17,8 @@ const PUT = 'put $key $value; return version $key;'
 /**
  * The compare-and-swap program. It sends back the current value only on a conflict.
  *
- * `key = $key` is not redundant. With `get $key`, the key would be known in advance, and the server would return its
- * value even if the branch was not taken.
+ * `key = $key` is not redundant. The server always returns the value for `get $key`, even if that statement never runs.
+ * Using a variable avoids this.
  */
 const CAS = `
 if version $key != $expected { key = $key; get key; abort version key; }

@@ -9,8 +9,8 @@ import { beginCopy, COPY_DIRECTORY, DATA_FILE, removeCopy } from './compaction.t
 // lmdb's pages have no checksums, and a damaged page can make lmdb miss rows or crash the process. A node therefore
 // writes a digest of the whole data file at shutdown and verifies it at startup.
 //
-// An older Decree version could change the data file and leave a stale digest behind. To prevent that, we keep the
-// digest in compaction's temporary directory (`COPY_DIRECTORY`), which older versions delete at startup.
+// After a downgrade, an older Decree version would change the data file without updating the digest. So we keep the
+// digest where older versions delete it at startup: in the temporary directory for compaction (`COPY_DIRECTORY`).
 
 const DIGEST_FILE = 'digest'
 
