@@ -3,9 +3,9 @@ import { DecreeError } from './errors.ts'
 // Adds the application's frames to error stack traces. Most errors are created in a response handler or a timer
 // callback, where the stack has no application frames.
 //
-// Capturing a stack trace for every call would be slow, so we capture one only after a failure. V8 then lists the async
-// functions that are awaiting the call. However, V8 ends the trace at any promise with more than one listener. The
-// library must therefore not attach listeners to the promises that it returns.
+// Capturing a stack trace for every call would be slow, so we capture one only after a failure. This works because V8's
+// traces include the async functions that are awaiting the call. However, a trace stops at any promise with more than
+// one listener. The library must therefore not attach listeners to the promises that it returns.
 
 const errorsWithCallerStack = new WeakSet<DecreeError>()
 
@@ -27,12 +27,12 @@ export async function withCallerStack<T>(call: Promise<T>): Promise<T> {
 export async function addCallerStack(error: unknown): Promise<unknown> {
   if (!(error instanceof DecreeError) || errorsWithCallerStack.has(error)) return error
   errorsWithCallerStack.add(error)
-  // V8 can trace only the callers that are already waiting. An async function that does `return promise` starts waiting
-  // one microtask later, so let that microtask run first.
+  // A caller appears in V8's trace only once it is awaiting our promise. With `return promise` in an async function,
+  // that takes one extra microtask, so yield first.
   await undefined
   if (error.retryable) {
-    // An overload causes thousands of retryable errors, so keep this path cheap. Overwrite the stack trace instead of
-    // appending to it.
+    // An overloaded cluster causes thousands of retryable errors, so keep this path cheap. Overwrite the stack trace
+    // instead of appending to it.
     Error.captureStackTrace(error)
     return error
   }

@@ -30,8 +30,8 @@ const RUN_OPTIONS = { reads: false, noteWarnings: false }
 
 const SET = 'for key, item in $items { put key item[0] ttl item[1]; }'
 /**
- * Writes a single entry. `SET` wraps each value in three lists, which can push a deeply nested value over the nesting
- * limit. This program takes the value unwrapped.
+ * Writes a single entry. The batch program above (`SET`) receives its values inside nested lists, which can push a
+ * deeply nested value over the nesting limit. This program takes the value directly.
  */
 const SET_ONE = 'put $key $value ttl $ttl;'
 /**

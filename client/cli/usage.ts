@@ -1,7 +1,10 @@
 import { type Command, CommanderError } from 'commander'
 import { escapeInvisible } from '../../lang/tools/visible.ts'
 
-/** Thrown to make the command print a message and exit: with status 2 for a usage error, or 0 for requested help. */
+/**
+ * Thrown to make the command print a message and exit. The exit status is 2 for a usage error, or 0 if the user asked
+ * for help.
+ */
 export class UsageError extends Error {
   override readonly name = 'UsageError'
   readonly status: 0 | 2

@@ -41,8 +41,8 @@ export function assignOwned(frame: Frame, slot: number, value: Value): Value {
 }
 
 /**
- * Compiles a read that may share the variable's value, as in `y = x`. The next update of `x` must then copy the value,
- * or it would change `y` too.
+ * Compiles a read that may create a second reference to the variable's value, as in `y = x`. The next update of `x`
+ * must then copy the value. Otherwise `y` would change too.
  */
 export function compileSharingRead(slot: number): Evaluate {
   return (frame) => {

@@ -19,8 +19,8 @@ export interface Routine {
   /** The total number of the program's parameters and variables. */
   readonly slots: number
   /**
-   * Runs the program and returns its result. The arguments must have the declared types. This modifies `args`, because
-   * the program stores its variables there.
+   * Runs the program and returns its result. The arguments must have the declared types. The program stores its
+   * variables in `args`, so the array is modified.
    */
   run(frame: Frame, args: Value[]): Value
 }

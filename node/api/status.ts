@@ -16,8 +16,8 @@ export interface HeldStatus {
   /** Size of the data. This figure is at most one second old. */
   readonly usedBytes: number
   /**
-   * Size of the data files, including unused space inside them. A running node reuses that space, and returns it to the
-   * file system only at startup.
+   * Size of the data files, including unused space inside them. The node reuses that space, but shrinks the files only
+   * at startup.
    */
   readonly fileBytes: number
   /** The process's memory usage, excluding memory-mapped files. */
@@ -45,7 +45,9 @@ export interface DelayStatus {
   readonly slots: number | null
   /** When the member became unreachable, in ms since 1970; null if it is not away. */
   readonly sinceMs: number | null
-  /** The cluster will keep tombstones for this member for at most this much longer. Null if there is no time limit. */
+  /**
+   * The maximum time left until the cluster stops keeping tombstones for this member. Null if there is no time limit.
+   */
   readonly leftMs: number | null
 }
 
@@ -153,7 +155,7 @@ export interface NodeStatus {
    * there may be gaps below this slot.
    */
   readonly applied: number
-  /** The slot up to which this node has merged every decree into its data and made it durable. */
+  /** Every decree up to this slot has been durably merged into this node's data. */
   readonly complete: number
   /** The revision of the latest write transaction in this node's data. */
   readonly revision: number
@@ -172,7 +174,7 @@ export interface NodeStatus {
   /** When the last full data comparison finished, in ms since 1970; 0 if there has been none since the node started. */
   readonly comparedMs: number
   /**
-   * The cluster's members; empty while the cluster is being formed. If this node is not a member, the list describes
+   * The cluster's members; empty while the cluster is being formed. A node that is not a member reports the members of
    * the cluster that it has contacted.
    */
   readonly members: readonly Member[]
@@ -234,7 +236,8 @@ function withoutNulls<T extends object>(fields: T) {
 
 /**
  * Returns the status for a non-admin caller. Fault reports reveal keys and session names, so the caller sees only
- * faults in keys that it may read. A null `holder` means that the token has just been revoked, and hides all faults.
+ * faults in keys that it may read. If the caller's token has just been revoked, `holder` is null and all faults are
+ * hidden.
  */
 export function visibleTo(holder: Holder | null, status: NodeStatus): NodeStatus {
   const faults = status.faults.filter(({ key }) => key !== undefined && holder?.guard?.mayRead(key) === true)

@@ -14,8 +14,8 @@ export interface WriteLimits {
    */
   readonly dropsMax: number
   /**
-   * Soft limit on the size of the row changes in one batch. Without it, a large backlog of rows would delay the log
-   * records in the same batch.
+   * Soft limit on the size of the row changes in one batch. The limit keeps a large backlog of rows from delaying the
+   * batch's log records.
    */
   readonly commitBytes: number
 }
@@ -60,7 +60,7 @@ export function writeQueue(
 
   const nextWrite = (adding: typeof records, committing: typeof commits): QueuedWrite => {
     const next = log.next + adding.length
-    // Never empty the log. Some storage implementations need the newest record to know where the numbering continues.
+    // Never empty the log. Some storage implementations derive the next sequence number from the newest record.
     const dropped = Math.max(0, Math.min(kept - log.first, limits.dropsMax, next - 1 - log.first))
     return {
       records: adding.map(({ content }) => content),

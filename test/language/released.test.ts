@@ -18,8 +18,9 @@ import { randomCase, randomCases } from './random-tree.ts'
  * The grammars of earlier releases. Existing programs must keep their meaning, so if an old grammar accepts a program,
  * the current grammar must produce the same tree.
  *
- * An old program may use a name that has since become a keyword. To test this, we replace identifiers with the keywords
- * in `newer`. We leave `words` alone, because those were already keywords in that release.
+ * An old program may use a name that has since become a keyword. To test this, we rename identifiers to such keywords:
+ * - `newer` lists keywords that were added after the release. They serve as the new names.
+ * - `words` lists keywords that the release already had. They are never renamed.
  */
 const RELEASES = [
   { file: '1.ohm', newer: ['ttl', 'expires'], words: ['after', 'limit'] },
@@ -38,8 +39,8 @@ type Release = (typeof RELEASES)[number]
 type Tree = string | readonly Tree[]
 
 /**
- * Whether a parse tree node only groups its children, as a repetition or an optional part does. Such a node is replaced
- * by its children before trees are compared.
+ * Whether a parse tree node is just a wrapper, such as a repetition or an optional part. Wrappers are replaced by their
+ * children before trees are compared.
  */
 function isTransparent(node: ohm.Node): boolean {
   return node.isIteration() || node.ctorName === 'Key' || node.ctorName === 'PlainKey'
@@ -60,7 +61,7 @@ function parserFor(of: ohm.Grammar): (text: string) => Tree | null {
     _nonterminal(...children) {
       // The current grammar wraps `;` in a `Stop` rule, but older grammars do not. Unwrap it so that the trees match.
       if (this.ctorName === 'Stop') return this.sourceString
-      // The names of lexical rules start with a lowercase letter.
+      // Treat a lexical rule as a single token. In Ohm, the names of these rules start with a lowercase letter.
       if (/^[a-z]/.test(this.ctorName)) return [this.ctorName, this.sourceString]
       // Omit empty children. The current grammar has optional parts that older grammars lack, and an unused optional
       // part must not make the trees differ.
@@ -82,8 +83,9 @@ const currentTrees = new Map<string, Tree | null>()
 /**
  * Asserts that the current grammar parses `text` to the same tree as the release did.
  *
- * Skips the check and returns false if the release could not parse the text, or parsed `expires(x)` as a function call.
- * There was no such function, so no working program is affected.
+ * Skips the check and returns false in two cases:
+ * - The release could not parse the text.
+ * - The release parsed `expires(x)` as a function call. There was no such function, so the program never worked.
  */
 function keepsItsTree({ read }: Release, text: string): boolean {
   const tree = read(text)

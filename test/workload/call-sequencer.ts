@@ -10,7 +10,7 @@ export class CallSequencer {
     this.#workload = workload
   }
 
-  /** Creates a call. When it completes, `check` receives its result and the sequence number of its start. */
+  /** Creates a call. On completion, `check` receives the result and the sequence number at which the call started. */
   call(
     program: string,
     parameters: Readonly<Record<string, ParameterValue>>,

@@ -67,7 +67,7 @@ function committedSchema({ result }: ExportedProgram): object {
   return object({ status: literal('committed'), revision, value }, { complete })
 }
 
-/** Arguments and results need different schemas, because only a result may contain undeclared record fields. */
+/** Where a type is used. This affects its schema, because only a result may contain undeclared record fields. */
 type Use = 'argument' | 'result'
 
 function schemaOf(type: Type, use: Use): object {

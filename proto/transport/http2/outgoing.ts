@@ -23,17 +23,17 @@ export interface CallEvents {
 /** The client side of a bidirectional streaming call. */
 export type OutgoingCall = Pick<Stream, 'write' | 'cancel'> & { end(): void }
 
-/** Ping the server after it has been silent for this long, in ms. */
+/** How long the server may be silent before we ping it, in ms. */
 const PING_MS = 1_000
 /**
- * The server disconnects clients that send nothing, even if they are busy receiving. So we also ping every 10 seconds,
- * which is 20 of the half-second connection checks.
+ * We also ping on every 20th connection check, that is, every 10 seconds. Otherwise the server would disconnect a
+ * client that only receives and never sends.
  */
 const CHECKS_PER_PING = 20
 
 /**
- * A connection to a node for streaming calls. It connects immediately and never reconnects, so the owner must replace
- * it once it is unusable. The owner is also responsible for the connect timeout.
+ * A connection to a node for streaming calls. It connects immediately and never reconnects. The caller must enforce the
+ * connect timeout, and replace the connection once it is unusable.
  */
 export class OutgoingConnection {
   readonly #http2: Http2Connection
@@ -94,9 +94,9 @@ export class OutgoingConnection {
   /**
    * Calls the method at `path`. Messages are queued until the connection is ready.
    *
-   * Behind a proxy, traffic on the connection does not prove that the node is alive, because it may come from the proxy
-   * or another node. So `proxiedBytes` counts the bytes received on this call alone. It returns undefined if the
-   * connection is direct or not ready yet.
+   * The result's `proxiedBytes` method counts the bytes received on this call alone. Behind a proxy, only those bytes
+   * prove that the node is alive: other traffic may come from the proxy or another node. `proxiedBytes` returns
+   * undefined if the connection is direct or not ready yet.
    */
   call(path: string, events: CallEvents): OutgoingCall & { proxiedBytes(): number | undefined } {
     let how: Status | undefined

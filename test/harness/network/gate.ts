@@ -110,7 +110,8 @@ class Connection {
     const far = connect({ host: hostOf(this.#target), port: portOf(this.#target), allowHalfOpen: true, noDelay: true })
     this.#upstream = far
     far.on('error', () => {
-      // The node is not listening. Resetting the accepted connection is the closest equivalent to refusing it.
+      // The node is not listening, so the incoming connection should be refused. We have already accepted it, so reset
+      // it instead.
       if (this.#flows === null) this.reset()
     })
     far.on('connect', () => {

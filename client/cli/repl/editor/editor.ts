@@ -114,8 +114,8 @@ export class Editor implements Reader {
   }
 
   /**
-   * Handles Enter: returns the input if it is complete, and otherwise starts a new line. An empty line normally ends a
-   * program. `isForced` submits the program without one.
+   * Handles Enter: returns the input if it is complete, and otherwise starts a new line. A program normally ends with
+   * an empty line. If `isForced` is true, the program is submitted as it is.
    */
   async #enter(isForced: boolean): Promise<ReplInput | undefined> {
     const { text } = this.#draft
@@ -125,8 +125,8 @@ export class Editor implements Reader {
     if (text.trim() === '') this.#finish()
     else if (line.trim() === '.edit' || command?.name === '.edit') await this.#edit(command ? '' : above)
     else if (command?.rest && (command.name === '.explain' || findUnclosedConstruct(command.rest))) {
-      // A command such as `.explain` can take a multi-line program. Pass it the whole text. Otherwise the remaining
-      // lines would run as a separate program.
+      // A command such as `.explain` can take a multi-line program, so treat the whole text as one command. Otherwise
+      // the remaining lines would run as a separate program.
       this.#finish()
       return { command: parseReplCommand(text) ?? command }
     } else if (command !== undefined) {
