@@ -47,8 +47,8 @@ export const LIMITS = {
   reconnectFirstMs: 100,
   reconnectLastMs: 500,
   /**
-   * If a response is this late, the client considers the server silent and tries another as well. Lateness is measured
-   * against the server's fastest recent response time.
+   * How late a response may be before the client considers the server silent. The client then sends a copy of the
+   * request to another server. This time is added to the silent server's fastest recent response time.
    */
   silenceMs: 100,
   /**
@@ -62,15 +62,15 @@ export const LIMITS = {
    */
   largeBytes: 16 * KiB,
   /**
-   * How much longer a server may stay silent while it receives a large request. During an upload, the client hears from
-   * the server only twice a second. Added to both `silenceMs` and `heardMs`.
+   * Extra time added to `silenceMs` and `heardMs` for a large request, because the server reports upload progress only
+   * twice a second.
    */
   takingInMs: 600,
   /** The slowest upload rate that timeouts allow for: 1 Mbit/s. */
   slowBytesPerMs: 125,
   /**
-   * How long a call waits for its response before it tries another server. This applies even if the current server is
-   * still sending other data, because it may be partitioned from the rest of the cluster.
+   * How long a call waits for a response before trying another server. Other data from the current server does not
+   * extend the wait, because that server may be partitioned from the rest of the cluster.
    */
   patienceMs: 2_000,
   /**
@@ -98,8 +98,8 @@ export const LIMITS = {
    */
   forwardingMs: 30_000,
   /**
-   * After a failover, how often the client tries to switch back to the first server in its list. The client switches
-   * back only if that server forwards requests to the leader.
+   * How often the client tries to switch back to its first listed server after a failover. This applies only if that
+   * server forwards requests to the leader.
    */
   failbackMs: 1_000,
   /**
@@ -126,8 +126,8 @@ export const LIMITS = {
    */
   lastSendMs: 50,
   /**
-   * How long the client avoids a server whose stream broke. Other servers may not have noticed the failure yet, so this
-   * applies even if they still name it as the leader.
+   * How long the client avoids a server whose stream broke, even if other servers still report it as the leader. Those
+   * servers may not have noticed the failure yet.
    */
   brokenMs: 200,
   /**
@@ -136,31 +136,34 @@ export const LIMITS = {
    */
   outcomeQueryMs: 60_000,
   /**
-   * After a call times out or is cancelled, the client keeps asking the cluster for its outcome. This limits how many
-   * such calls the client tracks, and how many outcomes it caches. The oldest are dropped first.
+   * Maximum number of timed-out or cancelled calls whose outcomes the client keeps querying. The cache of outcomes has
+   * the same limit. The oldest entries are dropped first.
    */
   unknownOutcomesMax: 1_000,
   /**
-   * Maximum size of the result that the client or the cluster retains for a timed-out or cancelled call. A larger
-   * result is stripped of its return value and of the values that the program read.
+   * Maximum size of the result that the client or the cluster retains for a timed-out or cancelled call. If a result is
+   * larger, the program's return value and reads are dropped.
    */
   retainedResultBytesMax: 16 * KiB,
   /**
-   * How long a batch of `change` calls waits for a slow callback before leaving it behind. The wait doubles with each
-   * write conflict, up to 32 times this value.
+   * How long a batch of `change` calls waits for a slow callback before proceeding without that call. The wait doubles
+   * with each write conflict, up to 32 times this value.
    */
   changeWaitMs: 10,
   /**
-   * A value above this size ends a batch of `change` calls. The server may reject it as too large, and that must not
-   * fail the other calls.
+   * If a `change` call produces a value above this size, no more calls are added to its batch. The server may reject
+   * the value as too large, and the other calls must not fail as a result.
    */
   changeBytesShared: 16 * KiB,
   /**
-   * Transactions that conflict on the same key retry one at a time. If a retry takes longer than this, the next one
-   * starts anyway.
+   * How long one transaction's retry may block the next. Transactions that conflict on the same key normally retry one
+   * at a time.
    */
   turnMsMax: 100,
-  /** Maximum backoff after a conflict. The backoff is random, and grows exponentially from the response time. */
+  /**
+   * Maximum backoff after a conflict. The backoff is random. Its upper bound is proportional to the response time and
+   * doubles with each conflict.
+   */
   conflictLastMs: 1_000,
   /** Maximum number of entries requested per scan page. The program cost limit may force smaller pages. */
   pageEntriesMax: 500,
@@ -168,7 +171,7 @@ export const LIMITS = {
   pageBytes: 1 * MiB,
   /** Maximum number of keys per `getMany` call. It is slightly below what the program cost limit allows. */
   keysMax: 3_000,
-  /** Maximum number of entries per `load` transaction. More would delay other callers. */
+  /** Maximum number of entries per `load` transaction. Larger transactions would delay other callers. */
   loadEntriesMax: 500,
   /** `load` stops adding entries to a transaction once they total this many bytes. */
   loadBytes: 256 * KiB,
@@ -197,20 +200,20 @@ export const LIMITS = {
   /** How often the client checks whether a watch stream has been silent for `watchSilentMs`. */
   watchLookMs: 250,
   /**
-   * A large watch response can be slow to arrive, so a server counts as alive if it sends this many bytes per
-   * `watchLookMs`. Anything less could be just ping replies, which even a partitioned node sends.
+   * How many bytes a server must send per `watchLookMs` to count as alive while a large watch response is still
+   * arriving. Fewer bytes could just be replies to pings, which even a partitioned node sends.
    */
   watchPartBytes: 4 * KiB,
   /** Maximum backoff between attempts to find a server that serves watches. The initial backoff is `retryFirstMs`. */
   watchRetryLastMs: 1_000,
   /**
-   * Maximum number of distinct warnings about likely mistakes in programs ("notes") that a process emits. The limit
-   * bounds memory use, because each warning is remembered to avoid repeating it.
+   * Maximum number of distinct program warnings ("notes") that a process emits. The client remembers each warning to
+   * avoid repeating it, so this limit bounds memory use.
    */
   noteWarningsMax: 100,
   /**
-   * The client first assumes that a stored program is read-only, which costs an extra round trip if the program writes.
-   * To avoid repeating the mistake, each connection remembers up to this many programs that write.
+   * Maximum number of stored programs that a connection remembers as writers. Any other stored program is first tried
+   * as a read, which wastes a round trip if the program writes.
    */
   knownWritersMax: 10_000,
 } as const

@@ -16,8 +16,8 @@ const NO_RESPONSE_NOTICE_DELAY_MS = 1_000
 export type Connect = (willWrite: boolean) => Promise<ClusterConnection>
 
 /**
- * Returns a function that connects to the cluster, and that explains any long delay on standard error. Throws
- * `UsageError` if an option in `given` is invalid.
+ * Returns a function that connects to the cluster. If connecting is slow, the reason is printed to standard error.
+ * Throws `UsageError` if an option in `given` is invalid.
  */
 export function createConnector(given: SharedOptions, { stderr }: Streams): Connect {
   const print = (what: string) => void stderr.write(`${what}\n`)

@@ -42,8 +42,8 @@ export class Codec<T> {
   }
 
   /**
-   * Encodes a value for storage. `replaced` is the stored value being overwritten. If it has fields that the schema
-   * does not define, the result keeps them. Throws `invalid_argument` if the new value does not match the schema or
+   * Encodes a value for storage. `replaced` is the stored value being overwritten. Any of its fields that the schema
+   * does not define are copied to the result. Throws `invalid_argument` if the new value does not match the schema or
    * would be unreadable once stored.
    */
   async encode(key: string, value: T, replaced: Value = null): Promise<Input> {
@@ -140,9 +140,8 @@ export class Codec<T> {
       )
       if (isDeepStrictEqual(known, replaced)) return encoded
       const merged = withUnknownFields(replaced, known, encoded)
-      // Keeping an unknown field can undo the write. Suppose that the schema migrates a legacy `title` field to `name`
-      // on read. If we kept `title`, it would override the new `name`. So check that the extra fields do not change
-      // what we read back.
+      // Check that the unknown fields do not change what we read back. For example, the schema may migrate a legacy
+      // `title` field to `name` on read. If we kept the old `title`, it would override the new `name`.
       const readMerged = await this.#readBack(full, merged)
       if (isDeepStrictEqual(readMerged, read)) return merged
       // Decoded values may contain functions, which compare by identity. So try comparing the encoded forms too.

@@ -14,8 +14,9 @@ interface Chunk {
 /**
  * Tracks all unsettled calls.
  *
- * The cluster can discard results only below our lowest unsettled sequence number. A call that is waiting to be sent
- * would hold this up, so it has no number. The exception is a retry that a server may already have executed.
+ * The cluster must retain every result from our lowest unsettled sequence number onwards. To let it discard results
+ * sooner, calls have no number while they wait to be sent. However, a retry keeps its number if a server may already
+ * have executed the call.
  *
  * Calls mostly settle in order, so we keep them in arrays indexed by number. A `Map` would rehash every few hundred
  * calls, and its discarded tables would keep settled calls alive through minor garbage collections.

@@ -71,8 +71,8 @@ export class Liveness {
     this.#arrivedBytes += otherBytes
     if (!isSilent) this.#silence = new Silence()
     else if (this.#silence.ms < LIMITS.proxyProbeMs) {
-      // On a busy connection, our responses may just be stuck behind other streams. Probe on schedule anyway. We allow
-      // for that traffic below, while we wait for the probe's response.
+      // Ignore traffic on other streams here, so that a busy connection does not postpone the probe. That traffic can
+      // delay responses, so it does extend the probe's timeout in the next branch.
       this.#silence.add(CHECK_MS, 0)
       if (this.#silence.ms >= LIMITS.proxyProbeMs) this.#probe()
     } else {

@@ -50,7 +50,7 @@ export class Term {
     this.pace = new WaitEstimator(nowMs)
   }
 
-  /** Number of executed requests whose responses are not sent yet. */
+  /** Number of executed requests whose responses have not been sent yet. */
   get unanswered(): number {
     const { building, flight } = this.layers
     return building.answers.length + (flight?.answers.length ?? 0) + this.reads.size + this.certain.length
@@ -68,7 +68,8 @@ export class Term {
 
   /**
    * Whether the waiting reads need a new heartbeat round. Before a read is answered, a majority must confirm that this
-   * node still leads. Votes for a decree confirm that too, so no round is needed if we are about to propose one.
+   * node is still the leader. Votes also count as confirmation, so no round is needed if we are about to propose a
+   * decree.
    */
   get wantsRound(): boolean {
     const { building, flight } = this.layers

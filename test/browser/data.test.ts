@@ -43,8 +43,8 @@ describe('the Data page', () => {
     await stage.db.put('shared', 'title\nold')
     const page = await stage.visit('#/data/?key=shared')
     await page.getByRole('textbox', { name: 'Value' }).fill('title\nmine')
-    // Another client changes the value and adds a TTL. Saving our edit would keep that TTL, so the diff must not show
-    // it.
+    // Another client changes the value and adds a TTL. Saving our edit would keep that TTL, so the diff must show only
+    // the value.
     await stage.db.put('shared', 'title\ntheirs', { ttlMs: 3_600_000 })
     await page.getByRole('alert').getByText('changed while you were editing').waitFor()
     const diff = page.getByRole('region', { name: 'Differences' })
@@ -368,7 +368,7 @@ describe('the Data page', () => {
       await page.keyboard.press('End')
       return tree.getByRole('treeitem', { name: '1999' }).isVisible()
     })
-    // The console also searches for `many/` in the middle of other keys. Wait for that search to finish.
+    // The console also searches for other keys that contain `many/`. Wait for that search to finish.
     await tree.getByText('Searching').waitFor({ state: 'detached' })
     expect(await tree.getByRole('treeitem').count()).toBeLessThan(100)
     await page.keyboard.press('End')

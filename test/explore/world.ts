@@ -93,7 +93,7 @@ export class Worlds {
   /**
    * Returns the cluster state after `action`. Throws a `Violation` if the step violates an invariant.
    *
-   * @param answers if not null, collects the messages that were delivered automatically (see `ImplicitDelivery`)
+   * @param answers an optional array that collects the automatic message deliveries (see `ImplicitDelivery`)
    */
   after(world: World, action: Action, transition: Transition, answers: ImplicitDelivery[] | null = null): World {
     if (transition.violation !== null) throw new Violation(transition.violation)
@@ -112,8 +112,8 @@ export class Worlds {
   }
 
   /**
-   * Posts the `sent` messages, and then delivers every message whose only effect is to trigger a response. Returns the
-   * new inboxes, without obsolete messages.
+   * Adds the `sent` messages to the inboxes, and then delivers every message whose only effect is to trigger a
+   * response. Returns the new inboxes, without obsolete messages.
    *
    * May modify `nodes`, because a node sometimes has to queue its response until a disk write finishes.
    */

@@ -17,8 +17,8 @@ export interface PrefixExtent {
   /** The number of entries whose keys start with the prefix. */
   readonly entries: number
   /**
-   * The number of entries outside the prefix whose owner is inside it. They are deleted too. Excludes the entries that
-   * belong to `largeOwners`.
+   * The number of entries outside the prefix that are deleted along with their owners. Entries that belong to
+   * `largeOwners` are not counted.
    */
   readonly outside: number
   /** The keys under the prefix that each own more than `OWNED_KEYS_MAX` other keys. */
@@ -54,8 +54,8 @@ export async function countPrefix(request: Request, prefix: string): Promise<Pre
   let example: string | undefined
   const largeOwners: string[] = []
   const text = pageProgram((await supportsOwners(request)) ? 'result = owned(key);' : 'result = [];')
-  // A key may own too many keys for one program to list. If even a page with a single key is too large, fetch it again
-  // without the list. The null result marks the key as a large owner.
+  // An owner may have too many keys for one program to list. If even a one-entry page is too large, retry without
+  // listing the owned keys. The retry returns null instead of the list, which marks the entry as a large owner.
   const requestWithFallback: Request = (program) =>
     request(program).catch((error: unknown) => {
       const limit = asInt(program.parameters.find(({ name }) => name === 'limit')?.value)
@@ -88,10 +88,10 @@ const DELETE = pageProgram(`
 `)
 
 /**
- * Like `DELETE`, for clusters that support owners. Deleting an owner also deletes the keys that it owns, so none of
- * those may be newer than `$revision` either.
+ * Like `DELETE`, for clusters that support owners. Deleting an owner also deletes the keys that it owns, so we keep the
+ * owner if any of those keys is newer than `$revision`.
  *
- * A key may already have been deleted with its owner earlier in the page. Its revision is then 0, and we skip it.
+ * A key may already have been deleted with its owner earlier in the page. Such a key has revision 0 and is skipped.
  */
 const DELETE_WITH_OWNED = pageProgram(`
   result = [0, 0];
@@ -114,9 +114,9 @@ const DELETE_LARGE_OWNER =
  * Deletes the entries under `prefix`, and returns a summary of what was deleted. Safe to interrupt and repeat. Throws a
  * DecreeError on failure.
  *
- * `count` is the preview from `countPrefix`. Entries written since that preview are kept, with one exception. If a key
- * owns more than `OWNED_KEYS_MAX` others, checking them all would cost too much, so they are deleted with it
- * regardless.
+ * `count` is the preview from `countPrefix`. Entries written since that preview are kept, with one exception. If an
+ * owner has more than `OWNED_KEYS_MAX` keys, checking them all would cost too much. Deleting that owner therefore
+ * deletes even its recently written keys.
  */
 export async function deletePrefix(
   request: Request,

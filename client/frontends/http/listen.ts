@@ -7,7 +7,10 @@ import { hostOf, portOf } from '../../../proto/transport/address.ts'
 import { describeListenError } from '../../../proto/util/listen-error.ts'
 import type { ServingLog } from '../shared/options.ts'
 
-/** Errors for an address that is in the hosts file but not available, as in containers without IPv6. */
+/**
+ * The error codes from listening on an unavailable address. For example, a container without IPv6 may still list `::1`
+ * in its hosts file.
+ */
 const UNAVAILABLE_ADDRESS_CODES: ReadonlySet<unknown> = new Set(['EADDRNOTAVAIL', 'EAFNOSUPPORT'])
 
 /**
@@ -56,13 +59,13 @@ export async function listenAt(
 }
 
 /**
- * Forwards a connection from an additional address to the main server, counting it against that server's connection
- * limit.
+ * Passes a connection from a secondary listener to the main server. The connection counts toward the main server's
+ * connection limit.
  */
 function forwardConnection(socket: Socket, server: Server): void {
   server.getConnections((_error, open) => {
-    // A server counts only the connections that it accepted itself. To make this one count, lower the server's limit by
-    // one until the socket closes. The limit must not reach 0, which means unlimited.
+    // A server counts only the connections that it accepted itself. To account for this socket, lower the server's
+    // limit by one until the socket closes. The limit must not reach 0, which means unlimited.
     if (open >= server.maxConnections || server.maxConnections === 1) {
       socket.destroy()
       return

@@ -17,9 +17,9 @@ interface NodeAccess {
   readonly callNode: CallNode
   /** The access token; empty if there is none. */
   readonly token: string
-  /** Whether the calls come from the etcd port, which has higher program limits. See `ThreadCall`. */
+  /** Whether the calls come from the etcd port. Such calls run with higher program limits. See `ThreadCall`. */
   readonly isEtcd?: boolean
-  /** Used only for measuring and reporting latency. Unlike requests, that traffic goes over the network. */
+  /** The credentials for latency measurements and reports, which are the channel's only network traffic. */
   readonly credentials: ChannelCredentials
 }
 
@@ -39,8 +39,8 @@ export function nodeChannel({ address, callNode, token, isEtcd = false, credenti
       if ('headers' in message) events.accepted(message.headers as Headers)
       else events.message(Buffer.from(message.buffer, message.byteOffset, message.length))
     })
-    // The second argument says whether a request may have run. The node always accepts a call (by sending headers)
-    // before it reads any request. So if it sent only a final status, nothing has run.
+    // The second argument of `ended` is true if a request may have run. The node always sends headers before reading
+    // any request. So if we received only a final status, nothing has run.
     port.on('close', () => events.ended(ending ?? OK_STATUS, hasResponded || ending === null))
     callNode({ method, token, isEtcd, port: port2 })
     return { write: (bytes) => port.postMessage(unshared(bytes)), cancel: () => port.close() }

@@ -123,9 +123,9 @@ function createOpenStorage(
     if (!lock.isHeld()) {
       await lock.unlock()
       lock = await lockDirectory(path).catch((thrown: unknown) => {
-        // Someone may have deleted our files and started another node, which now holds the lock. Our data then survives
-        // only as long as we keep the deleted file open. The store closes on a `locked` error but retries on
-        // `unusable`, so throw `unusable`.
+        // Someone may have deleted our files and started another node, which now holds the lock. Closing the store
+        // would then lose our data, which exists only in the deleted file that we have open. A `locked` error would
+        // close the store, so throw `unusable`, which causes a retry.
         throw isDataFileInPlace() ? thrown : new StoreError('unusable', reasonOf(thrown), thrown)
       })
       isSaving = false
@@ -203,8 +203,8 @@ function hasData(path: string): boolean {
 }
 
 /**
- * The error for when someone moves the files of a running node. The node must stop, because a second process could open
- * the files in their new location.
+ * Creates an error reporting that a running node's files were moved. The node must stop, because a second process could
+ * open the files in their new location.
  */
 function filesMovedError(path: string): StoreError {
   const undo = `to undo that, move them back and delete the file ${DAMAGE_MARKER_FILE}`

@@ -35,8 +35,8 @@ export interface WriterOptions {
 }
 
 /**
- * If Redis confirms no write for this many ms, we stop assuming that we own the store. That must happen before another
- * process can take over, so keep this shorter than `IDLE_S_MAX` in `ownership.ts`.
+ * How long we assume that we still own the store after a confirmed write, in ms. This period must expire before another
+ * process can take over, so keep it shorter than `IDLE_S_MAX` in `ownership.ts`.
  */
 const HELD_MS_MAX = 15_000
 /** How long Redis may be unresponsive before operators are warned, in ms. */
@@ -71,8 +71,8 @@ export function redisWriter(options: WriterOptions) {
   /** A check to run before the next write. */
   let check: ((connection: Connection) => Promise<void>) | null = null
   /**
-   * The last successful write, which is our proof that we still own the store. To be safe, we measure its age from when
-   * it was sent.
+   * The last successful write, which proves that we still own the store. Its stopwatch starts when the write is sent,
+   * so we never underestimate its age.
    */
   let owned: { readonly over: Connection; readonly agoMs: () => number } | null = null
 
@@ -150,8 +150,8 @@ export function redisWriter(options: WriterOptions) {
   }
 
   /**
-   * Reconnects as soon as the connection drops, by scheduling a no-op check. Otherwise reads would be blocked until the
-   * next write, because a disconnected node cannot be sure that it still owns the store.
+   * Schedules a no-op check when the connection drops, which forces an immediate reconnect. Otherwise reads would be
+   * blocked until the next write, because a disconnected node cannot be sure that it still owns the store.
    */
   const watch = (watched: Connection): void => {
     void watched.lost.then(() => scheduleCheck(async () => undefined))
@@ -159,7 +159,7 @@ export function redisWriter(options: WriterOptions) {
 
   /**
    * Schedules a health check to run before the next write. An idle node may not write for a long time, so we queue an
-   * empty write if necessary. Like any write, it also detects whether Redis has lost earlier writes.
+   * empty write if necessary. Even an empty write detects whether Redis has lost earlier writes.
    */
   const scheduleCheck = (wanted: (connection: Connection) => Promise<void>): void => {
     check ??= wanted
