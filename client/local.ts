@@ -15,7 +15,7 @@ export type { Log, Network, NodeStatus, Storage } from '../node/runtime/local.ts
 export type { EmbeddedDatabase } from './in-process/channel.ts'
 export { type Cluster, ClusterNode } from './in-process/cluster.ts'
 
-/** Options of `startCluster`. */
+/** Options for `startCluster`. */
 export interface ClusterOptions {
   /**
    * Number of nodes in a new cluster, 1 to 9. Default 3. The cluster works while a majority of the nodes are running
@@ -51,7 +51,7 @@ export interface ClusterOptions {
   readonly log?: Log
 }
 
-/** Options of `openLocal`. */
+/** Options for `openLocal`. */
 export interface LocalOptions extends Pick<ClusterOptions, 'history' | 'log' | 'timeoutMs'>, NoteWarningsOption {
   /** Directory for the data; created if missing. Only one process at a time can open it. Default: in memory. */
   readonly directory?: string
@@ -96,8 +96,9 @@ export async function startCluster(options: ClusterOptions = {}): Promise<Cluste
   const used = directory === undefined ? initial : addressesIn(directory)
   const isStored = directory !== undefined || storage !== undefined
   const addresses = isStored ? ((await storedMembers(used, placeOf, storage !== undefined)) ?? initial) : initial
-  // A new node must not reuse the address of a removed node, whose data may still exist. With `directory`, those
-  // addresses are already in `used`. Custom storage cannot be listed, so we probe each new address for data.
+  // A new node must not reuse the address of a removed node, whose data may still exist. If the data is in a directory,
+  // `used` already includes the removed nodes. Custom storage cannot be listed, so we check each new address for
+  // existing data.
   const isUsed = async (address: string) =>
     storage !== undefined && (await storedMembers([address], placeOf, false)) !== null
   const { network = createMemoryNetwork(), history = false } = options

@@ -49,7 +49,7 @@ export interface NodeStatus extends Pick<OwnStatus, CopiedField> {
    * status was requested with the `hash` option and the node returned a hash.
    */
   readonly state: { readonly hash: string; readonly slot: number } | null
-  /** If a hash was requested but the node did not return it, this is the reason. */
+  /** Why the node did not return the requested hash. */
   readonly unhashed?: string
 }
 

@@ -90,8 +90,8 @@ export class JsonWriter extends Output {
   }
 
   /**
-   * Bytes are written as `{"$bytes": "..."}`, so a real map of that shape would be read back as bytes. To prevent that,
-   * we write the map's `$` as `\u0024`. `key` is the offset of the map's key in the output.
+   * Escapes the `$` in a `$bytes` map key as `\u0024`. Otherwise the map would be read back as bytes, which are written
+   * as `{"$bytes": "..."}`. `key` is the offset of the map's key in the output.
    */
   #escapeBytesKey(key: number): void {
     if (!BYTES_KEY.every((byte, index) => byte === this.bytes[key + index])) return

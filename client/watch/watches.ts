@@ -63,8 +63,8 @@ export class Watches {
   }
 
   /**
-   * Registers `end` to run when the connection closes, and returns an unregister function. Code that subscribes
-   * directly to the feed must remove its watches in `end`, because this class ends only its own.
+   * Registers `end` to run when the connection closes, and returns an unregister function. This class stops only the
+   * watches that it started. If you subscribe directly to the feed, unsubscribe in `end`.
    */
   onClose(end: (error: DecreeError) => void): () => void {
     this.#onClose.add(end)

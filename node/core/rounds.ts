@@ -9,8 +9,8 @@ import { requestLatestDecree } from './sync.ts'
 import { compareBallots, type NodeId } from './types.ts'
 
 /**
- * The number of heartbeat rounds that the leader remembers. For each round, it records its latest chosen slot at the
- * start. It uses that slot to compute a follower's lag when the acknowledgement arrives.
+ * The number of heartbeat rounds that the leader remembers. The leader records the latest chosen slot at the start of
+ * each round. When a follower acknowledges the round, the follower's lag is measured against that slot.
  */
 const ROUND_HISTORY_MAX = 128
 
@@ -32,7 +32,7 @@ export function beginRound(step: Step, phase: Leading): void {
 
 /**
  * Sends the configuration to followers whose copy may be out of date. For example, a follower may have been offline
- * when this node joined the cluster. It would not even know the address to reply to.
+ * when this node joined the cluster. That follower cannot reply until it learns this node's address.
  */
 function updateOutdatedMembers(step: Step, phase: Leading): void {
   const { config } = step.state

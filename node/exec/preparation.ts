@@ -21,7 +21,7 @@ export interface PreparationHost {
  * Prepares requests for execution: compiles their programs, and rejects requests that are invalid regardless of the
  * stored data.
  *
- * A program's shape is its text without the literals. If the shape is large and not yet cached, it is parsed on another
+ * Programs are cached by shape, which is their text without the literals. A large, uncached shape is parsed on another
  * thread while the request waits. Other requests can proceed meanwhile, even in the same session, because concurrent
  * requests may be executed in any order.
  */
@@ -64,8 +64,8 @@ export class Preparation {
   }
 
   /**
-   * A request may be queued before its program is compiled. This method does the remaining preparation when the request
-   * leaves the queue. Returns null if the request was rejected or must wait for the parser.
+   * Finishes preparing a request as it leaves the queue, since its program may not have been compiled yet. Returns null
+   * if the request was rejected or must wait for the parser.
    */
   resume(waiting: WaitingWork, nowMs: number): Work | null {
     const { request, respond, program, named, parsed } = waiting
@@ -83,8 +83,8 @@ export class Preparation {
   /**
    * Handles the result of a parse job. `outcome` is null if the parser died.
    *
-   * Returns the requests that were waiting for the job. They move on to the executor's queue, so they keep their places
-   * in the `WaitingRoom`.
+   * Returns the requests that were waiting for the job. They will now wait in the executor's queue, so they still count
+   * toward the `WaitingRoom` limits.
    */
   parsed(outcome: ParseOutcome | null): readonly WaitingWork[] {
     const { job, text, waiting } = this.#parked.end()

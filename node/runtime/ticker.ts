@@ -57,14 +57,14 @@ export class Ticker {
   }
 
   /**
-   * Sets the timer for the next tick that cannot be deferred. An event can change which tick that is, so call this
-   * after handling one.
+   * Sets the timer for the next tick that cannot be deferred. Call this after handling an event, because the event may
+   * have changed that deadline.
    */
   rest(): void {
     if (this.#isTicking) return
     const ticks = this.#target.restTicks()
-    // Do not start deferring while a tick is overdue. The event loop may have stalled, and we would mistake the missed
-    // ticks for deferred ones and deliver them all.
+    // An overdue tick may mean that the event loop has stalled. If we started deferring ticks now, the missed ticks
+    // would look deferred, and we would deliver them all instead of dropping them.
     this.#restFor(ticks > 1 && this.#restTicks === 1 && this.#dueTicks() > 0 ? 1 : ticks)
   }
 
@@ -96,8 +96,8 @@ export class Ticker {
   }
 
   /**
-   * Sets the alarm for `ticks` ticks after the latest tick, unless it is already set to fire sooner. Firing early is
-   * harmless, because `#onAlarm` sets it again.
+   * Sets the alarm to fire after the given number of ticks, counting from the latest tick. If an earlier alarm is
+   * already set, we keep it. Firing early is harmless, because `#onAlarm` sets the alarm again.
    */
   #restFor(ticks: number): void {
     this.#restTicks = ticks

@@ -50,8 +50,8 @@ export class PatroniCluster extends Processes {
   }
 
   /**
-   * PostgreSQL refuses to run as root. If the test is running as root, transfers `directory` to an unprivileged user
-   * and returns a command prefix that switches to that user.
+   * Returns a command prefix that switches to an unprivileged user, because PostgreSQL refuses to run as root. Also
+   * makes that user the owner of `directory`. Does nothing unless the test is running as root.
    */
   #asOwner(directory: string): readonly string[] {
     if (process.getuid?.() !== 0) return []
@@ -129,8 +129,8 @@ export class PatroniCluster extends Processes {
   }
 
   /**
-   * Waits until there is exactly one primary, all other running servers replicate from it, and one of them is a
-   * synchronous standby. Returns the primary's address.
+   * Waits until there is exactly one primary and all other running servers replicate from it. If there are standbys, at
+   * least one must be synchronous. Returns the primary's address.
    */
   leader(): Promise<string> {
     const find = async () => {
@@ -149,9 +149,9 @@ export class PatroniCluster extends Processes {
   }
 
   /**
-   * Waits long enough for an unrenewed lease to expire. `isEtcdReachable` says whether etcd should be reachable:
-   * - If true, waits until every running instance has contacted etcd more than one TTL after this call.
-   * - If false, waits until every running instance has been cut off from etcd for a full TTL.
+   * Waits long enough for an unrenewed lease to expire.
+   * - If `isEtcdReachable` is true, waits for a full TTL, and then until every running instance contacts etcd again.
+   * - Otherwise, waits until every running instance has been cut off from etcd for a full TTL.
    */
   async waitOutTtl(isEtcdReachable: boolean): Promise<void> {
     const begin = Date.now() / 1_000

@@ -11,8 +11,8 @@ import { run } from '../support/commands.ts'
 const LIBRARY = fileURLToPath(new URL('../../dist/package/', import.meta.url))
 
 /**
- * An application that uses the parts that bundling could break: the grammar, lmdb and the parser thread. Only large
- * programs are sent to the parser thread, so the application runs one.
+ * A test application. It exercises the parts that bundling could break: the grammar, lmdb and the parser thread. It
+ * runs a large program, because small programs never reach the parser thread.
  */
 const APPLICATION = `
 import { explain, format } from ${JSON.stringify(`${LIBRARY}index.js`)}

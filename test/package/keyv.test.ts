@@ -9,8 +9,8 @@ const directory = mkdtempSync(join(tmpdir(), 'decree-keyv-'))
 afterAll(() => rmSync(directory, { recursive: true, force: true }))
 
 /**
- * A script that exercises the adapter with Keyv 6. The test installs Keyv 6 separately. Decree cannot list it as a
- * dependency, because Decree supports older Node.js versions than Keyv 6 does.
+ * A script that exercises the adapter with Keyv 6, which the test installs separately. Keyv 6 cannot be a dependency,
+ * because it requires a newer Node.js version than Decree does.
  */
 const SCRIPT = `
 import { Keyv } from 'keyv'

@@ -176,7 +176,7 @@ function resultJson({ stored, resumed, rejected, error }: ImportResult): string 
 
 /** The maximum number of rejected lines that are reported individually. */
 const SHOWN_MAX = 20
-/** Any further rejected lines are summarized by reason. The summary lists at most this many reasons. */
+/** The maximum number of distinct reasons listed in the summary of rejected lines. */
 const REASONS_MAX = 10
 
 /**

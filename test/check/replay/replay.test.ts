@@ -125,9 +125,9 @@ describe('committed programs', () => {
       new HistoryBuilder().run(0, asks).run(0, runs('get "x";', seen, reads === null ? {} : { x: reads }))
     expect(anomalies(story(1, 1))).toEqual([])
     // The program reported revision 1, which has two explanations:
-    // - It committed at revision 1, so `x` is 1.
-    // - It ran after an unrecorded transaction at revision 1. It then saw revision 2, deleted `x` again and wrote
-    //   nothing. A program that writes nothing reports the revision that it read.
+    // - The program committed at revision 1, so `x` is 1.
+    // - An unrecorded transaction took revision 1. The program then set `x` to 2 and deleted it, so nothing changed. A
+    //   program that changes nothing reports the store's current revision, which was 1.
     //
     // The checker therefore cannot rule out that `x` is absent.
     expect(anomalies(story(1, null))).toEqual(['undecided'])
@@ -225,8 +225,9 @@ describe('programs with an unknown outcome', () => {
   })
 
   test('are inserted at most once, and moved if they cause a mismatch', () => {
-    // The client never learns the outcome of `both`, but the final read of `x` proves that it ran. The checker must
-    // work out when. The only clue is whether the transaction at revision 4 saw "u" in `y`.
+    // The client never learns the outcome of the program `both`, but the final read of `x` proves that the program ran.
+    // The checker must find its position in the history. The only clue is whether the transaction at revision 4 saw "u"
+    // in `y`.
     const both = { program: 'put "x" get "x" + "u"; put "y" get "y" + "u";' }
     const story = (y: Reads) =>
       new HistoryBuilder()
