@@ -7,8 +7,9 @@ import { LIMITS } from '../limits.ts'
  * A healthy stream may be stuck behind other streams on the same connection. So we estimate how long their data would
  * take on a slow network, and do not count that time as silence.
  *
- * This allowance needs a limit. A proxy can serve several nodes over one connection, and one node's traffic could hide
- * another's death forever. The limit is one flow-control window, since no more than that can be queued.
+ * This allowance is limited to one flow-control window, which is the most data that can be queued. A proxy can serve
+ * several nodes over one connection. Without the limit, traffic from a healthy node could make a dead node look alive
+ * forever.
  */
 export class Silence {
   #ms = 0

@@ -17,8 +17,8 @@ interface RangeRead {
   readonly last: string | null
   readonly at: bigint
   /**
-   * The server may return entries that are newer than `at`, the revision that it reports for the page (see
-   * `State.isExact`). We record their revisions here, by key, so that validation does not mistake them for conflicts.
+   * The revision of each entry that is newer than the page's revision, `at`. The server may return such entries (see
+   * `State.isExact`), and validation must not mistake them for conflicts.
    */
   readonly later: Readonly<Record<string, bigint>>
 }
@@ -85,9 +85,9 @@ export class ReadSet {
     const stored = await read()
     const { revision, at, isExact } = stored
     this.#keys.set(key, revision)
-    // We can skip validation if the key has not been written since `state`, the snapshot of the earlier reads. Its
-    // revision proves that, provided that we read it after the snapshot. A missing key (revision 0) proves nothing,
-    // because it may have just been deleted.
+    // We can skip validation if the key has not been written since `state`, the snapshot of the earlier reads. To be
+    // sure, we must have read the key after the snapshot was taken, and found no newer revision. A missing key
+    // (revision 0) does not qualify, because it may have just been deleted.
     const isOlder = (state: State) =>
       (state === before || (state.isExact && at > state.at)) && revision > 0n && revision <= state.at
     return (await this.#accept({ at, isExact }, isOlder)) ? stored : null
@@ -114,9 +114,9 @@ export class ReadSet {
   }
 
   /**
-   * Returns whether a new read, made in the snapshot `seen`, is consistent with the earlier reads. This normally takes
-   * a round trip if the snapshots differ. We skip it if `isValidIn` confirms that the new result also holds in the
-   * transaction's existing snapshot.
+   * Returns whether a new read, made in the snapshot `seen`, is consistent with the earlier reads. If the snapshots
+   * differ, we normally ask the server to validate the reads. We skip that request if `isValidIn` confirms that the new
+   * result also holds in the earlier snapshot.
    */
   #accept(seen: State, isValidIn: (state: State) => boolean): Promise<boolean> {
     this.#added += 1

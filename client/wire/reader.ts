@@ -198,7 +198,7 @@ const LENGTH_DELIMITED = 2
 const FIXED_32 = 5
 
 const VARINT_BYTES_MAX = 10
-/** A varint of this length has 49 bits, so it is always a safe integer. */
+/** The longest varint that always fits in a safe integer. Seven bytes encode 49 bits. */
 const SAFE_VARINT_BYTES = 7
 /** The nesting limit, which prevents a stack overflow. Servers send much shallower values. */
 const DEPTH_MAX = 100

@@ -5,7 +5,7 @@ import type { Accepted, Ballot, Config, Decree, Marks, NodeId, SyncMark } from '
 export type Event =
   | { readonly type: 'message'; readonly message: Message }
   /**
-   * One unit of time has passed. If `collectMax` is set, tombstones from later slots must be kept, so that a
+   * One unit of time has passed. If `collectMax` is set, tombstones written after that slot must be kept, so that a
    * reconnecting watcher can learn what was deleted.
    */
   | { readonly type: 'tick'; readonly collectMax?: number }
@@ -39,7 +39,8 @@ export type Event =
 export type Write =
   | { readonly type: 'promised'; readonly ballot: Ballot }
   /**
-   * Replaces this node's accepted decree. The node also adopts the decree's configuration, unless its own is newer.
+   * Replaces this node's accepted decree. The node also adopts the decree's configuration, unless it already has a
+   * newer configuration.
    *
    * The previous accepted decree is discarded. To keep its changes, `merge` it in the same write batch or an earlier
    * one.
@@ -70,10 +71,7 @@ export type Write =
       readonly sync: SyncMark | null
       readonly whole: WholeRange | null
     }
-  /**
-   * Allows the store to discard the chosen decrees up to slot `through`. One slot is exempt: the one for which this
-   * node last accepted a decree.
-   */
+  /** Allows the store to discard the chosen decrees up to slot `through`, except in this node's last accepted slot. */
   | { readonly type: 'forget'; readonly through: number }
   /** Records that this node permanently belongs to the cluster. `config` is the latest configuration it knows. */
   | { readonly type: 'formed'; readonly config: Config }
@@ -82,10 +80,9 @@ export type Write =
  * The rows that one chunk of a full snapshot covers, from `behind` (exclusive) to `through` (inclusive). Both are
  * cursors, and an empty `through` means the end of the store.
  *
- * A snapshot may have no tombstones for old deletions, so the receiver has to infer them. The sender has seen every
- * write up to slot `upTo`. If a row written at or before that slot is missing from the chunk, it must have been
- * deleted. The receiver replaces its copy with a tombstone, because every deletion after slot `Marks.floor` must leave
- * one.
+ * A snapshot may have no tombstones for old deletions, so the receiver has to infer what was deleted. The sender has
+ * seen every write up to slot `upTo`. If the chunk omits a row written at or before that slot, the row must have been
+ * deleted. Every deletion after slot `Marks.floor` needs a tombstone, so the receiver writes one in place of the row.
  */
 export interface WholeRange {
   readonly behind: string
@@ -128,7 +125,7 @@ export type Notice =
   | { readonly type: 'proposed'; readonly slot: number }
   /** The decree that this leader proposed for `slot` has been chosen in the current ballot. */
   | { readonly type: 'chosen'; readonly slot: number }
-  /** This follower saw a majority vote for the decree in `slot`, and has merged it. */
+  /** This follower has learned that a majority voted for the decree in `slot`, and has merged the decree. */
   | { readonly type: 'learned'; readonly slot: number }
   /**
    * A heartbeat round is starting. Once acknowledged, it confirms the leadership for every read that arrived before
@@ -148,8 +145,8 @@ export type Notice =
    * A peer has requested a snapshot chunk. The host must read the chunk and reply with a `syncChunk` message that
    * echoes these fields.
    *
-   * The peer needs to know which tombstones may be missing, so the reply includes `Marks.floor`. Read the chunk first
-   * and the floor second, because the store may drop more tombstones in the meantime.
+   * The reply also includes `Marks.floor`, the slot up to which tombstones may be missing. Read the chunk first and the
+   * floor second, because the store may drop more tombstones in the meantime.
    */
   | {
       readonly type: 'serve'

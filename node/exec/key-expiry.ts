@@ -7,8 +7,8 @@ import { markedForDeletion } from './owner-deletion.ts'
 import { entryBytes } from './size.ts'
 
 /**
- * How far ahead `findExpired` looks, in ms. An idle leader checks less often unless a key is about to expire. We must
- * look further ahead than its next check, or it could delete a key late.
+ * How far ahead `findExpired` looks, in ms. An idle leader checks for expired keys less often unless a key is about to
+ * expire. This value must exceed the interval between idle checks, or keys could be deleted late.
  */
 const SOON_MS = 200
 
@@ -17,7 +17,7 @@ const SOON_MS = 200
  * and watchers see the deletion.
  */
 export class KeyExpiry {
-  /** The next decree deletes the keys that have expired by this time. Null if no key has expired. */
+  /** The expiry cutoff: the next decree deletes the keys that have expired by this time. Null if there are none. */
   #dueMs: number | null = null
   /** The store's revision at the last `findExpired` call, or null if a key may expire soon. */
   #quietRevision: number | null = null
@@ -40,7 +40,7 @@ export class KeyExpiry {
   }
 
   /**
-   * Whether the leader can afford to check less often, because no key is about to expire. Any write could set a short
+   * Whether no key is about to expire, so the leader can call `findExpired` less often. Any write could set a short
    * TTL, so we trust the last check only until the revision changes.
    */
   isQuiet(view: ReadView): boolean {
@@ -52,12 +52,13 @@ export class KeyExpiry {
    * is spent, and leaves the rest for a later batch.
    *
    * Deleting an owner with many keys can take several batches. Meanwhile, programs that touch those keys must wait (see
-   * `owner-deletion.ts`). Returns true if the caller should now wake them.
+   * `owner-deletion.ts`). Returns true if such a deletion has just finished, so the caller should wake the waiting
+   * programs.
    */
   delete(layers: Layers, options: ExecutorOptions, budget: TimeBudget): boolean {
     const dueMs = this.#dueMs
-    // The store merges chosen decrees into its rows in the background. Listing the expired keys would force it to
-    // finish, which could block the event loop. So first help it catch up, a little on each call.
+    // The store merges chosen decrees into its rows in the background. Listing the expired keys would force all pending
+    // merges to run now, which could block the event loop. So first work through that backlog, a little on each call.
     if (dueMs === null || layers.view.mergePending?.(budget.renew()) === false) return false
     this.#dueMs = null
     const { building, markedOwners } = layers
@@ -113,9 +114,9 @@ function deleteExpired(
 }
 
 /**
- * Marks `owner` as being deleted. Returns false if the batch has no room for the mark.
+ * Marks `owner` as being deleted. Returns false if the mark does not fit in the batch.
  *
- * Deleting all the keys that it owns may take several decrees. Programs must not see the job half done, so the mark
+ * Deleting all of the owner's keys may take several decrees. Programs must not see a partial deletion, so the mark
  * makes them wait. Call this before deleting any of those keys.
  */
 function markOwner(owner: string, layers: Layers, revision: number, batchBytesMax: number): boolean {

@@ -23,8 +23,8 @@ export class PastState {
   readonly #undone = new Map<string, PatchEntry | undefined>()
   readonly #undoneKeys = new SortedKeys([])
   /**
-   * Deleting a key that owns other keys can take several transactions. This map records whether such a deletion was in
-   * progress at `revision`. For keys not listed here, the answer is the same as in the current store.
+   * For each key, whether its deletion was in progress at `revision`. A deletion can take several transactions if the
+   * key owns other keys. Keys that are not in this map have the same status as in the current store.
    */
   readonly #wasMarked = new Map<string, boolean>()
 

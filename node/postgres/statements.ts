@@ -21,8 +21,9 @@ const FORMAT = 1
  */
 export const MODULES_FORMAT = 2
 /**
- * An older server checks the format only when it connects, so it would not notice a switch to `MODULES_FORMAT`. It does
- * check the store id (`meta.store`) in every transaction. We lock it out by appending this suffix to the id.
+ * The suffix that we append to the store id (`meta.store`) to lock out older servers that are already connected. They
+ * check the id in every transaction. Switching to `MODULES_FORMAT` is not enough, because they check the format only
+ * when they connect.
  */
 const MODULES_SUFFIX = `, format ${MODULES_FORMAT}`
 
@@ -35,18 +36,19 @@ export function storeIdOf(column: unknown): string {
 export const REVISIONS_PER_TRANSACTION = 1_024
 
 /**
- * On CockroachDB and YugabyteDB, an older Decree server may reserve the same range of revisions as we do. Session ids
- * are derived from revisions, so both servers could issue the same id. Older servers take their ids from the start of
- * the range, so we skip this many revisions.
+ * The number of revisions to skip at the start of each reserved range on CockroachDB and YugabyteDB.
+ *
+ * An older Decree server may reserve the same range as we do, and it derives session ids from the first revisions in
+ * that range. Skipping those revisions prevents duplicate session ids.
  */
 const DISTRIBUTED_REVISION_OFFSET = 520
 
 /**
- * An upper bound on how many transactions can begin while another one is running.
+ * An upper bound on how many transactions can begin during the lifetime of a single transaction.
  *
- * After a restore, reads must report a higher revision than any restored entry. But a read's revision comes from the id
- * of the oldest running transaction, so it lags behind. A restore therefore advances the revision counter by this many
- * extra transactions.
+ * After a restore, reads must report a higher revision than any restored entry. But reads lag behind the revision
+ * counter, because they take their revision from the oldest running transaction. To compensate, a restore advances the
+ * counter by this many extra transactions.
  */
 const CONCURRENT_MAX = 1_000_000
 
@@ -64,7 +66,10 @@ const BEGIN_READ_ONLY = 'BEGIN ISOLATION LEVEL SERIALIZABLE READ ONLY'
  */
 const SCHEMA_LOCK_KEY = 0x6465_6372_6565
 
-/** While this setting is on, YugabyteDB orders a new table by a hash of its primary key, so a range scan reads all rows. */
+/**
+ * The YugabyteDB setting that orders new tables by a hash of the primary key. In such a table, a range scan has to read
+ * every row.
+ */
 const HASH_SPLITTING_SETTING = 'yb_use_hash_splitting_by_default'
 
 /**
@@ -84,14 +89,14 @@ export type Statements = ReturnType<typeof statementsFor>
  * Builds the SQL statements for an engine and schema.
  *
  * Transactions are numbered, and transaction `n` owns the block of revisions that starts at `n * revisions`. All
- * servers of a store must use the same block size. Only tests change it from `REVISIONS_PER_TRANSACTION`.
+ * servers of a store must use the same block size, which is `REVISIONS_PER_TRANSACTION` except in tests.
  *
  * On PostgreSQL, `n` is the transaction id plus `meta.base`. Transactions can commit out of order, so readers must ask
  * the database which ones are still running.
  *
- * The other engines cannot answer that question. There, each writer increments `meta.base`, so that `n` follows commit
- * order. With an SQL sequence, a write could commit at revision 5 after a client had read at revision 6. The client's
- * `transact` would then miss the conflict. We maintain a sequence only for older releases.
+ * The other engines cannot answer that question, so each writer increments `meta.base` to keep `n` in commit order.
+ * Taking `n` from an SQL sequence would be unsafe: a write could commit at revision 5 after a client had read at
+ * revision 6. The client's `transact` would then miss the conflict. We maintain a sequence only for older releases.
  */
 export function statementsFor(engine: Engine, schema: string, revisions: number) {
   const name = (table: string): string => `${quoteIdentifier(schema)}.${table}`
@@ -185,7 +190,7 @@ export function statementsFor(engine: Engine, schema: string, revisions: number)
             SELECT setval(${literal(sequence)}, base + ${CONCURRENT_MAX}) FROM raised, ${sequence}
             WHERE last_value < div($1::int8, ${revisions})::int8`,
     ),
-    /** A restore records its progress in a special session. Returns all such sessions. */
+    /** Returns the special sessions that record the progress of restores. */
     restores: `SELECT id, record FROM ${sessions} WHERE id >= 'b'::bytea AND id < 'c'::bytea`,
     /** Begins the transaction for a backup, which may sit idle while it waits for the client. */
     beginBackup: [
@@ -308,9 +313,9 @@ export function statementsFor(engine: Engine, schema: string, revisions: number)
     /**
      * Returns `floor`, a lower bound on the revisions of this store's unfinished transactions.
      *
-     * Other applications may run long transactions on the same server, and we do not want to wait for those. Ours
-     * always lock `meta` before they get a transaction id, so we ignore transactions without that lock. A transaction
-     * that has just finished holds no locks at all. To be safe, we count it as ours.
+     * Other applications may run long transactions on the same server, which must not hold back the floor. Decree's
+     * transactions always lock `meta` before they get an id, so we ignore running transactions without that lock. A
+     * transaction that has just finished holds no locks at all, so we conservatively assume that it was ours.
      */
     floor: onlyPostgres(
       prepared(`WITH held AS MATERIALIZED (SELECT * FROM pg_locks WHERE granted), foreigners AS (

@@ -26,7 +26,7 @@ export function nodeOf(action: Action): number {
   return action & 3
 }
 
-/** Strips the node from an action. The rest identifies the action among those of that node. */
+/** Returns an action's kind and parameter as one integer, without the node. */
 export function keyOf(action: Action): number {
   return action >>> 2
 }

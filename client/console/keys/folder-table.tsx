@@ -50,8 +50,8 @@ function Pages({ folder, filter, counts }: FolderTableProps & { readonly filter:
   /** The last key of each earlier page. */
   const [cursors, setCursors] = useState<readonly string[]>([])
   const after = cursors.at(-1) ?? null
-  // `counts` is a dependency only to force a reload. The data page replaces it whenever the console may have missed
-  // changes.
+  // The query does not use `counts`, but depending on it forces a reload. The data page replaces `counts` whenever the
+  // console may have missed changes.
   const query = useMemo(() => new LiveQuery(() => readPage(folder, filter, after)), [after, counts])
   useEffect(() => query.show(), [query])
   useEffect(() => query.skipCooldown(), [ownChanges.value])

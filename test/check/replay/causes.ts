@@ -32,7 +32,7 @@ class CauseTracer {
   readonly #sequence: Sequence
   readonly #places = new Map<string, Set<number>>()
   readonly #placed = new Set<Entry>()
-  /** Keys that may have the wrong value at replay position `at`. We have yet to find out who last wrote them. */
+  /** Keys that may have the wrong value at replay position `at`. Each must still be traced back to its last write. */
   readonly #waiting: { readonly key: string; readonly at: number }[] = []
   readonly #known = new Map<string, number>()
   #isEveryKeySuspect = false
@@ -42,8 +42,8 @@ class CauseTracer {
   }
 
   trace({ at, entry, keys, groupWrites }: Mismatch): Causes {
-    // We may have guessed that some programs ran just before the mismatch. Suspect them whatever keys they use, because
-    // one of them may have taken a revision that belongs to a committed program.
+    // We may have guessed that some programs ran just before the mismatch. One of them may have taken a committed
+    // program's revision, so they are all suspects, even if they use unrelated keys.
     for (const placed of this.#sequence.placed[at] ?? []) this.#placed.add(placed)
     const looked = keys ?? entry.reach.keys
     const rival = this.#sequence.writers[at]
@@ -59,8 +59,8 @@ class CauseTracer {
     }
     const all = this.#sequence.placed.flat()
     if (this.#isEveryKeySuspect) return { places: null, placed: new Set(all) }
-    // We may have guessed correctly that a program ran, but put it at the wrong position. So check our guesses across
-    // the whole replay, and suspect any that touch a key that we traced.
+    // We may have guessed correctly that a program ran, but inserted it at the wrong position. So every inserted
+    // program that touches a traced key is a suspect, wherever it is in the replay.
     for (const placed of all) {
       for (const key of this.#known.keys()) if (mayAccess(placed.reach, key)) this.#placed.add(placed)
     }
@@ -105,9 +105,9 @@ class CauseTracer {
     }
     const places = this.#places.get(key) ?? new Set()
     this.#places.set(key, places)
-    // Record the points in the history at which a missing write of this key may have happened, most likely first. The
-    // key looked correct when a committed program last used it, so the write probably came after that program. Among
-    // those points we prefer the earliest, which leaves the later ones free for other missing writes.
+    // Record the positions where a write to this key may be missing, most likely first. The key looked correct when a
+    // committed program last used it, so start with the positions after that program (`recent`). Try the earliest of
+    // them first, to leave the later ones free for other missing writes.
     for (const at of [...recent.reverse(), ...earlier]) places.add(at)
   }
 }
