@@ -22,7 +22,7 @@ export interface Token {
   readonly created: Date
 }
 
-/** A token to create. It allows only what `read`, `write`, `call` and `admin` grant. */
+/** The settings for a new token. The token has only the permissions set in `read`, `write`, `call` and `admin`. */
 export interface NewToken extends Partial<Omit<Token, 'name' | 'created'>> {
   /** The token's name: 1 to 64 characters, each a letter, a digit or one of `.@:+-_`. */
   readonly name: string

@@ -45,7 +45,7 @@ export function resolveLockOptions(name: unknown, options: LockOptions = {}) {
   return { ttlMs, timeoutMs, signal, prefix: prefixOf(options) }
 }
 
-/** Returns the option `prefix` or its default. Throws `invalid_argument` unless it is a string. */
+/** Returns the `prefix` option, which is empty by default. Throws `invalid_argument` if the prefix is not a string. */
 export function prefixOf({ prefix = '' }: Pick<LockOptions, 'prefix'>): string {
   if (typeof prefix !== 'string') throw invalid('the prefix must be a string')
   return checkText(prefix, 'the prefix')

@@ -12,7 +12,7 @@ const int = define('int(x)', 'a float or numeric string as an int, truncated tow
 })
 
 const float = define('float(x)', 'an int or numeric string as the nearest float', ([x = null], call) =>
-  // Parse a string directly as a float. Even if it looks like an int, it may be too large for one.
+  // Always parse strings as floats. A string such as "99999999999999999999" would overflow if parsed as an int.
   Number(typeof x === 'string' ? parseNumber(x, readFloat, 'float', call) : numberOf(x, call)),
 )
 
@@ -94,7 +94,7 @@ function numberOf(x: Value, call: BuiltinCall): bigint | number {
   return parseNumber(x, readNumber, /[.eE]/.test(x) ? 'float' : 'a 64-bit int', call)
 }
 
-/** Parses a number with `read`. `range` is the type name to show in an overflow error, such as "a 64-bit int". */
+/** Parses `text` by calling `read`. `range` is the type name to show in an overflow error, such as "a 64-bit int". */
 function parseNumber(text: string, read: typeof readNumber, range: string, call: BuiltinCall): bigint | number {
   call.weigh(text.length * 4)
   const number = read(text)

@@ -17,7 +17,7 @@ const lower = define('lower(s)', 's in lower case', ([s = null], call) =>
   convertCase(call.string(s, 's'), (text) => text.toLowerCase(), call),
 )
 
-/** Removes the white space that JavaScript's `trim` removes: Unicode white space, line breaks and U+FEFF. */
+/** Like JavaScript's `trim`, this removes Unicode white space, line breaks and U+FEFF. */
 const trim = define('trim(s)', 's without white space at both ends', ([s = null], call) => {
   const text = call.string(s, 's')
   call.weigh(text.length)

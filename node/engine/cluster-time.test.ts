@@ -78,8 +78,8 @@ test('a clock jump counts as an outage, because the machines and their clients w
   expect(uptimeAt(0)).toBe(Number.POSITIVE_INFINITY)
   for (let ms = 0; ms < 5_000; ms += 500) {
     ledAt(ms)
-    // Small jumps are not outages. The cluster clock follows one member's clock, and may switch to another that is
-    // slightly ahead.
+    // Small clock jumps must not count as outages. They are normal when cluster time switches from one member's clock
+    // to another's.
     clockMs = 1_700_000_000_000 + ms * 1.5
     expect(uptimeAt(ms)).toBe(Number.POSITIVE_INFINITY)
   }
@@ -87,13 +87,13 @@ test('a clock jump counts as an outage, because the machines and their clients w
   expect(uptimeAt(5_000)).toBe(0)
   clockMs += 100
   expect(uptimeAt(5_100)).toBe(100)
-  // The node took the jump for an outage, but a peer now reports 60 seconds of uptime. It is too early to trust the
-  // peer, which may not have noticed the jump yet.
+  // This node treated the jump as an outage, but a peer now reports 60 seconds of uptime. The peer may not have noticed
+  // the jump yet, so its report is ignored.
   receivePongAt(5_200, 60_000, 5_190)
   clockMs += 100
   expect(uptimeAt(5_200)).toBe(200)
-  // After three seconds, the peer would have noticed a cluster-wide jump. So only this node was affected, and it adopts
-  // the peer's uptime.
+  // Three seconds later, the peer still reports no outage. The jump must have affected only this node, so the node
+  // adopts the peer's uptime.
   for (let ms = 5_500; ms <= 8_000; ms += 500) ledAt(ms)
   receivePongAt(8_000, 60_000, 7_990)
   clockMs += 2_800

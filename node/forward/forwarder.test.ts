@@ -33,8 +33,8 @@ const REQUEST: Request = {
 class FakeNode implements ForwardingNode {
   readonly asked: { readonly request: Request; readonly respond: Respond }[] = []
   /**
-   * The callbacks registered by `watchForwarded`. A test calls one to simulate finding the request's result in a chosen
-   * decree.
+   * The callbacks registered by `watchForwarded`. A real node calls the callback when the request's result appears in a
+   * chosen decree. Here, the test calls it instead.
    */
   readonly passed = new Map<Request, Respond>()
   answer: (request: Request) => Response | null

@@ -58,7 +58,8 @@ export function sweeper(connector: Connector, writes: Lane, onTokens: (tokens: T
     const rows = await connection.run(statements.expired, [EXPIRED_MAX])
     if (rows.length > 0) {
       const keys = rows.map(({ key }) => toName(key))
-      // No explicit delete is needed. Every transaction fetches its `keys` and deletes those that have expired.
+      // An empty transaction is enough. Every transaction loads the keys listed in `keys` and deletes any that have
+      // expired.
       writes.do({ keys, change: () => {}, deadlineMs: performance.now() + SWEEP_INTERVAL_MS, failed: () => {} })
     }
     if (performance.now() < nextRecordsMs) return

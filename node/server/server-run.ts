@@ -52,14 +52,11 @@ export class ServerRun {
   readonly #cleanups: (() => unknown)[] = []
   /** Resolves when the HTTP and etcd frontends are serving. See `start`. */
   #httpReady: Promise<void> = Promise.resolve()
-  /**
-   * Stops the node. Until `start` installs the real function, there are no clients or data to protect, so this one only
-   * logs.
-   */
+  /** Stops the node. The initial value is a stub, because there is nothing to stop yet. `start` replaces the stub. */
   #stopNode = async () => this.#log.info({}, 'stopped')
   #stopping: Promise<void> | null = null
   #deletedFiles: DeletedFiles | null = null
-  /** Whether there is a leader to handle requests. Always true if the data is in PostgreSQL, where none is needed. */
+  /** Whether there is a leader to handle requests. Always true for a PostgreSQL gateway, which needs no leader. */
   #hasLeader = () => true
   /** The node's id; null before its first start. */
   #id: string | null = null
@@ -251,8 +248,8 @@ export class ServerRun {
   }
 
   /**
-   * Restarts the node within this process. If someone deletes a running node's data files, the store recreates them and
-   * must then be reopened. `timeMs` is when the deletion was noticed.
+   * Restarts the node in-process after its data files were deleted. The store has already recreated the files, but
+   * needs to be reopened. `timeMs` is when the deletion was noticed.
    */
   async #restart(timeMs: number): Promise<void> {
     this.#deletedFiles = { timeMs, saved: true, why: '' }

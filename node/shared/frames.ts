@@ -37,7 +37,7 @@ export class FrameQueue {
   #writingBytes = 0
   #writingFrames = 0
 
-  /** `writingMax` is the maximum number of frames that are being written concurrently. */
+  /** `writingMax` is the maximum number of frames in flight. */
   constructor(frameBytesMax: number, write: WriteFrame, writingMax = FRAMES_WRITING_MAX) {
     this.#writingMax = writingMax
     this.#frameBytesMax = frameBytesMax
@@ -50,13 +50,12 @@ export class FrameQueue {
   }
 
   add(part: Uint8Array): void {
-    // If the part has to wait in the queue, copy it out of any shared buffer so that it does not keep that whole buffer
-    // alive.
+    // A part may be a view into a larger buffer. If the part has to wait, queue a copy so that the buffer can be freed.
     this.#parts.push(this.#writingFrames < this.#writingMax ? part : unshared(part))
     this.#waitingBytes += part.length
   }
 
-  /** Writes waiting parts as far as flow control allows. The remaining parts are written automatically later. */
+  /** Sends as many queued parts as flow control allows. The rest are sent automatically later. */
   flush(): void {
     while (this.#parts.length > 0 && this.#writingFrames < this.#writingMax) {
       const frame = this.#nextFrame()

@@ -25,11 +25,11 @@ export type MergedRows = ReturnType<typeof mergedRows>
  */
 export function mergedRows(tables: () => Tables, observe: (observer: MergeObserver) => void) {
   return {
-    /** Registers the observer that is notified of merges. There can be only one observer. */
+    /** Registers an observer to be notified of changes to the entries. There can be only one observer. */
     observe,
     /**
-     * Compares the local rows with a chunk of another node's full snapshot. The chunk spans the cursors from `behind`
-     * (exclusive) to `through` (inclusive). Returns null if the chunk's format is unknown.
+     * Compares the local rows with a chunk of another node's full snapshot. The chunk covers the rows after the cursor
+     * `behind`, up to and including the cursor `through`. Returns null if the chunk's format is unknown.
      */
     compare: (chunk: Uint8Array, behind: string, through: string): ComparisonResult | null =>
       compareRows(tables(), chunk, behind, through),
@@ -40,7 +40,7 @@ export function mergedRows(tables: () => Tables, observe: (observer: MergeObserv
      * `return()`. A `for` loop does that automatically.
      */
     entries: (prefix: string, from: string): Iterable<Keyed<Uint8Array>> => tables().entries.encodedRows(prefix, from),
-    /** The entry or tombstone of a key, encoded as in `entries`. */
+    /** Returns a key's entry or tombstone as an encoded `EntryRow`. */
     entry: (key: string): Uint8Array | undefined => tables().entries.encodedRow(key),
     /** If a key was deleted at or before this revision, its tombstone may have been dropped. */
     get collectedRevision(): number {
@@ -51,8 +51,8 @@ export function mergedRows(tables: () => Tables, observe: (observer: MergeObserv
       return tables().entries.expiries.hasOwners
     },
     /**
-     * Deleting a key that owns other keys, such as a lease, can take several transactions. True while any such deletion
-     * is in progress.
+     * Whether an owner key, such as a lease, is currently being deleted. Deleting an owner and all its keys can take
+     * several transactions.
      */
     get hasMarkedOwner(): boolean {
       const [marked] = tables().entries.expiring(MARKED_MS)

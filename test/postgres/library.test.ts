@@ -107,8 +107,8 @@ describe('a store in PostgreSQL', () => {
 
   test('prevents the write skew that snapshot isolation would allow', async () => {
     const all = await connections(2)
-    // Try to provoke write skew: each transaction checks the combined balance, then withdraws all of it from its own
-    // account.
+    // Try to provoke write skew. Both transactions check that the two accounts hold 100 in total, and then each
+    // withdraws 100 from a different account.
     const take = 'if (get "a" ?? 50) + (get "b" ?? 50) >= 100 { put $mine -50; return 1; } return 0;'
     for (let round = 0; round < 50; round += 1) {
       const ended = await Promise.all([all[0]!.run(take, { mine: 'a' }), all[1]!.run(take, { mine: 'b' })])
@@ -173,8 +173,8 @@ describe('a store in PostgreSQL', () => {
       await stranger.query('BEGIN ISOLATION LEVEL SERIALIZABLE')
       await stranger.query('SELECT pg_current_xact_id()')
       const { revision } = await db!.put('k', 0)
-      // Reads must move past the revision of the `put`, even though `stranger` still has a transaction open. A new
-      // watch starts at the same revision as a read, so it would otherwise replay the `put`.
+      // The other application's open transaction must not hold back the revision that reads report. Wait for that
+      // revision to advance, or the watch below would start too early and include the `put` above.
       await waitFor('the revision', async () => {
         const read = await other!.run('return 1;')
         return read.status === 'committed' && read.revision > revision
@@ -203,8 +203,8 @@ describe('a store in PostgreSQL', () => {
 
   describe('transact, while an older transaction on the store is still open,', () => {
     /**
-     * Creates a store with the accounts `a` and `c`, and leaves a SQL transaction open on it. Reads derive their
-     * revision from the oldest open transaction, so they keep reporting the same revision even after new writes.
+     * Creates a store with the accounts `a` and `c`, then starts a SQL transaction and leaves it open. While that
+     * transaction is open, reads keep reporting the same revision, even after new writes.
      */
     async function openStalledStore(): Promise<Database> {
       const [db] = await connections(1)
@@ -212,8 +212,7 @@ describe('a store in PostgreSQL', () => {
       await older.connect()
       onTestFinished(() => older.end())
       await db!.run('put "a" 100; put "c" 0;')
-      // The transaction must hold a lock on one of the store's tables, or Decree would ignore it. So select from
-      // `meta`.
+      // Select from `meta` to take a lock on that table. Decree ignores open transactions that do not hold this lock.
       await older.query(`BEGIN; SELECT pg_current_xact_id() FROM "store ${schemas}".meta`)
       return db!
     }
@@ -310,7 +309,7 @@ test.each(['postgres', 'cockroach', 'yugabyte'] as const)(
     }
     const first = await restore(1_000_000_000_000)
     for (let page = 0; page < 2; page += 1) await db.run('for k, v in scan "" limit 1000 { delete k; }')
-    // Revisions must keep increasing even if the backup has a lower revision than the store it is restored into.
+    // Restore a backup with a much lower revision. The store's revision must still increase.
     expect(await restore(5_000)).toBeGreaterThan(first)
   },
 )
@@ -378,7 +377,8 @@ describe('with the statements for distributed databases', () => {
 
   test('a process starts without reading the entries or the sessions', async () => {
     await openAs('cockroach', 'large')
-    // Set a trap: reading an entry's revision now divides by zero, and the sessions table is gone.
+    // Break both tables, so that startup fails if it reads them. Reading an entry's revision now divides by zero, and
+    // the sessions table is gone.
     server.query(`ALTER TABLE large.entries RENAME TO stored;
       CREATE VIEW large.entries AS SELECT key, value, version, revision / version AS revision, expires FROM large.stored;
       INSERT INTO large.stored VALUES ('k', NULL, 0, 1, NULL);
@@ -398,12 +398,12 @@ describe('with the statements for distributed databases', () => {
     for (let n = 0; n < 10; n += 1) {
       const { revision } = await both[n % 2]!.put(n < 5 ? 'same' : `other ${n}`, n)
       expect(revision).toBeGreaterThan(last)
-      // Each SQL transaction reserves 1,024 revisions. An older server may reserve the same ones, and use the low ones
-      // as session ids. We must skip those to keep session ids unique (see `DISTRIBUTED_REVISION_OFFSET`).
+      // Revisions are reserved in blocks of 1,024, and the first part of each block must be skipped. An older server
+      // may be using those numbers as session ids (see `DISTRIBUTED_REVISION_OFFSET`).
       expect(revision % 1_024n).toBeGreaterThan(514n)
       last = revision
     }
-    // Each connection should have fetched just one batch of 100 sequence values, and never discarded it.
+    // Each of the two connections caches 100 values from the sequence. Neither should have had to refill its cache.
     expect(drawn()).toBe(before + 200)
   })
 
@@ -427,8 +427,8 @@ describe('with the statements for distributed databases', () => {
     server.query('UPDATE shared.entries SET revision = 5000 * 1024 + 1')
     expect((await db.put('k', 1)).revision).toBeGreaterThan(5_000n * 1_024n + 1n)
     expect(Number(server.query('SELECT last_value FROM shared.revisions'))).toBeGreaterThan(5_000)
-    // Reads derive their revision from `meta.base`, but earlier releases left that column at 0. Even on such a store, a
-    // read must not report a lower revision than the entry that it reads.
+    // Simulate a store from an earlier release, which left `meta.base` at 0. A read's revision is derived from that
+    // column, but must still be at least as high as the entry's revision.
     server.query('UPDATE shared.meta SET base = 0')
     const read = await (await openAs('yugabyte', 'shared')).run('return revision "k";')
     expect(read.status === 'committed' && read.revision).toBeGreaterThanOrEqual(Number(read.value))

@@ -34,7 +34,7 @@ export async function openTerminal(command: string, variables: Readonly<Record<s
     /** The screen and its scrollback. */
     text,
     type: (keys: string) => tmux('send-keys', '-H', ...Array.from(Buffer.from(keys), (byte) => byte.toString(16))),
-    /** Presses keys by their names in tmux, such as `Up` and `C-r`. */
+    /** Presses the given keys. Use tmux key names, such as `Up` and `C-r`. */
     press: (...names: readonly string[]) => tmux('send-keys', ...names),
     shows: (part: string | RegExp) => until(async () => expect(await text()).toMatch(part)),
     /** Waits until the text on the screen ends with `lines`. */

@@ -68,7 +68,10 @@ function methodName(name: string, all: readonly ExportedProgram[]): string {
   return free
 }
 
-/** The TypeScript type of any extra fields in a record: `never` for arguments, and `decree.Value` for results. */
+/**
+ * The TypeScript type for fields that a record does not declare. Arguments cannot have such fields (`never`), but
+ * results can (`decree.Value`).
+ */
 type Undeclared = 'never' | 'decree.Value'
 
 function typeOf(type: Type, undeclared: Undeclared): string {
@@ -105,8 +108,8 @@ function docComment(doc: string): string {
 }
 
 /**
- * Converts a program's text to a template literal. The text may contain many blank lines, which preserve the module's
- * line numbers. To keep the output short, we emit them as a `repeat` call.
+ * Converts a program's text to a template literal. The text may be padded with blank lines so that its line numbers
+ * match the module's. To keep the output short, we emit long runs of newlines as `'\n'.repeat(n)`.
  */
 function templateLiteral(text: string): string {
   const escaped = text.replace(/[\\`]|\$\{/g, '\\$&').replaceAll('\r', '\\r')

@@ -83,7 +83,7 @@ export class GrpcCall {
   /** The `resolve` functions of the `send` calls that are still waiting for their write to finish. */
   readonly #unsent = new Set<() => void>()
   #closing: AbortController | null = null
-  /** The memory reserved for the current request: its own size plus the size of the entries read to serve it. */
+  /** The memory reserved for the current request, including any entries that the request reads. */
   #reservedBytes = 0
   #hasEnded = false
   #hasResponded = false

@@ -47,8 +47,8 @@ const WRITES = {
 } as const
 
 /**
- * Builds two programs for a write statement: `checked` tests the request's precondition first, and `plain` does not.
- * `plain` exists for speed. Every node that handles a request copies the program text, so shorter text costs less.
+ * Builds two programs for a write statement. `checked` tests the request's precondition before writing. `plain` omits
+ * the test to keep the program short, because every node that handles the request copies the program text.
  */
 function buildWritePrograms(statement: string): { readonly checked: string; readonly plain: string } {
   return { checked: `${CHECK} ${statement} return at > 0;`, plain: `at = revision $key; ${statement} return at > 0;` }
@@ -91,9 +91,9 @@ function runWrite(
 ): Promise<ProgramResult> {
   const { headers } = request
   const { checked, plain } = WRITES[name]
-  // A request with an idempotency key may be retried through a node that runs another Decree version. The cluster
-  // recognizes the retry only if both nodes send the same parameters. So every version sends the precondition
-  // parameters for such a request, even if they are all null.
+  // If the request has an idempotency key, always send the precondition parameters, as other Decree versions do. The
+  // client may retry through a node that runs one of those versions. The cluster recognizes a retry only if the
+  // parameters match.
   const isPlain = (headers['if-match'] ?? headers['if-none-match'] ?? headers['idempotency-key']) === undefined
   const program = isPlain
     ? { name, text: plain, parameters }
@@ -177,8 +177,8 @@ async function writeEntry(
   request: WriteRequest,
   reply: FastifyReply,
 ): Promise<FastifyReply> {
-  // Store an empty upload, such as an empty file from `curl -T`, as an empty string. The body parser cannot handle this
-  // case, because Fastify does not call it for an empty body without a content type.
+  // Store an empty upload, such as an empty file from `curl -T`, as an empty string. We handle this here because
+  // Fastify skips the body parser for an empty body with no content type.
   const isEmptyFile = request.query.raw !== undefined && request.headers['content-length'] === '0'
   const { body: value = isEmptyFile ? '' : undefined } = request
   const ttl = ttlFor(request.query)

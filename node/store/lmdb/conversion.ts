@@ -9,8 +9,8 @@ import type { OnConversion } from './progress.ts'
 import type { Convert, LmdbTables } from './tables.ts'
 
 /**
- * The older format that can be converted. It has no checksums, and stores tombstones in the `entries` and `sessions`
- * tables.
+ * The old on-disk format that we can convert from. It has no checksums, and stores tombstones in the `entries` and
+ * `sessions` tables.
  */
 const OLDER_FORMAT = 2
 
@@ -25,7 +25,7 @@ export function conversionOf(tables: LmdbTables, onConversion: OnConversion): Co
   if (stored === undefined || verifyChecksum('state', STATE_KEY, stored) !== null) return null
   const state = tryDecodeState(stored)
   if (state?.format !== OLDER_FORMAT) {
-    // The row has no valid checksum, and it is not in the old format either. It must be corrupt, so this call throws.
+    // The row is valid in neither the current format nor the old one. Let `verifyOrThrow` report the corruption.
     verifyOrThrow(tables.place, 'state', STATE_KEY, stored)
     return null
   }
@@ -61,8 +61,8 @@ function tableOf(from: Table, value: Uint8Array): Table {
 const MIB = 2 ** 20
 
 /**
- * Checks that there is enough disk space to copy the data file, and otherwise throws a StoreError with the code
- * `unusable`. `what` names the operation in the error message.
+ * Throws a StoreError with the code `unusable` if there is not enough disk space to copy the data file. `what` names
+ * the operation in the error message.
  *
  * The size of the copy can only be estimated, because conversion adds checksums but also packs the pages more densely.
  */

@@ -21,8 +21,9 @@ export function addNetworkOptions(command: Command): Command {
 }
 
 /**
- * Calls `run` from a process that can reach the selected network. With loopback proxies, this process will do. With
- * network namespaces, we rerun the script with `args` inside a namespace, and kill it after `msMax`.
+ * Calls `run` in a process that can reach the selected network. With loopback proxies, that is the current process.
+ * With network namespaces, a child process reruns the script with `args` inside a namespace. The child is killed after
+ * `msMax`.
  *
  * Returns the exit status, which is 2 if this machine does not support the selected network.
  */

@@ -30,7 +30,7 @@ export interface EtcdChannel {
 }
 
 /**
- * The maximum total size of the values per request when loading the initial data. Our minimal gRPC client cannot send
+ * The batch size for loading the initial data, in bytes, counting only the values. Our minimal gRPC client cannot send
  * large requests.
  */
 const FILL_BYTES_MAX = 16 * 1024
