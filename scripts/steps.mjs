@@ -7,7 +7,7 @@ import { join } from 'node:path'
 import { setTimeout } from 'node:timers/promises'
 
 /**
- * Prevents concurrent builds, e.g. when several servers start together and each triggers one. The file contains the
+ * The lock file that prevents concurrent builds, e.g. when several servers start at the same time. It contains the lock
  * holder's process id.
  */
 const LOCK_FILE = '.build.lock'

@@ -7,7 +7,7 @@ const callbacksBySignal = new WeakMap<AbortSignal, Set<() => void>>()
  */
 export function onAbort(signal: AbortSignal, cancel: () => void): () => void {
   const all = callbacksBySignal.get(signal) ?? listen(signal)
-  // The wrapper makes each entry unique, because the same function may be passed twice.
+  // The same function may be registered twice. Wrap it, so that each registration gets its own entry in the set.
   const entry = () => cancel()
   all.add(entry)
   return () => all.delete(entry)

@@ -40,8 +40,8 @@ export function statementHint(word: string, isInModule: boolean): string {
   return nearest !== undefined && nearest[0] === lower[0] ? `did you mean ${nearest}?` : TOUR
 }
 
-// We recognize where an error occurred by what the parser expected there. For example, it expects `abort` only at the
-// start of a statement, so that token stands for `STATEMENT`.
+// Each token below identifies a position in the grammar. For example, if the parser would have accepted `abort`, the
+// error must be at the start of a statement.
 const ANYWHERE = ''
 const STATEMENT = '"abort"'
 const DECLARATION = '"program"'

@@ -22,7 +22,10 @@ export class JsonPieces {
   /** The nesting depth at which the input is split: 0 for a sequence of values, or 1 for an array or object. */
   readonly #level: 0 | 1
   #text = ''
-  /** The current piece begins at this offset in `#text`, on line `#line`. It has been scanned up to offset `#at`. */
+  /**
+   * `#start` and `#line` are the offset and line at which the current piece begins. `#at` is the next offset to scan.
+   * Both offsets refer to `#text`.
+   */
   #start = 0
   #at = 0
   #line = 1

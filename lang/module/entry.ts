@@ -17,8 +17,8 @@ import { formatType } from './signature.ts'
 type Arguments = ReadonlyMap<string, Value>
 
 /**
- * A module compiled to run as a transaction. The module must export exactly one program, which is where execution
- * starts. Methods throw a TokenError on failure.
+ * A module compiled to run as a transaction. The module must export exactly one program, which serves as the entry
+ * point. Methods throw a TokenError on failure.
  */
 export class EntryPoint {
   /** The qualified name, such as `bank.transfer`. */
@@ -100,7 +100,7 @@ export class EntryPoint {
   }
 }
 
-/** Compiles a program's callees and then the program itself, and adds each compiled routine to `routines`. */
+/** Compiles a program and every program that it calls. Adds the results to `routines`. */
 function compileRoutine({ declaration, facts, callees }: CheckedProgram, routines: Map<string, Routine>): Routine {
   for (const [name, callee] of callees) if (!routines.has(name)) compileRoutine(callee, routines)
   const perform = compileBlock(declaration.body, { ...facts, routines, declaration })

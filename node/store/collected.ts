@@ -13,13 +13,16 @@ interface Sample {
  * When in doubt it rounds up, because an underestimate could make a watcher miss a deletion.
  */
 export class CollectedRevision {
-  /** The final revisions of a sample of slots, in slot order. New samples are at least `#distance` slots apart. */
+  /** Maps selected slots to their final revisions, in slot order. New samples are at least `#distance` slots apart. */
   #samples: Sample[] = []
   #distance = 1
   #latest: number
   #revision: number
 
-  /** Tombstones up to `revision` may already be gone. `latest` is the highest revision that the store has applied. */
+  /**
+   * `revision` is the revision up to which tombstones may already have been dropped. `latest` is the highest revision
+   * that the store has applied.
+   */
   constructor(revision: number, latest: number) {
     this.#revision = revision
     this.#latest = latest
@@ -30,11 +33,10 @@ export class CollectedRevision {
     return this.#revision
   }
 
-  /** Records that the decree of `slot` was merged. */
+  /** Records that the store has applied the decree in `slot`, which ends at `revision`. */
   merged(slot: number, revision: number): void {
     this.#latest = Math.max(this.#latest, revision)
-    // We do not need a sample for every slot. A skipped slot is rounded up to the revision of a later one, which is
-    // safe.
+    // It is safe to skip slots. If a slot has no sample, `raise` uses the revision of a later slot.
     if (slot < (this.#samples.at(-1)?.slot ?? 0) + this.#distance) return
     this.#samples.push({ slot, revision })
     if (this.#samples.length <= SAMPLES_MAX) return
@@ -47,7 +49,7 @@ export class CollectedRevision {
     this.#latest = Math.max(this.#latest, revision)
   }
 
-  /** Records that tombstones written at or before slot `floor` may now be dropped. */
+  /** Records that the store may now drop the tombstones from all slots up to and including `floor`. */
   raise(floor: number): void {
     const index = this.#samples.findIndex(({ slot }) => slot >= floor)
     this.raiseTo(this.#samples[index]?.revision ?? this.#latest)

@@ -119,8 +119,8 @@ async function areCaughtUp({ addresses, leader }: Nodes): Promise<boolean> {
 }
 
 /**
- * Kills all nodes and checks that no completed slot was lost. Returns a message for each node that lost one. Also adds
- * a hash of each disk's state to the history, for the checkers to compare.
+ * Kills all nodes and checks that every completed slot is still on disk. Returns a message for each node that lost
+ * data. Also records each disk's state hash in the history, so that the checkers can compare the disks.
  */
 async function compareDisks(nodes: Nodes, clients: JudgedClients): Promise<readonly string[]> {
   const state = await waitFor('all nodes to converge', () => commonState(nodes.addresses), RECOVERY_MS_MAX)

@@ -12,7 +12,7 @@ const failing = (fields: object, message: string) => {
 }
 const LOG: ServingLog = { info: failing, warn: failing, error: failing }
 
-/** Serves the HTTP API that the documentation's examples call. It takes the place of starting a node with `--http`. */
+/** An HTTP API server for the documentation's examples. It stands in for a node started with `--http`. */
 export class HttpStage {
   readonly #app: FastifyInstance
   readonly #url: string

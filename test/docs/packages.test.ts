@@ -10,8 +10,8 @@ interface LockedPackage {
   readonly optionalDependencies?: Readonly<Record<string, string>>
 }
 
-// If the lock file is regenerated while node_modules exists, npm omits the optional packages for other platforms. Those
-// packages would then be missing from installations on those platforms.
+// If the lock file is regenerated while node_modules exists, npm lists only the optional packages for the current
+// platform. Installations on other platforms would then be incomplete.
 test.each(LOCK_FILES)('%s lists the optional packages for every platform', (file) => {
   const packages = packagesIn(file)
   const places = Object.keys(packages)

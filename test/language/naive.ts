@@ -39,8 +39,8 @@ export interface Case {
 }
 
 /**
- * The outcome of a run on the naive interpreter. On failure, `faults` lists the errors that the production interpreter
- * may report. The list has several entries if more than one error is detected before execution.
+ * The outcome of a run on the naive interpreter. The checks before execution can find several errors, so `faults` is a
+ * list. The production interpreter is allowed to report any one of them.
  */
 export type Outcome =
   | { readonly type: 'result'; readonly result: RunResult }
@@ -132,10 +132,10 @@ class Run {
   readonly #store: NaiveStore
   readonly #world: BuiltinContext
   /**
-   * Guards against `delete scan ("user/" + id)` with a null `id`, which would delete every user.
+   * Counts how often the program has added null to a string, or read a variable that was built that way.
    *
-   * This counter goes up whenever the program adds null to a string, or reads a variable derived from such a result.
-   * `delete scan` fails if the counter goes up while its operand is evaluated.
+   * `delete scan` fails if evaluating its operand increases this count. Without that check, `delete scan ("user/" +
+   * id)` would delete every user when `id` is null.
    */
   #nullsAdded = 0
   /** For each variable, whether its value came from an expression such as `"user/" + null`. */
@@ -228,10 +228,7 @@ class Run {
     return ending.value
   }
 
-  /**
-   * Throws if the program is in a module, and otherwise does nothing. Call this when the program breaks a rule that
-   * applies only to modules.
-   */
+  /** Reports a violation of a rule that applies only to modules. Throws inside a module, and does nothing elsewhere. */
   #forbidInModule(rule: string, code: NaiveFault['code'], at: number): void {
     if (!this.#world.isStrict) return
     this.#reached.add(rule)

@@ -40,8 +40,8 @@ interface PendingCall {
   readonly process: string
   readonly canWrite: boolean
   /**
-   * The session name to use instead of the client's regular session, or null. It names a single-request session, or
-   * marks the call as a read that needs no session.
+   * The session name for a one-shot call, or a placeholder name for a read that needs no session. Null if the call uses
+   * the client's regular session.
    */
   readonly oneShot: string | null
   readonly givesUp: boolean
@@ -119,8 +119,8 @@ export class Client {
         const call = next()
         if (call === null) return
         this.run(call, process.name, (isKnown) => {
-          // The history checkers assume that each process makes one call at a time. A call with an unknown outcome may
-          // still be running, so continue as a new process.
+          // A call with an unknown outcome may still be running. The history checkers allow only one call at a time per
+          // process, so record later calls under a new process name.
           if (!isKnown) process.name = this.#newProcess()
           this.#later(this.#random.fraction() * this.#options.thinkMs, go)
         })
@@ -228,7 +228,7 @@ export class Client {
     )
   }
 
-  /** Returns the number of the oldest request whose result the cluster must still keep. */
+  /** Returns the lowest unacknowledged request number. The cluster may discard the results of earlier requests. */
   #acked(): number {
     let lowest = this.#nextNumber
     for (const number of this.#pending.keys()) lowest = Math.min(lowest, number)
@@ -245,8 +245,8 @@ export class Client {
   }
 
   /**
-   * Schedules a retry after `delayMs`, and cancels any earlier one. Otherwise a duplicated request could fail twice and
-   * be retried twice.
+   * Schedules a retry after `delayMs`. This replaces any pending retry, so a duplicated request that fails twice is
+   * retried only once.
    */
   #scheduleRetry(open: PendingCall, delayMs: number): void {
     open.turn += 1
@@ -379,9 +379,10 @@ export class Client {
   }
 
   /**
-   * Gives up on a request. The simulator still needs the leader's record of the result, to learn whether the request
-   * ran. The leader skips that record if our acknowledgement arrives in the same batch as the request, so delay the
-   * acknowledgement.
+   * Gives up on a request, but waits a while before acknowledging it.
+   *
+   * If a request and its acknowledgement arrive in the same batch, the leader does not store the result. The simulator
+   * needs that result to find out whether the request ran.
    */
   #abandon(number: number): void {
     this.#abandoned.add(number)

@@ -15,9 +15,9 @@ import { keyOf, leaseKey, storedValue } from './keys.ts'
 import { buildRangeResponse } from './order.ts'
 import { innerHeader } from './txn-responses.ts'
 
-// Nearly all Kubernetes writes have the same form: if a key has a given mod_revision, put or delete it; otherwise,
-// optionally read it. This program handles that case with far fewer parameters and steps than the general transaction
-// program.
+// The compare-and-swap program. If the key has the expected mod_revision, the program puts or deletes the key. If not,
+// it optionally returns the current entry. Nearly all Kubernetes writes have this form, and the general transaction
+// program would need far more parameters and steps.
 
 const SWAP = `
 if revision $key != $revision { if $reads { return entry($key) ?? false; } return false; }
@@ -39,8 +39,8 @@ export async function compareAndSwap(call: EtcdCall, request: TxnRequest): Promi
   if (answer === undefined) return undefined
   if (answer.$case === 'aborted') throw leaseNotFound()
   const { revision, value, complete } = answer.value
-  // `SWAP` returns null on success. But a retried request also gets null if the original result was too large to
-  // record. Do not mistake that for success.
+  // The cluster does not keep very large results, so a retry may return null in place of the real result. Throw in that
+  // case, because null from `SWAP` would look like success.
   if (!complete) throw resultLost()
   const header = innerHeader(revision)
   const succeeded = isNull(value)

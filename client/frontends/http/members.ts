@@ -60,7 +60,7 @@ export function addMemberRoutes(app: Api, sessions: SessionPool): void {
       },
     }
     const token = tokenOf(request)
-    // Authorize before contacting an address that the client has chosen.
+    // Check for admin rights first. Otherwise any client could make this node connect to an arbitrary address.
     await sessions.admission.checkAdministrator(token)
     try {
       const { members, tolerates } = await changeMembers(await sessions.accessOf(token), requested, options)

@@ -16,8 +16,8 @@ export class Outage {
   #timer: NodeJS.Timeout | undefined
 
   /**
-   * Call this when a call times out. If there is no leader, we assume that the outage began when the call did, at
-   * `startMs` (from `performance.now()`).
+   * Handles a call that timed out. If there is no leader, records an outage and backdates it to `startMs`, the call's
+   * start time from `performance.now()`.
    */
   async onCallTimeout(startMs: number, isLeaderless: () => Promise<boolean>): Promise<void> {
     if (this.#sinceMs !== null || !(await isLeaderless())) return
@@ -25,10 +25,7 @@ export class Outage {
     this.#schedulePoll(isLeaderless)
   }
 
-  /**
-   * Fails a call early with `unreachable` during a long outage. An outage is long once it has outlasted both the call's
-   * timeout and a normal failover.
-   */
+  /** Throws `unreachable` if the current outage has lasted longer than both `timeoutMs` and a normal failover. */
   check(timeoutMs: number): void {
     if (this.#sinceMs === null || performance.now() - this.#sinceMs < Math.max(timeoutMs, FAILOVER_MS)) return
     const message = 'there is no leader, because a majority of the nodes is down or cut off; the request had no effect'

@@ -12,7 +12,10 @@ export interface Entry {
   readonly floor: Floor
 }
 
-/** Whether the response lists every value that the program read. The checker needs them all to reproduce the writes. */
+/**
+ * Whether the checker can work out exactly what the program wrote. For that, the response must list every value that
+ * the program read.
+ */
 export function isCertain({ reach, operation }: Entry): boolean {
   return reach.usesOnlyGet && operation.answer.reads !== undefined
 }
@@ -27,11 +30,11 @@ export interface Group {
   /** Programs that definitely wrote nothing. */
   readonly readers: readonly Entry[]
   /**
-   * The range of revisions since the previous group that have no known writer. A program with an unknown outcome may
-   * have committed at any of them.
+   * The range of free revisions since the previous group. A revision is free if it has no known writer, so a program
+   * with an unknown outcome may have committed there.
    *
-   * For example, if the previous group has revision 4 and this one has 7, the range is 5 to 6. It extends to 7 if
-   * `writers` is empty.
+   * For example, if the previous group has revision 4 and this group has revision 7, then 5 and 6 are free. Revision 7
+   * is also free if `writers` is empty.
    */
   readonly firstFree: number
   readonly lastFree: number

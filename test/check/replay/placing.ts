@@ -30,7 +30,10 @@ export function place(groups: readonly Group[], unknown: readonly Entry[], runsM
   return new PlacementSearch(groups, unknown, runsMax).search()
 }
 
-/** The inserted programs that may be to blame for a failed replay. At least one of them must be moved or removed. */
+/**
+ * The programs that may have caused a replay to fail. All of them were inserted by the search, which must now move or
+ * remove at least one.
+ */
 type Conflict = ReadonlySet<Entry>
 
 class PlacementSearch {
@@ -110,8 +113,7 @@ class PlacementSearch {
   }
 
   /**
-   * Lists the unknown-outcome programs that might fix the mismatch, and where to insert them. The most promising come
-   * first.
+   * Lists possible fixes for the mismatch, most promising first. Each fix inserts one program whose outcome is unknown.
    */
   #candidateInsertions(
     mismatch: Mismatch,
@@ -131,8 +133,8 @@ class PlacementSearch {
   }
 
   /**
-   * A client read a value that the replay did not produce. Ranks `entry` by how likely it is to have written that
-   * value, with 0 the most likely. The ranking affects only the speed of the search.
+   * Ranks `entry` by how likely it is to explain a mismatched read. The best rank is 0, for a program that writes
+   * exactly the value that the client saw. The ranking affects only the speed of the search.
    */
   #rank(entry: Entry, { keys, entry: { operation } }: Mismatch): number {
     const key = keys?.[0]

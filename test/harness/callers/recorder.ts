@@ -85,9 +85,9 @@ export class Recorder {
   }
 
   /**
-   * Determines which writes with an unknown outcome took effect. Call this at the end of a run. A write took effect if
-   * its marker key is on a node's disk. `revisionOf` returns a key's revision on that disk, or undefined if the key was
-   * never written.
+   * Resolves the unknown outcomes at the end of a run. A write took effect if its marker key (see `MARK`) exists.
+   * `revisionOf` must look up a key on a node's disk and return the key's revision, or undefined if the key was never
+   * written.
    */
   resolveOutcomes(revisionOf: (key: string) => number | undefined): void {
     for (const [process, { mark, code }] of this.#unknown) {
@@ -126,8 +126,8 @@ export class Recorder {
     this.commitsMs.push(clockMs())
     const revision = Number(result.revision)
     if (!result.complete) {
-      // The call was retried, and its original result was too large for the cluster to retain. Record only that it
-      // committed.
+      // The call was retried, and its original result was too large for the cluster to keep. Record the commit without
+      // a result.
       this.#add({ process, type: 'ok', status: 'committed', revision })
       return { type: 'committed', seen: null }
     }
