@@ -32,8 +32,8 @@ export abstract class Encoded {
   abstract open(): Container
 
   /**
-   * Returns a copy that calls `onOpen` for each list or map that it decodes, at any depth. `bytes` is the decoded size
-   * of that list or map (see `decodedBytes`), not counting the lists and maps inside it.
+   * Returns a copy that calls `onOpen` whenever it decodes a list or map, at any depth. The callback receives that
+   * container's decoded size, excluding nested containers (see `decodedBytes`).
    */
   abstract metered(onOpen: (bytes: number) => void): Encoded
 

@@ -31,8 +31,8 @@ export function syntaxErrorFromMatch(text: string, match: MatchResult, tokens: T
     const sentence = `expected ${describeExpected(expected)}, found ${what}`
     return new TokenError('syntax_error', advice === undefined ? sentence : `${sentence}; ${advice}`, at)
   }
-  // The parser takes a misspelled keyword, as in `ptu "a" 1`, for the start of an assignment and expects "=". That is
-  // rarely what the user meant, so prefer to report an unknown statement.
+  // A misspelled keyword, as in `ptu "a" 1`, looks like a variable name, so the parser expects "=" next. The user
+  // probably did not intend an assignment, so report an unknown statement instead.
   const isAfterFirstWord = expected.has('"("')
   if (isAfterFirstWord && (hint === undefined || /^[\w$"]/.test(found))) {
     const word = abbreviate(written(at - 1))
@@ -46,8 +46,8 @@ export function syntaxErrorFromMatch(text: string, match: MatchResult, tokens: T
 }
 
 /**
- * Simplifies a token so that `syntaxHint` can recognize common mistakes by pattern. For example, every string becomes
- * `""` and every number becomes `0`. So do the placeholders for strings and numbers.
+ * Simplifies a token so that `syntaxHint` can match it against patterns. For example, every string becomes `""` and
+ * every number becomes `0`. Placeholders are treated like the literals that they replace.
  */
 function normalize(token: string): string {
   if (token === MARKS.head || /^\$["'].*\{$/s.test(token)) return '"{'

@@ -17,8 +17,8 @@ export interface Segment {
   /** The number of literals before the segment. */
   readonly firstSlot: number
   /**
-   * True if we guessed that the segment's final `}` closes an `if` or `for` block. The parser must check the guess. It
-   * is wrong for `x = {a: 1} get k`, where the brace closes a map and the author forgot a semicolon.
+   * True if we assumed that the segment's final `}` closes an `if` or `for` block. The parser must verify this, because
+   * the brace could also close a map. An example is `x = {a: 1} get k`, where the author forgot a semicolon.
    */
   readonly needsBlock: boolean
 }

@@ -19,7 +19,7 @@ class EncodedValue extends Encoded {
   readonly #source: Buffer
   readonly #start: number
   readonly #end: number
-  /** We already know that this value can be nested this many levels deep without exceeding the nesting limit. */
+  /** The greatest nesting depth at which this value is known to fit within the nesting limit. See `fitsAt`. */
   #depth: number
   readonly #onOpen: ((bytes: number) => void) | undefined
   #decodedBytes: number | undefined
@@ -159,8 +159,8 @@ export function trustedValue(bytes: Uint8Array): Value {
 }
 
 /**
- * Prevents a value from keeping a much larger buffer in memory, such as a whole decree. Returns a copy if the value is
- * a view into such a buffer, and the value itself if it is not.
+ * Copies the value if it is a view into a much larger buffer, such as a whole decree. This allows the larger buffer to
+ * be freed. Other values are returned unchanged.
  */
 export function standalone(value: Value): Value {
   const bytes = value instanceof EncodedValue ? value.bytes : value

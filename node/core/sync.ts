@@ -4,8 +4,8 @@ import type { Step } from './step.ts'
 import type { NodeId } from './types.ts'
 
 /**
- * How long to wait for a sync source to respond, as a multiple of `suspectTicksMax`. The source needs extra time
- * because it reads from disk and sends a lot of data.
+ * The timeout for a sync request, as a multiple of `suspectTicksMax`. The other node needs extra time because it reads
+ * from disk and sends a lot of data.
  */
 const SYNC_TIMEOUT_FACTOR = 3
 
@@ -19,8 +19,8 @@ export function tickSync(step: Step): void {
     if (state.tick - state.sync.progressAt < SYNC_TIMEOUT_FACTOR * options.suspectTicksMax) return
     const { source, everything } = state.sync
     state.sync = null
-    // The source has stopped responding, so try the next one. A new leader picks its own sources in
-    // `catchUpBeforeLeading`.
+    // The source has stopped responding, so try the next one. Skip this on a new leader, where `catchUpBeforeLeading`
+    // picks the sources.
     if (!everything && state.phase.type !== 'leading') startSync(step, nextSource(step, source))
     return
   }
@@ -110,8 +110,8 @@ export function onSyncEnd(step: Step, from: NodeId, message: Body<'syncEnd'>): v
 }
 
 /**
- * Syncs from the leader after `source` turned out to have nothing new. Without this fallback, two nodes that are far
- * behind could keep asking each other and never catch up.
+ * Syncs from the leader instead of `source`, which had no new data. Without this fallback, two lagging nodes could keep
+ * asking each other and never catch up.
  */
 function fallBackToLeader(step: Step, source: NodeId): void {
   const { state, rules } = step
@@ -134,23 +134,25 @@ export function onSyncChunk(step: Step, from: NodeId, message: Body<'syncChunk'>
   else onSnapshotChunk(step, from, message, sync.whole ? sync.cursor : null)
 }
 
-/** Starts again with a whole snapshot, because the rows received so far may lack tombstones that this node needs. */
+/** Restarts the sync with a whole snapshot. Called when the current sync may have missed deletions. */
 function restartWithWholeSnapshot(step: Step, source: NodeId): void {
   const { state } = step
   state.syncMark = null
-  // A new leader may be collecting rows from each of its voters in turn. That progress is discarded too.
+  // If this node is a new leader that is collecting rows from its voters (see `onUnionChunk`), it must start that over
+  // too.
   if (state.phase.type === 'leading') state.phase.union = null
   sendSyncRequest(step, source, '', false)
 }
 
 /**
- * Handles a snapshot chunk for a new leader. If none of the nodes that elected it has every slot, the leader syncs from
- * each in turn and takes the union of their rows.
+ * Handles a snapshot chunk while a new leader is catching up. Sometimes no single voter has every slot. The leader then
+ * syncs from each voter in turn and takes the union of their rows.
  */
 function onUnionChunk(step: Step, from: NodeId, { chunk, cursor }: Body<'syncChunk'>): void {
   const { state } = step
-  // Abandon any half-finished snapshot. This chunk may come from a lagging node and bring back a key that the snapshot
-  // has already deleted. If the snapshot resumed where it left off, it would never delete that key again.
+  // An earlier snapshot transfer may be half finished, and must not be resumed after this chunk. If the chunk comes
+  // from a lagging node, it can bring back a deleted key. A resumed transfer might already be past that key, and would
+  // never remove it.
   state.syncMark = null
   step.persist({ type: 'chunk', after: state.marks.complete, chunk, sync: null, whole: null })
   if (cursor !== '') return sendSyncRequest(step, from, cursor, true)
@@ -163,15 +165,14 @@ function onUnionChunk(step: Step, from: NodeId, { chunk, cursor }: Body<'syncChu
 /**
  * Applies a snapshot chunk, then requests the next chunk or finishes the sync.
  *
- * In a whole snapshot, a key's absence means that it was deleted, so the store must know which range the chunk covers.
- * `startCursor` marks the start of that range. It is null for an incremental snapshot, which contains only changed
- * rows.
+ * For a whole snapshot, `startCursor` is the start of the chunk's key range. A key in that range counts as deleted if
+ * it is missing from the chunk. For an incremental snapshot, which contains only changed rows, `startCursor` is null.
  */
 function onSnapshotChunk(step: Step, from: NodeId, message: Body<'syncChunk'>, startCursor: string | null): void {
   const { state, rules } = step
   const { chunk, cursor } = message
-  // Each chunk is current as of its own slot, `message.upTo`, and may even come from a different node. The snapshot as
-  // a whole is only as current as its oldest chunk.
+  // Chunks are read at different times, and possibly from different nodes. The snapshot is only as up to date as its
+  // oldest chunk.
   const upTo = Math.min(state.syncMark?.upTo ?? message.upTo, message.upTo)
   const floor = Math.max(state.syncMark?.floor ?? 0, message.floor)
   const isLast = cursor === ''
@@ -179,8 +180,8 @@ function onSnapshotChunk(step: Step, from: NodeId, message: Body<'syncChunk'>, s
   const whole = startCursor === null ? null : { behind: startCursor, through: cursor, upTo: message.upTo }
   step.persist({ type: 'chunk', after: state.marks.complete, chunk, sync: state.syncMark, whole })
   if (!isLast) return sendSyncRequest(step, from, cursor, false)
-  // A key may have been deleted after we copied it, and we rely on the next sync to fetch its tombstone. If a source
-  // may already have dropped that tombstone, start over. Otherwise we could keep the key forever.
+  // Keys can be deleted while the snapshot is being copied. The next sync normally fetches their tombstones, but a
+  // source may already have dropped some. In that case start over, or we could keep a deleted key forever.
   if (startCursor !== null && !rules.mayEnd(upTo, floor)) return restartWithWholeSnapshot(step, from)
   state.sync = null
   const hasHelped = upTo > rules.completeThrough(state.marks)
@@ -195,9 +196,9 @@ export function onChosen(step: Step, from: NodeId, message: Body<'chosen'>): voi
 }
 
 /**
- * Asks the leader for the latest decree, which watches and the history need. A node lacks that decree if it caught up
- * from a snapshot, because snapshots contain no decrees. This matters only in an idle cluster, since a busy cluster
- * soon produces a newer decree.
+ * Asks the leader for the latest decree if this node does not have it. That happens after catching up from a snapshot,
+ * because snapshots contain no decrees. The node needs the decree to serve watches and history, and an idle cluster may
+ * not produce another one soon.
  */
 export function requestLatestDecree(step: Step, leader: NodeId, { ballot, chosen }: Body<'heartbeat'>): void {
   const { state, options } = step

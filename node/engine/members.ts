@@ -10,10 +10,7 @@ export type MemberRequest =
 export type MemberAnswer =
   /** The requested change is already in effect. */
   | { readonly type: 'done' }
-  /**
-   * The change was accepted. `config` is the new configuration that starts the change. `config` is null if the change
-   * is already in progress.
-   */
+  /** The change was accepted. `config` is the new configuration, or null if the change is already in progress. */
   | { readonly type: 'accepted'; readonly config: Config | null }
   /** The change was rejected. If `isTemporary` is true, the same request may succeed after a short wait. */
   | { readonly type: 'refused'; readonly why: string; readonly isTemporary: boolean }
@@ -34,8 +31,8 @@ export function decideMemberChange(core: Core, request: MemberRequest, nowMs: nu
 }
 
 /**
- * Returns `config` without its pending removal if the leader cannot reach a majority of the remaining members. Such a
- * removal cannot finish, and could block all other membership changes forever.
+ * Drops a pending removal from `config` if the removal is stuck. It is stuck when the leader cannot reach a majority of
+ * the remaining members. Left in place, it could block all other membership changes forever.
  */
 function withoutUnsafeRemoval(core: Core, config: Config): Config {
   const { change, members } = config

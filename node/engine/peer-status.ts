@@ -16,12 +16,12 @@ interface Sources {
   readonly watching: Watching
 }
 
-/** Ping responses report how long the cluster has run without an outage, up to this maximum. */
+/** The maximum uptime that a ping response reports. Uptime is how long the cluster has run without an outage. */
 const REPORTED_UPTIME_MS_MAX = 3_600_000
-/** How long after startup this node waits for a member's first ping response before it considers the member offline. */
+/** The time that members have to answer a ping after this node starts. A member that stays silent counts as offline. */
 const PING_TIMEOUT_MS = 2_000
 
-/** The status that members exchange in their ping responses. */
+/** Exchanges status information with the other members through ping responses. */
 export class PeerStatusExchange {
   /** The feature level of each member's software. */
   readonly #levels = new Map<NodeId, number>()
@@ -41,8 +41,8 @@ export class PeerStatusExchange {
   }
 
   /**
-   * Returns the status to include in this node's ping responses. `state` is null if the node has no reliable consensus
-   * state: either it has none yet, or another process may have taken over its storage.
+   * Returns the status to include in this node's ping responses. Pass null for `state` if the node has no consensus
+   * state yet, or if another process may have taken over the node's storage.
    */
   localStatus(state: Core['state'] | null): PeerReport {
     const { capacity, time, watching } = this.#sources
@@ -70,11 +70,11 @@ export class PeerStatusExchange {
   }
 
   /**
-   * Returns a member that may not support feature level `level`, or null if all members do. Check this before using a
-   * feature, because an unsupported feature makes a member shut down.
+   * Returns a member that is not known to support feature level `level`, or null if all members support it. Call this
+   * before using a feature, because a member shuts down when it encounters an unsupported feature.
    *
-   * An offline member never reports its level, so it could block the feature forever. If a member has not responded
-   * within `PING_TIMEOUT_MS` of our startup, we set `isAway`. The caller may then choose to go ahead.
+   * The result has `isAway` set if the member is still silent `PING_TIMEOUT_MS` after this node started. The caller may
+   * then choose to go ahead, so that an offline member does not block the feature forever.
    */
   findMemberBelow(level: number, config: Config, nowMs: number): LaggingMember | null {
     const members = membersAndLearner(config)

@@ -12,18 +12,18 @@ export class Interrupted extends Error {
 /** Values smaller than 1/4096 of the byte budget are cheap to read, so they bypass both the budget and the cache. */
 const SMALL_ENTRIES_PER_BUDGET = 4_096
 /**
- * The cache is cleared when it exceeds this many entries. Normally only a write evicts a key, so keys that are never
- * written would pile up.
+ * The cache is cleared when it exceeds this many entries. Without a limit, a key that is never written would stay
+ * cached forever.
  */
 const CACHED_MAX = 50_000
 
 /**
- * Reads the metadata of entries without blocking the node. Used to expire owned keys, and to overwrite keys that the
- * caller may not read.
+ * Reads entry metadata without blocking the event loop for long. Used when expiring owned keys, and when overwriting
+ * keys that the caller has no permission to read.
  *
- * These operations are not charged for the size of the old values, but the store still has to checksum each one. With
- * thousands of large values, that could take seconds. So we interrupt an operation once it has spent a byte budget. The
- * metadata is cached, so each retry gets further.
+ * To read an entry's metadata, the store must checksum the whole value. This work does not count towards an operation's
+ * cost, and could take seconds for thousands of large values. So this class interrupts the operation after a set number
+ * of bytes. The metadata is cached, so each retry gets further.
  */
 export class Heads {
   readonly #view: ReadView

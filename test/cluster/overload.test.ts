@@ -104,7 +104,7 @@ function residentBytes(cluster: ProcessCluster, address: string): number {
   return Number(/^VmRSS:\s*(\d+) kB$/m.exec(status)?.[1]) * 1024
 }
 
-/** Callers that share one connection and make slow calls with short timeouts, back to back. */
+/** A group of callers that share one connection. Each repeatedly runs a slow program with a short timeout. */
 class Crowd {
   answered = 0
   refused = 0

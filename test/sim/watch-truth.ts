@@ -6,8 +6,8 @@ import type { KeyChange } from '../../proto/gen/decree/v1/store.ts'
 import { Failure } from './failure.ts'
 
 /**
- * A set of changes that watchers must receive atomically, normally one transaction. Some decrees keep only the last
- * write to each key, so their transactions cannot be separated. Such a decree is a single step.
+ * A set of changes that watchers must receive atomically. A step is normally one transaction. If a decree keeps only
+ * the last write to each key, its transactions cannot be separated and form a single step.
  */
 interface Step {
   readonly revision: number
@@ -19,7 +19,7 @@ interface Step {
 /** Uses the chosen decrees to compute the changes that watchers must receive. */
 export class WatchTruth {
   readonly #steps: Step[] = []
-  /** For each key, the steps that changed it. */
+  /** For each key, the indexes of the steps that changed it. */
   readonly #byKey = new Map<string, number[]>()
   /** The store's revision after all decrees that have been added so far. */
   revision = 0

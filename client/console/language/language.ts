@@ -4,8 +4,8 @@ import script from './worker.ts?worker&url'
 let worker: Worker | undefined
 
 /**
- * Explains or formats a program, or reports its error. This runs in a worker, loaded on first use, so that the page
- * stays responsive.
+ * Explains or formats a program in a web worker, so that the page stays responsive. Resolves with an error if the
+ * program is invalid. The worker is loaded on first use.
  */
 export function callLanguageWorker<Act extends keyof Actions>(
   act: Act,

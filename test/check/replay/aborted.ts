@@ -13,8 +13,8 @@ export interface AbortMismatch {
   readonly entry: Entry
   readonly difference: string
   /**
-   * Whether the difference may be a false alarm. The program may be nondeterministic. Or it may share a key with a
-   * program whose outcome is unknown, and the replay may have run the two in the wrong order.
+   * Whether the difference may be a false alarm, e.g. because the program is nondeterministic. Also true if a program
+   * with an unknown outcome could use the same key, because the replay has to guess which one ran first.
    */
   readonly mayBeFalseAlarm: boolean
 }
@@ -22,9 +22,9 @@ export interface AbortMismatch {
 /**
  * Returns the aborted programs whose results cannot be reproduced.
  *
- * An aborted program reports no revision, so we do not know exactly which state it saw. We therefore try a range of
- * states, and one of them must produce the reported result. The range starts at the highest revision reported before
- * the program began. It cannot extend past the revision of any operation that began after the program ended.
+ * An aborted program reports no revision, so we rerun it on every state that it could have seen. At least one state
+ * must produce the reported result. For example, suppose a client saw revision 5 before the program began, and a read
+ * sent after the abort saw revision 8. We then try revisions 5 to 8.
  *
  * `sequence` must be a successful replay of all committed programs.
  */
@@ -57,8 +57,8 @@ export function findAbortMismatches(
       misfits.push({
         entry: each.entry,
         difference: each.latest?.difference ?? 'could not have run at any revision',
-        // Opening a session uses up a revision without appearing in the history. The replay's revision numbers can
-        // therefore be off, and a program that reads them may produce a different result.
+        // A program that reads revision numbers may get different ones in the replay. Opening a session uses up a
+        // revision, and the history does not record when that happens.
         mayBeFalseAlarm:
           each.entry.reach.isRandom ||
           each.entry.reach.asksRevision ||
