@@ -56,7 +56,7 @@ export class LocalServers {
   readonly #onDeath: (server: LocalServer, why: string) => void
   #stopping = false
 
-  /** `onDeath` is called for every server that exits without a call to `stop` or `kill`. */
+  /** `onDeath` is called when a server exits unexpectedly, i.e. not because of `stop` or `kill`. */
   constructor(onDeath: (server: LocalServer, why: string) => void) {
     this.#onDeath = onDeath
   }
@@ -69,8 +69,8 @@ export class LocalServers {
     const web = http === null ? [] : ['--http', http]
     const log = dataDirectory === null ? undefined : openLog(dataDirectory)
     const output = log?.descriptor ?? ('pipe' as const)
-    // `detached` gives the server its own process group, so that Ctrl-C at the prompt does not reach it. The server
-    // exits when its standard input closes, so it stops no matter how this process terminates.
+    // `detached` gives the server its own process group, which shields it from Ctrl-C at the prompt. The server still
+    // cannot outlive this process, because `--exit-with-stdin` makes it exit when our pipe closes.
     const child = spawn(process.execPath, [program, ...args, ...data, ...web], {
       detached: true,
       stdio: ['pipe', output, output],

@@ -24,12 +24,12 @@ export interface ClusterNode {
    * Simulates a crash: the node's connections break immediately. Does nothing if the node is not running. Resolves when
    * the node's timers have finished, within about a second.
    *
-   * In-memory storage behaves like a disk in a power failure, and loses the writes that were not synced. A directory or
-   * custom storage keeps every completed write, because the operating system keeps running.
+   * In-memory storage loses its unsynced writes, like a disk in a power failure. If the node uses a directory or custom
+   * storage, every completed write survives, because the operating system keeps running.
    */
   kill(): Promise<void>
   /**
-   * Starts the node on its existing data, stopping it first if it is running. If the data is missing, the node logs a
+   * Stops the node if it is running, then starts it with its existing data. If the data is missing, the node logs a
    * warning and stays idle until it is restarted with the data in place. If the data is permanently lost, replace the
    * node by calling `remove` and then `add`.
    *
@@ -81,7 +81,7 @@ export interface Cluster extends AsyncDisposable {
    *
    * Throws `DecreeError`:
    *
-   * - `invalid_argument` if the cluster already has 9 nodes, or if no majority is running.
+   * - `invalid_argument` if the cluster already has 9 nodes, or if too few nodes are running to form a majority.
    * - `timeout` if the change is not complete after `timeoutMs` (default 10,000). The new node is then stopped.
    * - `closed` if the cluster is closed.
    */
@@ -92,8 +92,8 @@ export interface Cluster extends AsyncDisposable {
    *
    * Throws `DecreeError`:
    *
-   * - `invalid_argument` if `node` is the only member or is not in this cluster, or if no majority of the remaining
-   *   nodes is running.
+   * - `invalid_argument` if `node` is the only member or is not in this cluster, or if too few of the remaining nodes
+   *   are running to form a majority.
    * - `timeout` if the change is not complete after `timeoutMs` (default 10,000).
    * - `closed` if the cluster is closed.
    */

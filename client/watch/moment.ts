@@ -25,8 +25,8 @@ export async function snapshotEntries(
   const answer = await request({ text: '', parameters: [] })
   if (answer.$case !== 'committed') throw unexpectedResponse('an empty program')
   const feed = openFeed(session)
-  // A lagging node may serve a stale snapshot. Retry until we get one that is at least as recent as the empty program
-  // above.
+  // A lagging node may serve a stale snapshot. The empty program above returned the cluster's current revision, so
+  // retry until the snapshot has reached that revision.
   for (;;) {
     const { revision, changes } = await firstBatch(feed, prefix)
     if (revision < answer.value.revision) continue

@@ -61,7 +61,7 @@ const values = define('values(map)', 'the values of the map, in key order', ([ma
   return [...entries.values()]
 })
 
-/** Uses the same equality test as `contains`, so that `contains(remove(list, x), x)` is always false. */
+/** `remove` uses the same equality test as `contains`, so `contains(remove(list, x), x)` is always false. */
 const remove = define(
   'remove(list, x)',
   'the list without the elements equal to x',

@@ -17,7 +17,7 @@ import type { Value } from '../value.ts'
 
 /**
  * What the cost of a program depends on, apart from its text.
- * - `values`: reading, writing, building and comparing values costs more the larger they are.
+ * - `values`: larger values cost more to read, write, build and compare.
  * - `loop`: the body of a `for` or a list comprehension is charged once per element.
  * - `scan`: each scanned entry is charged.
  */
@@ -98,8 +98,8 @@ class Estimator {
   readonly #module: ModuleCosts | undefined
   readonly #reasons = new Set<CostReason>()
   /**
-   * The keys named directly by a `get`, as in `get "a"` or `get $key`. By default, Decree sends their values to the
-   * client, so it reads them even if the `get` never runs.
+   * The keys named directly by a `get`, as in `get "a"` or `get $key`. By default, the response includes their values,
+   * so these keys are read even if the `get` never runs.
    */
   readonly #readSetKeys = new Set<string>()
   /**
@@ -112,15 +112,17 @@ class Estimator {
   /** The keys whose entries may already have been fetched by any operation, including a write. */
   readonly #touched = new Set<string>()
   #hasAbort = false
-  /** Counts the calls analyzed so far whose callee can abort. */
+  /** How many of the calls analyzed so far can abort the transaction. */
   #abortingCalls = 0
   /** Whether the program has a `get` whose key is not a literal. */
   hasNonLiteralGets = false
 
   /**
-   * A program pays for `get "a"` even if that branch never runs (see `#readSetKeys`). We normally add such reads to the
-   * minimum cost. But a `get $key` elsewhere may read "a" too, and we would count one read twice. Set `isPlain` for
-   * such a program, to count each `get` only on the paths that run it.
+   * If `isPlain` is set, each `get` is charged where it runs. Otherwise the first read of each literal key is charged
+   * up front (see `#readSetKeys`).
+   *
+   * Set `isPlain` if any `get` has a non-literal key. For example, `get $key` and `get "a"` may read the same key, so
+   * charging for "a" up front could overstate the minimum cost.
    */
   constructor(literals: readonly Value[], isPlain: boolean, module?: ModuleCosts) {
     this.#module = module
@@ -177,7 +179,7 @@ class Estimator {
       }
       case 'delete': {
         const key = this.#expression(statement.key)
-        // In `delete scan`, the scan has already paid for the step and for reading the entries.
+        // For `delete scan`, the cost of the scan already includes `costs.step` and the cost of reading the entries.
         return statement.key.type === 'scan' ? key : sumCosts(costs.step, key, this.#write(statement.key))
       }
       case 'assignment': {
@@ -222,7 +224,8 @@ class Estimator {
     const reached = new Set<string>()
     for (const branch of branches) {
       conditions = sumCosts(costs.step, conditions, this.#expression(branch.condition))
-      // Only the first condition always runs, so only its key accesses are still certain after the `if`.
+      // Everything after the first condition may be skipped. Save the accesses made so far, and restore that set after
+      // the last branch.
       certain ??= new Set(this.#certainAccesses)
       const maybe = new Set(this.#possiblyRead)
       const inside = this.#conditionally(() => taken(branch))
@@ -357,7 +360,7 @@ class Estimator {
     return { least, most: most + others.most }
   }
 
-  /** Calls `look` to analyze code that might not run. Leaves `#certainAccesses` unchanged. */
+  /** Calls `look` to analyze code that might not run. Key accesses in that code do not count as certain afterwards. */
   #conditionally<T>(look: () => T): T {
     const before = new Set(this.#certainAccesses)
     const found = look()
@@ -371,8 +374,8 @@ class Estimator {
     if (name === null || key.type === 'parameter') this.hasNonLiteralGets = true
     const inner = this.#expression(key)
     this.#touch(name)
-    // If the key is computed or we are in a module, a `get` costs a read only when it runs. Otherwise the key goes into
-    // `#readSetKeys`, and `program()` accounts for reading it once.
+    // `program()` charges one read for each key in `#readSetKeys`. That set excludes computed keys and is not used in
+    // modules, so in those cases we charge for the read here.
     if (name === null || this.#module !== undefined) return sumCosts(costs.get, inner)
     const isPlain = this.#isPlain || key.type === 'parameter'
     const least = isPlain || this.#certainAccesses.has(`get ${name}`) ? costs.get : 0
@@ -414,7 +417,7 @@ class Estimator {
     this.#certainAccesses.add(`touch ${name}`)
   }
 
-  /** Returns an identifier for a literal or parameter key, or null if the key is computed. */
+  /** Returns a string that identifies the key. Returns null unless the key is a literal or a parameter. */
   #nameOf(key: Expression): string | null {
     if (key.type === 'literal') return `"${this.#literals[key.slot]}`
     return key.type === 'parameter' ? `$${key.name}` : null

@@ -173,7 +173,7 @@ describe('work that is not charged for value size', () => {
 
   /**
    * Calls `act`, then runs event loop turns until `isDone` returns true, committing one decree per turn. Returns the
-   * most values that the leader read from its store in a single turn.
+   * highest number of store reads in a single turn.
    */
   async function maxReadsPerTurn(leader: TestLeader, act: () => void, isDone: () => boolean): Promise<number> {
     const { get } = leader.view

@@ -20,8 +20,8 @@ export interface RecordWriter {
  * Creates a write-ahead log for a storage backend that loads all of its records at startup. `stored` contains those
  * records.
  *
- * Records are addressed by number, so only the `sequence` field of a log position matters. For example, `sequence: 5`
- * is the position just after record 5.
+ * This log has no segments or byte offsets, so a position is identified by its `sequence` field alone. For example,
+ * `sequence: 5` is the position just after record 5.
  */
 export function recordLog(
   place: string,
@@ -52,8 +52,8 @@ export function recordLog(
     begin: (_, done) => {
       unread = []
       writer.drop(next)
-      // `drop` only schedules the old records for deletion, but we need not wait. A new store immediately commits its
-      // initial state, and that write also deletes them durably.
+      // The old records are not actually deleted until the next write. That is soon enough, because a new store
+      // immediately commits its initial state.
       setImmediate(() => done(openLog(writer, next - 1, 0)))
     },
   }

@@ -23,7 +23,9 @@ export type Progress<Result = EncodedBatches> =
   /** The client is up to date. */
   | 'idle'
 
-/** Consecutive batches of a watch. They are encoded without the id of the watch, so that several watches can share them. */
+/**
+ * A sequence of consecutive batches. The encoding omits the watch id, so that several watches can share the same bytes.
+ */
 export class EncodedBatches {
   readonly count: number
   /** The revision of the last batch. */
@@ -33,12 +35,15 @@ export class EncodedBatches {
   /** The encoded batches, each prefixed with its length. */
   readonly #encoded: Uint8Array
   /**
-   * The last response that we encoded, and the watch ids that it was for. All clients number their watches the same
-   * way, so the next client can often reuse it.
+   * Caches the last result of `encodeFor`. All clients number their watches the same way, so the next client often
+   * needs an identical response.
    */
   #latest: { readonly ids: string; readonly encoded: Uint8Array } | null = null
 
-  /** Copies the batches into a new buffer. Keeping the original changes would pin their entire decrees in memory. */
+  /**
+   * Copies the batches into a new buffer. Otherwise each change would keep the whole decree that it came from in
+   * memory.
+   */
   constructor(batches: readonly Batch[]) {
     this.count = batches.length
     this.revision = batches.at(-1)?.revision ?? 0

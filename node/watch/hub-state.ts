@@ -9,8 +9,8 @@ export interface HubState {
   readonly rows: WatchedRows
   readonly ticks: number
   /**
-   * The highest slot whose changes may be visible in `rows`. This is not a strict bound, because a snapshot can deliver
-   * newer rows.
+   * `rows` may already reflect the decrees up to this slot. Rows received in a snapshot can be newer still, so readers
+   * must also check each row's slot.
    */
   readonly shown: number
 }

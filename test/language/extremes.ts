@@ -7,7 +7,7 @@ export function fillToByteLimit(before: string, unit: string, after: string): st
   return before + unit.repeat(Math.floor(left / Buffer.byteLength(unit))) + after
 }
 
-/** Like `fillToByteLimit`, but stops at the token limit if the program reaches that before the size limit. */
+/** Like `fillToByteLimit`, but also keeps the program within the token limit. */
 export function fillToTokenLimit(before: string, unit: string, after: string): string {
   const left = limits.programTokensMax - scan(before).tokens - scan(after).tokens
   const most = before + unit.repeat(Math.floor(left / scan(unit).tokens)) + after

@@ -16,7 +16,7 @@ export class MemberChangeGenerator {
 
   /**
    * Returns `config` with a random membership change. If a change is already pending, cancels that change instead.
-   * `lost` lists the members that have lost their disks. They are removed before any others, to preserve a majority.
+   * `lost` lists the members that have lost their disks. We remove those members first, to preserve a majority.
    */
   draw(config: Config, lost: readonly NodeId[]): Config {
     const { change, members } = config

@@ -44,7 +44,7 @@ export interface Workload {
   /** Calls that prepare the workload. They run one at a time, before any other call starts. */
   readonly setup: readonly WorkloadCall[]
   next(random: Random): WorkloadCall
-  /** Reads of all keys, to be made after fault injection has ended. */
+  /** Calls that read every key. They run after fault injection has stopped. */
   readonly final: readonly WorkloadCall[]
   /**
    * Throws an Error if the final reads violate the workload's invariants. `count` returns how many calls of a program

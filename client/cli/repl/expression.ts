@@ -3,8 +3,8 @@ import { shapeGrammar } from '../../../lang/parse/grammar.ts'
 import { scanProgram } from '../../../lang/parse/scan.ts'
 
 /**
- * Whether the text is a single expression, with or without a semicolon. The REPL evaluates these immediately. The
- * exception is text such as `get "a";`, which is also a statement and may begin a longer program.
+ * Whether the text is a single expression, which the REPL can evaluate immediately. A trailing semicolon is allowed.
+ * However, `get "a";` does not count, because it could be the first statement of a longer program.
  */
 export function isExpression(text: string): boolean {
   try {

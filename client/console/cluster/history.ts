@@ -13,8 +13,8 @@ export interface Sample extends Rates {
 }
 
 /**
- * The minimum lag, in slots, for a node to count as lagging. Under heavy writes, even a healthy follower is always a
- * few slots behind.
+ * A node counts as lagging once it is this many slots behind. Under a heavy write load, even a healthy follower is
+ * always a few slots behind.
  */
 const LAG_SLOTS_MIN = 100
 

@@ -74,8 +74,8 @@ export function ValueInput({
         )}
       </div>
       <ValueEditor
-        // Undo must not bring back text from a read-only view, which is in another format. Changing `key` remounts the
-        // editor and so clears its undo history.
+        // Changing `key` remounts the editor, which clears its undo history. Otherwise, undo could bring back text from
+        // a read-only view in a different format.
         key={String(isEditable)}
         text={shown}
         format={view}

@@ -100,8 +100,8 @@ const ERRORS_BEFORE_DEDUPLICATION: ReadonlySet<string> = new Set([
 ])
 
 /**
- * Adjusts the error response for a request with an `Idempotency-Key`. The request may be a retry of one that already
- * took effect. If it failed before the cluster could check for that, its outcome is `unknown`.
+ * Adjusts the error response for a request with an `Idempotency-Key`, which may be a retry. Some errors occur before
+ * the cluster checks whether an earlier attempt succeeded. For those errors, we report the outcome as `unknown`.
  */
 export function problemOfRetry(problem: Problem): Problem {
   const isOpen = ERRORS_BEFORE_DEDUPLICATION.has(problem.code) || problem.status === 401

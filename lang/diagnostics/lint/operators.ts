@@ -74,7 +74,7 @@ function leftmostOperation(node: Expression): Operation | undefined {
 
 /**
  * Detects `if coupon ?? false` where the author meant `if coupon != null`. A condition must be a bool, so the first
- * form fails if `coupon` is a map or list. We infer its type from other uses, such as `coupon.percent`.
+ * form fails if `coupon` is a map or list. We infer the variable's type from its other uses, such as `coupon.percent`.
  */
 function truthiness(condition: Expression | null, operator: '==' | '!=', context: Context): void {
   if (condition?.type !== 'logic' || condition.operator !== '??') return

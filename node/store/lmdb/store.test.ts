@@ -41,8 +41,8 @@ describe('a data directory', () => {
   })
 
   /**
-   * Creates a store with one key and one session, and closes the store. Then simulates a crash by deleting the data
-   * file's digest, which only a clean shutdown leaves behind.
+   * Creates a store with one key and one session, and makes it look as if the node had crashed. Only a clean shutdown
+   * writes a digest of the data file, so we close the store and delete that digest.
    */
   async function fill(): Promise<void> {
     await fillAndStop()

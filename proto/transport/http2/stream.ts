@@ -58,7 +58,7 @@ export interface StreamConnection {
   readonly room: number
   write(frames: Buffer): void
   encodeHeaders(headers: Headers): Buffer
-  /** Writes one DATA frame, whose payload must fit in `room`. */
+  /** Writes one DATA frame. The payload must not exceed `room` bytes. */
   writeData(frame: Buffer, written?: WriteCallback): void
   forget(stream: Stream): void
 }
@@ -73,7 +73,7 @@ interface Unsent {
 /** Send the peer a WINDOW_UPDATE each time this many bytes have been read. */
 const CREDIT_BYTES = STREAM_WINDOW_BYTES / 8
 
-/** One end of a gRPC call: messages in both directions, under flow control. */
+/** One end of a gRPC call. Sends and receives messages, subject to HTTP/2 flow control. */
 export class Stream {
   readonly id: number
   /**
