@@ -153,8 +153,8 @@ test('json() accepts and rejects the same input as JSON.parse', () => {
         expect(['invalid_argument', 'overflow']).toContain(faultOf('json', [text]).code)
         return
       }
-      // Ignore errors for input that `JSON.parse` accepts but `json()` rejects, such as duplicate keys and lone
-      // surrogates.
+      // `json()` is stricter than `JSON.parse`: for example, it rejects duplicate keys and lone surrogates. Ignore
+      // those errors.
       try {
         expect(plain(call('json', [text]))).toEqual(expected)
       } catch (error) {

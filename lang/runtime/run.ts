@@ -14,16 +14,16 @@ export interface ViewEntry {
   /** The key that owns this one, if any. Deleting the owner also deletes this key. */
   readonly owner?: string
   /**
-   * The revision at which the key was created. May be omitted at version 0, where it equals `revision`. If it is absent
-   * at a later version, it is unknown.
+   * The revision at which the key was created. At version 0, this equals `revision` and may be omitted. At later
+   * versions, a missing field means that the creation revision is unknown.
    */
   readonly created?: number
 }
 
 /**
  * A key range to scan. It contains the keys that start with `prefix` and lie between `from` (inclusive) and `to`
- * (exclusive). Both bounds are full keys, not suffixes. An empty or absent bound leaves that end of the range open.
- * Keys are visited in code point order, or backwards if `isReverse` is true.
+ * (exclusive). Both bounds are full keys, not suffixes. If a bound is empty or absent, that end of the range is
+ * unlimited. Keys are visited in code point order, or backwards if `isReverse` is true.
  */
 export type ScanRange = readonly [prefix: string, from: string, to?: string, isReverse?: boolean]
 
@@ -47,8 +47,8 @@ export interface ProgramView {
 }
 
 /**
- * The state of a key after the transaction. A deleted key has a null value and version 0. A new key at version 0 omits
- * `created`, which is implicitly this transaction's revision.
+ * The state of a key after the transaction. A deleted key has a null value and version 0. For a new key at version 0,
+ * `created` is omitted because it equals this transaction's revision.
  */
 export type Written = Omit<ViewEntry, 'revision'>
 
@@ -69,13 +69,12 @@ export interface RunResult {
   /** The new state of each written key. Omits deletes of keys that did not exist before the transaction. */
   readonly writes: ReadonlyMap<string, Written>
   /**
-   * Deleted owners that had too many keys for one transaction. The caller must delete their remaining keys. See
-   * `RunOptions.ownedMax`.
+   * The owner keys whose deletion is unfinished, because they own too many keys for one transaction. The caller must
+   * delete the remaining keys. See `RunOptions.ownedMax`.
    */
   readonly deferred?: ReadonlySet<string>
   /**
-   * Warnings about probable mistakes found at run time, excluding those already in `Program.notes`. Absent if there are
-   * none.
+   * Run-time warnings about probable mistakes, if there are any. Warnings from `Program.notes` are not repeated here.
    */
   readonly notes?: readonly Note[]
 }
@@ -99,13 +98,13 @@ export interface Guard {
    */
   isSharedOwner?(key: string): boolean
   /**
-   * The key prefixes that the program may read. They appear in the error for a rejected scan. To list the keys attached
-   * to a lease, the program must be allowed to read them all. See `isSharedOwner`.
+   * The key prefixes that the program may read. Used to check read access to all the keys attached to a lease (see
+   * `isSharedOwner`). The error message for a rejected scan also lists these prefixes.
    */
   readonly readable?: readonly string[]
   /**
-   * The key prefixes that the program may write. To modify a lease, the program must be allowed to write every key
-   * attached to it. See `isSharedOwner`.
+   * The key prefixes that the program may write. Used to check write access to all the keys attached to a lease (see
+   * `isSharedOwner`).
    */
   readonly writable?: readonly string[]
 }
@@ -118,17 +117,17 @@ export interface RunOptions {
   /** The maximum number of entries per scan. Default: `limits.scanEntriesMax`. */
   readonly scanEntriesMax?: number
   /**
-   * Set this if you raise `costMax`, because the program could then write more than fits into a decree.
+   * Limits the program's writes so that they fit into one decree. Set this if you raise `costMax`.
    * - `keysMax` is the maximum number of keys written.
    * - `entryBytes` is the encoding overhead per write. It counts towards `limits.patchBytesMax`.
    */
   readonly writeLimit?: { readonly keysMax: number; readonly entryBytes: number }
   /**
-   * Deleting an owner also deletes the keys that it owns. This option limits how many such keys one transaction
-   * deletes. It can be Infinity.
+   * The maximum number of keys that one transaction deletes along with their owners. May be Infinity.
    *
-   * If the option is set, a large deletion need not fail when it hits this or any other limit. We rerun the program,
-   * and leave the remaining keys for the caller to delete (see `RunResult.deferred`).
+   * Setting this option also allows a large deletion to be split. If the deletion exceeds this limit or any other, we
+   * rerun the program and delete only some of the owned keys. The caller must delete the rest (see
+   * `RunResult.deferred`).
    */
   readonly ownedMax?: number
   /** The result of `now()`, in milliseconds since 1970. Default: 0. */

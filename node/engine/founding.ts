@@ -42,8 +42,8 @@ export class Founding {
   /** The cluster that this node has discovered but is not a member of. */
   #outside: Config | null = null
   /**
-   * How long this node has been waiting, measured in calls to `announce`. If the node discovers an existing cluster, it
-   * begins a new wait for admission and the count restarts.
+   * How long this node has been waiting to form or join a cluster, measured in calls to `announce`. The count restarts
+   * when the node first discovers an existing cluster.
    */
   #announcements = 0
 
@@ -101,8 +101,8 @@ export class Founding {
           this.#formed(step.config)
         })
       case 'outside':
-        // Only the leader can add us, but it may be missing from our configured addresses. So announce ourselves to
-        // every member from now on.
+        // Only the leader can add us to the cluster, but we may not have been configured with its address. From now on,
+        // send our announcements to every member.
         for (const { address } of step.config.members) this.#others.add(address)
         if (this.#outside === null) this.#announcements = 0
         this.#outside = step.config

@@ -67,18 +67,18 @@ export function checkEntryFeatures(
  * that revision.
  *
  * The feature is enabled automatically, so it must not break a member that still runs an older version. We wait until
- * every member is known to support it, including members that are offline.
+ * every member has reported support, even if some are offline.
  */
 export function mayTrackCreation(view: ReadView, memberBelow: MemberBelow): boolean {
   return view.isTracked || memberBelow(FEATURES.owners.level) === null
 }
 
 /**
- * Whether a program's deletion of an owner and its keys may be spread over several transactions.
+ * Whether a program that deletes an owner key may leave some of the owned keys for later transactions to delete.
  *
- * If an older version became leader halfway through, it would resurrect the owner. The feature does not change the
- * storage format, so nothing stops an older version from rejoining. Every member must therefore be known to support it,
- * including members that are offline.
+ * If an outdated node became leader halfway through, it would resurrect the owner. Such a node could rejoin at any
+ * time, because this feature does not change the storage format. So we wait until every member has reported support,
+ * even if some are offline.
  */
 export function mayDeferDeletes(memberBelow: MemberBelow): boolean {
   return memberBelow(DEFERRED_DELETES_LEVEL) === null

@@ -13,15 +13,15 @@ export interface LaggingMember {
   readonly address: string
   readonly isOutdated: boolean
   /**
-   * True if we have given up waiting for the member to report its version. Clients may then use the feature, because an
-   * offline member must not block it forever.
+   * True if we have given up waiting for the member to report its version. The feature is then allowed, so that an
+   * offline member cannot block clients forever.
    */
   readonly isAway?: boolean
 }
 
 /**
- * Checks whether the whole cluster supports a feature level, and returns null if so. Otherwise returns the obstacle: a
- * member that may be too old, or the name of a storage backend that does not support the level.
+ * Returns null if the whole cluster supports a feature level. Otherwise returns either a member that may be too old, or
+ * the name of a storage backend that does not support the level.
  */
 export type MemberBelow = (level: number) => LaggingMember | string | null
 
@@ -47,9 +47,9 @@ export interface ExecutorHost {
   /**
    * Whether the leader can skip the heartbeat round for a read that a follower forwarded. Default: false.
    *
-   * The round would prove that a majority still follows this leader. A forwarded read proves the same for its sender,
-   * unless `backing` shows that the sender has promised a higher ballot. In a three-node cluster, the sender and the
-   * leader are already a majority.
+   * Before answering a read, the leader must confirm that a majority still follows it. `backing` contains the
+   * follower's promised ballot, so it can stand in for that follower's heartbeat reply. In a three-node cluster, one
+   * follower and the leader are already a majority.
    */
   isBackedBy?(backing: Backing): boolean
   /**
@@ -86,13 +86,16 @@ export interface ExecutionContext extends Pick<AccessRules, 'isLocalAdmin'>, Red
   isBackedBy(backing: Backing): boolean
   isStorageSlow(): boolean
   answer(respond: Respond, response: Response): void
-  /** Responds to a read immediately. This is safe only if the node's leadership is already confirmed for that read. */
+  /**
+   * Responds to a read immediately. The caller must have confirmed that this node was still the leader when the read
+   * was made.
+   */
   answerRead(respond: Respond, response: Response): void
   /** Returns the timestamp for the decree being built. The result is at least `lastMs`. */
   timeMs(lastMs: number): number
   /**
-   * Describes the current storage shortage, or is null if there is none. During a shortage, writes that need more space
-   * are rejected.
+   * A description of the current storage shortage, or null if there is none. During a shortage, writes that need more
+   * space are rejected.
    */
   readonly shortage: string | null
   readonly memberBelow: MemberBelow
@@ -106,8 +109,8 @@ export interface ExecutionContext extends Pick<AccessRules, 'isLocalAdmin'>, Red
 export interface ChangeContext extends AccessRules {
   readonly batchBytesMax: number
   /**
-   * Describes the current storage shortage, or is null if there is none. During a shortage, writes that need more space
-   * are rejected.
+   * A description of the current storage shortage, or null if there is none. During a shortage, writes that need more
+   * space are rejected.
    */
   readonly shortage: string | null
   readonly memberBelow: MemberBelow

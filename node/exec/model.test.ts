@@ -9,7 +9,7 @@ import { type Delivery, RivalNodes, recordedIn } from './testing/rival-nodes.ts'
 import { compileToy } from './testing/toys.ts'
 
 /**
- * Runs random sequences of events on nodes that may wrongly believe that they are the leader. The events include
+ * Runs random sequences of events on nodes that may wrongly consider themselves the leader. The events include
  * requests, retries, proposals, decisions, elections, confirmation rounds, and lost or recovered decrees. The resulting
  * history must match a serial execution in revision order.
  */
@@ -223,7 +223,7 @@ function replay(clients: Clients): ReadonlyMap<string, string>[] {
       states.push(state)
     }
     expect(states.length - 1).toBe(Math.max(revision, sessions.length))
-    // The entries of the decree must equal the result of running its transactions.
+    // The values in the decree must match the state that the replay produced.
     for (const [key, entry] of entries) expect(entry.value).toBe(states.at(-1)?.get(key))
     for (const { result } of results) {
       if (result.type !== 'aborted') continue
@@ -271,8 +271,8 @@ function check(clients: Clients): void {
       const [response] = responses
       if (response === undefined || !isFinal(response)) continue
       if (response.type === 'failed' && response.code === 'settled') {
-        // `settled` means that the client has already acknowledged a response, so another attempt must have received
-        // one.
+        // `settled` means that the client has already acknowledged this request. So another delivery of the same
+        // request must have received a final response.
         expect(sessions).toContain(request.session)
         expect(deliveries.some((other) => other.responses.some((one) => isFinal(one) && one !== response))).toBe(true)
         continue
@@ -292,8 +292,8 @@ function check(clients: Clients): void {
     expect(KEYS.filter((key) => (states.at(-1)?.get(key) ?? '').includes(token)).length > 0).toBe(hasRun)
     const times = end.split(token).length - 1
     expect(times).toBe(hasRun ? text.split('append').length - 1 : 0)
-    // Check real-time order. The transaction's revision must be higher than every revision that clients had seen before
-    // it was first sent.
+    // Check real-time order. The transaction must get a higher revision than any client had seen when the request was
+    // first sent.
     if (hasRun && own !== undefined) {
       const first = Math.min(...deliveries.map(({ knownBefore }) => knownBefore))
       expect(revisionOf(own)).toBeGreaterThan(first)

@@ -9,8 +9,8 @@ export interface Work {
   readonly request: Request
   readonly respond: Respond
   /**
-   * The compiled program. For a call to a stored program, this stays null unless the call has had to wait for the
-   * parser thread.
+   * The compiled program. A call to a stored program normally leaves this null and uses `named`. Both are set if the
+   * call had to wait for the parser thread.
    */
   readonly program: Program | null
   /** Set if the request calls a stored program, which is looked up when the request is executed. */
@@ -32,8 +32,8 @@ export interface WaitingWork extends Work {
   /** Approximate memory used by the request. */
   readonly bytes: number
   /**
-   * The parser thread's output, if the request had to wait for it. Before such a request runs, we must finish compiling
-   * its program and validate the request.
+   * The result from the parser thread, or null if that thread was not needed. If this is set, we still have to finish
+   * compiling the program and validate the request.
    */
   readonly parsed: Parsed | null
 }
@@ -48,8 +48,8 @@ export class WorkQueue {
   /** Waiting requests by session. */
   readonly #lanes = new Map<string, Fifo<WaitingWork>>()
   /**
-   * The sessions in round-robin order. A session stays at the front until the next turn begins, even if it has run out
-   * of requests.
+   * The sessions in round-robin order. The session that was just served stays at the front until the next
+   * `removeFirst`, even if it has no requests left.
    */
   readonly #ring = new Fifo<string>()
   #isFirstServed = false
@@ -76,8 +76,8 @@ export class WorkQueue {
   }
 
   /**
-   * Adds a request for which the caller has reserved space in the `WaitingRoom`. Removing the request from the queue
-   * releases that space.
+   * Adds a request. The caller must already have reserved space in the `WaitingRoom`. That space is released when the
+   * request leaves the queue.
    */
   push(item: WaitingWork): void {
     const { session, deadlineMs } = item.request
@@ -169,7 +169,7 @@ export class WorkQueue {
 }
 
 /**
- * Limits deadline checks to a few percent of CPU time. Each check scans the whole queue, so longer queues are checked
- * less often: e.g. every 20 ms for 10,000 requests.
+ * The maximum average rate of deadline checks, in requests per ms. For example, a queue of 10,000 requests is scanned
+ * at most every 20 ms. This limits the checks to a few percent of CPU time.
  */
 const EXAMINED_PER_MS = 500

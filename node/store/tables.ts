@@ -111,7 +111,7 @@ export interface Tables {
   snapshot(): Snapshot
 }
 
-/** Scans in reverse with `Tables.scanBack`, or emulates it with a forward scan if the tables do not implement it. */
+/** Scans in descending key order. Uses `Tables.scanBack` if available, and otherwise reverses a forward scan. */
 export function scanBack(
   tables: Pick<Tables, 'scan' | 'scanBack'>,
   table: Table,

@@ -13,8 +13,8 @@ const PLAINTEXT_FALLBACK_MS = 2_000
 /** How connections are encrypted and authenticated. */
 export interface Access {
   /**
-   * A function that returns the certificates for a new connection. It may throw an Error. Set this field to null to
-   * disable TLS.
+   * Null disables TLS. Otherwise, this function supplies the certificates for each new connection, and may throw an
+   * Error.
    */
   readonly tls: (() => SecureContext) | null
   /** The access token sent with every call, if any. */

@@ -16,7 +16,7 @@ export interface Finding {
   readonly anomaly: Anomaly
   /** A one-sentence description of the finding. */
   readonly message: string
-  /** The history line numbers at which the affected operations were invoked. */
+  /** The affected operations. Each is identified by the line number of its invocation in the history. */
   readonly lines: readonly number[]
   /** A cycle of operations: each must come before the next one, and the last before the first. */
   readonly cycle?: readonly Step[]
@@ -24,7 +24,7 @@ export interface Finding {
 
 /** A dependency: one operation must come before another. */
 export interface Step {
-  /** The history line numbers at which the two operations were invoked. */
+  /** The two operations. Each is identified by the line number of its invocation in the history. */
   readonly from: number
   readonly to: number
   /**
@@ -47,7 +47,7 @@ export type Anomaly =
   | 'G1a'
   /** An operation read another transaction's intermediate value, which that transaction later overwrote. */
   | 'G1b'
-  /** A rejected operation's element ended up in a list, and an acknowledged append built on it. */
+  /** A list contains an element from a rejected append, followed by an element from a committed append. */
   | 'dirty-update'
   /** An operation's read contradicts that operation's own earlier reads or writes. */
   | 'internal'

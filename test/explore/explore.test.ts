@@ -39,9 +39,9 @@ function exhaust(explorer: Explorer) {
 }
 
 /**
- * Counts how often nodes in `role` fall back from an incremental sync to a whole snapshot. This happens when the
- * sending peer may already have dropped the necessary tombstones. `refused` counts the fallbacks that start, and
- * `taken` counts those that finish.
+ * Counts how often nodes in `role` fall back from an incremental sync to a full snapshot. A node falls back if its peer
+ * may already have dropped the necessary tombstones. Returns the number of fallbacks started (`refused`) and finished
+ * (`taken`).
  */
 function countWholeSnapshots({ worlds: { nodes } }: Explorer, role: 'follower' | 'leading') {
   let refused = 0

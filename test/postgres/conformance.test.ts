@@ -26,8 +26,8 @@ const isUsersDatabase = process.env.MODE === 'database'
 const TARGETS: readonly (readonly [name: string, options: Partial<EngineOptions>])[] = isUsersDatabase
   ? [['the database in DECREE_STORE', {}]]
   : [
-      // Revisions normally have gaps, because each PostgreSQL transaction reserves a block of them. Use blocks of one.
-      // Nobody else uses this server, so the tests can then expect consecutive revisions.
+      // Revisions normally have gaps, because each PostgreSQL transaction reserves a block of them. With a block size
+      // of 1 and a private server, the tests can expect consecutive revisions.
       ['PostgreSQL', { revisions: 1, batchMax: 1 }],
       ['PostgreSQL, with the statements for distributed databases', { engine: 'yugabyte' }],
     ]
@@ -85,8 +85,8 @@ describe.each(TARGETS)('on %s,', (_, options) => {
       return () => session.close()
     })
 
-    // To save time, short test runs try only every eighth case with the statements for distributed databases. We lose
-    // little coverage, because all cases run nearly the same SQL.
+    // For the distributed-database variant, short test runs save time by trying only every eighth case. We lose little
+    // coverage, because all cases run nearly the same SQL.
     const stride = options.engine === undefined ? 1 : rounds(1, 8)
     describe.each([...readCases()])('%s:', (_, all) => {
       const cases = all.filter((_, index) => index % stride === 0)
