@@ -28,7 +28,7 @@ export class TransactionCollection<T> {
   /** Returns a value, or null if the key does not exist. */
   get(key: string): Promise<T | null>
   async get(key: string, options?: unknown): Promise<T | null> {
-    // Pass the options on only so that the transaction can reject `at`, which it does not support.
+    // Transactions do not support the `at` option. We forward `options` anyway, so that using `at` causes an error.
     return this.#codec.decode(key, await this.#tx.get(this.#codec.fullKey(key), options))
   }
 

@@ -28,7 +28,7 @@ describe('the in-memory disk', () => {
   for (const { name, run } of crashTests(create)) test(name, run)
 })
 
-/** Creates a storage backed by a `MapBackend`. `change` is the function that applies writes to the map. */
+/** Creates a test subject that stores its data in a `MapBackend`. The `change` function applies writes to the map. */
 function createMapSubject(change = apply) {
   let backend = new MapBackend(change)
   const crash = () => {

@@ -132,12 +132,12 @@ export class Executor {
     return this.#term?.layers.chosenRevision ?? this.#view.revision
   }
 
-  /** Returns how far the timestamps of decrees are ahead of the members' clocks. See `DecreeTime.aheadMs`. */
+  /** Returns how far decree timestamps run ahead of the members' clocks. See `DecreeTime.aheadMs`. */
   timeAheadMs(clockMs: number | null, nowMs: number): number {
     return this.#time.aheadMs(clockMs, nowMs)
   }
 
-  /** While this is non-null, writes that need more storage are rejected with `why` as the reason. */
+  /** Set this to a reason to start rejecting writes that need more storage. Set it to null to accept them again. */
   set shortage(why: string | null) {
     this.#context.shortage = why
   }
@@ -206,8 +206,8 @@ export class Executor {
    * Processes queued work until the time budget is spent. Call this at the end of each event loop turn in which
    * requests were submitted or `wantsTurn` is true. `nowMs` is the monotonic time.
    *
-   * Normally this renews the budget. After an overrun (see `isTurnLong`), it returns false and leaves no budget for the
-   * next turn.
+   * Normally renews the budget and returns true. If this turn overran its budget (see `isTurnLong`), the result is
+   * false and the next turn gets no budget.
    */
   turn(nowMs: number): boolean {
     this.#nowMs = Math.max(this.#nowMs, nowMs)
@@ -249,8 +249,8 @@ export class Executor {
 
   /** Called when this node becomes a candidate. Requests wait until the election is decided. */
   candidate(): void {
-    // We may already be leading: the consensus core reports an election winner as a candidate until it may respond to
-    // clients. Switching modes then would lose our term and its pending requests.
+    // We may have won the election already, because the consensus core reports us as a candidate until our term is
+    // established. Leaving the `leading` mode would discard the term and its pending requests.
     if (this.#mode.type === 'follower') this.#mode = { type: 'candidate' }
   }
 
@@ -291,13 +291,14 @@ export class Executor {
   }
 
   /**
-   * Seals the batch being built. Returns null if it is empty or another batch is in flight. The host must propose the
-   * batch immediately and call `proposed`. Decree timestamps never go backwards, even if the wall clock does.
+   * Seals and returns the batch being built. Returns null if it is empty or another batch is in flight. The host must
+   * propose the batch immediately and call `proposed`. The batch's timestamp is never earlier than the previous one,
+   * even if the wall clock goes backwards.
    *
    * Set `isNeeded` to get a batch even if it is empty, e.g. to advance a membership change.
    *
-   * Set `isLearnedByAll` if every member will receive the votes. A follower may then report the commit before we know
-   * of it, so our reads must wait for the batch.
+   * Set `isLearnedByAll` if every member will receive the votes. A follower may then report the commit before the
+   * leader learns of it, so reads on the leader must wait for the batch.
    */
   takeBatch(isNeeded = false, isLearnedByAll = false): Batch | null {
     const term = this.#term
@@ -326,15 +327,15 @@ export class Executor {
 
   /**
    * Called when this leader's proposal for `slot` is chosen. Responds to the requests in that slot, and to the reads
-   * that were waiting for it.
+   * that were waiting for the slot to be chosen.
    */
   chosen(slot: number): void {
     const term = this.#term
     if (term === null || slot <= term.chosenSlot) return
     const { flight } = term.layers
     if (flight?.slot !== slot) throw new Error(`slot ${slot} was chosen while ${flight?.slot ?? 'none'} is in flight`)
-    // A new leader holds back all responses until the decree that it inherited is chosen. It proposes nothing else in
-    // the meantime, so this must be that decree.
+    // If the term is not established yet, our only proposal is the decree inherited from an earlier leader. Now that it
+    // is chosen, we can start responding to clients.
     if (!term.established) return this.established()
     term.choose()
     this.#drain(term)
@@ -349,8 +350,8 @@ export class Executor {
   }
 
   /**
-   * Called when another node becomes the leader, or the leader is unknown. Answers the requests whose decree is known
-   * to be chosen, and redirects the rest.
+   * Called when another node becomes the leader, or the leader is unknown. If we know that a request's decree was
+   * chosen, we still send the response. All other requests are redirected.
    */
   deposed(leader: Leader | null): void {
     const mode = this.#mode
@@ -361,8 +362,8 @@ export class Executor {
   }
 
   /**
-   * Called when a round of heartbeats starts. Before we answer a read, we need proof that we were still the leader when
-   * it arrived. If a majority acknowledges this round, we have that proof for all reads received so far.
+   * Called when a round of heartbeats starts. To answer a read, we need proof that we were still the leader when the
+   * read arrived. If a majority acknowledges this round, we have that proof for all reads received so far.
    */
   roundStarted(round: number): void {
     this.#term?.reads.roundStarted(round)
@@ -397,8 +398,8 @@ export class Executor {
     const timeMs = this.#timeMs(term.layers.building.timeMs)
     this.#expiry.findIdle(this.#view, timeMs, this.#options)
     const isRestoring = term.restore !== null && isRestoreInProgress(term.restore)
-    // Clients cannot renew their keys during an outage, so we pause expiry for a while afterwards. A half-deleted owner
-    // key can no longer be renewed, so its deletion continues.
+    // Clients cannot renew their keys during an outage, so we pause expiry for a while afterwards. But if we have
+    // already started deleting an owner and its keys, it is too late to renew them, so we finish the job.
     const isRenewing = this.#host.servedMs() < this.#options.renewalMs
     const dueMs = isRenewing ? (term.layers.markedOwners.size > 0 ? MARKED_MS : null) : timeMs
     term.keyExpiry.findExpired(this.#view, isRestoring ? null : dueMs)
@@ -463,17 +464,18 @@ export class Executor {
   }
 
   /**
-   * The store merges chosen decrees lazily. A program that scans keys forces it to merge the whole backlog, which could
-   * block the event loop. So we merge ahead of time, as far as this turn's budget allows. Returns true if no backlog
-   * remains.
+   * Merges chosen decrees into the store, as far as this turn's budget allows. Returns true if no backlog remains.
+   *
+   * The store normally merges lazily. Without this step, a program's scan could force it to merge the whole backlog in
+   * one go and block the event loop.
    */
   #mergeWithinBudget(): boolean {
     return this.#view.mergePending?.(this.#budget) ?? true
   }
 
   /**
-   * Tries to execute a request. If the request cannot run yet, it has no effect and we return the queue where it should
-   * wait. Returns null if it was executed or handed to the parser.
+   * Tries to execute a request. Returns null if the request was executed or handed to the parser. Otherwise the attempt
+   * had no effect, and the caller must add the request to the returned queue.
    */
   #execute(term: Term, work: Work): WorkQueue | null {
     try {
@@ -504,8 +506,8 @@ export class Executor {
         const waitsIn = work === null ? null : this.#execute(term, work)
         if (work !== null && waitsIn !== null) {
           const again = { ...work, bytes: waiting.bytes, parsed: null }
-          // A request that did not fit into the batch keeps its place in line. An interrupted request goes to the back,
-          // so that it does not hold up the others.
+          // A request that did not fit into the batch keeps its place in line. Any other request goes to the back, e.g.
+          // if it read too much for one turn. That way it does not hold up the rest.
           if (term.full) waitsIn.putBack(again)
           else this.#requeue(again, waitsIn)
         }

@@ -29,7 +29,10 @@ export class ParkedWork {
   readonly #shapes = new Map<string, Shape>()
   /** The sessions in round-robin order. Each maps to the program shapes that it is waiting for, oldest first. */
   readonly #turns = new Map<string, Set<string>>()
-  /** The parse job in progress. `text` is the program's source, and `turn` is the requester's key in `#turns`. */
+  /**
+   * The parse job in progress. `text` is the program's source, and `turn` identifies the session that is being served
+   * (see `#turns`).
+   */
   #current: { readonly job: ParseJob; readonly text: string; readonly turn: string } | null = null
   /** No waiting request has a deadline earlier than this time. */
   #earliestMs = Number.POSITIVE_INFINITY
@@ -140,7 +143,7 @@ export class ParkedWork {
  * Decides which parse queue a request joins. The queues take turns, and each session normally has its own.
  *
  * Some APIs create a new session for every request, so their clients could crowd out everyone else. All requests from
- * such an API share one queue, named after the first letter of their session ids.
+ * such an API therefore share one queue. The first letter of the session id identifies the API.
  */
 function schedulingKey({ request: { session } }: Parked): string {
   const hasMany = isOfKind('client', session) || isOfKind('reads', session)

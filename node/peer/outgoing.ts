@@ -48,8 +48,8 @@ export function outgoingStream(
   let onClosed: (() => void) | null = null
 
   /**
-   * Creates the send queue for one connection attempt. A queue allows only so many unfinished writes. If we reused it,
-   * writes stuck on the old connection could block the new one.
+   * Creates a fresh send queue for each connection attempt. A queue limits the number of unfinished writes, so a reused
+   * queue could be blocked by writes that are stuck on the old connection.
    */
   const newQueue = (): FrameQueue =>
     new FrameQueue(
@@ -139,8 +139,7 @@ export function outgoingStream(
       if (state !== 'open') return
       if (isLiveness) queue.flush()
       else if (!isFlushDue) {
-        // Defer the flush until the running code has finished, so that any further messages it sends can share the
-        // frame.
+        // Flush in a microtask, so that messages sent back to back can share one frame.
         isFlushDue = true
         queueMicrotask(flush)
       }

@@ -41,14 +41,14 @@ export class Horizons {
   #since = 0
 
   /**
-   * Any transaction that is still running below this revision belongs to another application. Such a transaction may
-   * stay open for hours, so we do not wait for it.
+   * All of Decree's transactions below this revision have finished. Other applications may keep older transactions open
+   * for hours, so we do not wait for those.
    */
   get floor(): number {
     return this.#floor
   }
 
-  /** No snapshot so far has seen a revision above this one. */
+  /** The highest revision that any snapshot so far could have seen. */
   get highest(): number {
     return this.#highest
   }
@@ -79,8 +79,8 @@ export class Horizons {
   /**
    * Builds a `Horizon` from the result row of `Statements.horizon`.
    *
-   * `floor` must be the value of `this.floor` from before the query was sent. Transactions below the floor count as
-   * finished, so a newer floor could hide one that was still running during the query.
+   * `floor` must be the value of `this.floor` from before the query was sent. With a newer floor, a transaction that
+   * was still running during the query could be mistaken for a finished one.
    */
   from(row: Row | undefined, floor: number): Horizon {
     const running = Array.isArray(row?.running) ? row.running.map(Number) : []
@@ -111,16 +111,16 @@ export class Horizons {
   /** Works out which changes a client at `revision` has seen. Returns null if our samples do not go back that far. */
   knownAt(revision: number): SeenChanges | null {
     const first = revision - (revision % REVISIONS_PER_TRANSACTION)
-    // After a read, the client has seen every change up to `revision`. After a write, it may have missed some:
-    // earlier transactions may still have been running, and we must look up which ones.
+    // If the client got `revision` from a read, it has seen every change up to that revision. If it got `revision` from
+    // a write, it may have missed earlier transactions that were still running.
     //
-    // The revision itself shows which case applies. Each transaction reserves a block of revisions. Reads report the
-    // last revision of a block, and writes never do.
+    // We can distinguish the two cases because each transaction reserves a block of revisions. Reads report the last
+    // revision of a block, and writes never do.
     if (revision === first + REVISIONS_PER_TRANSACTION - 1) return { ended: revision, unseen: [allFrom(revision + 1)] }
     const index = this.#horizons.findLastIndex(({ unassigned }) => unassigned <= first)
-    // We need a sample from before the write took its snapshot, or we could count changes that the write never saw. The
-    // sample at `index` may be too late, because a write takes its snapshot just before it gets its revisions. So go
-    // back one more.
+    // The client's write saw only the changes in its snapshot, so we need a sample that is older than that snapshot.
+    // The sample at `index` is the last one before the write got its revisions. The snapshot was taken slightly before
+    // that assignment, so go back one more sample.
     const seen = this.#horizons[index - 1]
     if (seen === undefined) return null
     const earlier = seen.unseen.map(([from, to]): Range => [from, Math.min(to, first - 1)])

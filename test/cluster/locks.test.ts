@@ -37,7 +37,7 @@ class Holders {
     this.#processes.get(holder)?.kill(signal)
   }
 
-  /** Waits until a holder other than `before` has the lock. */
+  /** Waits until the lock passes to another process. `before` is the name of the previous holder. */
   async next(before: string): Promise<HolderEvent> {
     return waitFor('the next holder', () => {
       const begun = this.news.filter(({ what }) => what === 'begin').at(-1)
@@ -51,7 +51,10 @@ class Holders {
     return waitFor(`${holder} to notice`, () => this.news.find(isIt))
   }
 
-  /** Returns the events in which a process believed it held the lock after a later holder had acquired it. */
+  /**
+   * Returns the events that violate mutual exclusion: a process still acted as the holder after its successor had
+   * acquired the lock.
+   */
   overlaps(): readonly HolderEvent[] {
     let highest = 0
     return [...this.news]
@@ -113,7 +116,7 @@ describe('a lock shared by several processes', () => {
 
     const tokens = [first, second, third, fourth].map(({ token }) => token)
     expect(tokens).toEqual([...new Set(tokens)].sort((a, b) => a - b))
-    // The paused and partitioned processes have recovered, so one of them must get the lock next.
+    // The second and third holders have recovered by now, so one of them must get the lock next.
     holders.signal(fourth.holder, 'SIGKILL')
     const fifth = await holders.next(fourth.holder)
     expect([second.holder, third.holder]).toContain(fifth.holder)

@@ -100,8 +100,8 @@ test('writes and watches continue while each node is killed in turn', { timeout:
         for (let n = 0; n < 20; n += 1) await writer.change()
       }),
     )
-  // Restart every node in turn to be sure of interrupting each watch, because kube-apiserver may use a different node
-  // for each resource type.
+  // kube-apiserver may use a different node for each resource type. Restart all nodes in turn, so that every watch is
+  // interrupted.
   for (const address of cluster.store.nodes.addresses) {
     await Promise.all([write(), cluster.store.nodes.kill(address)])
     cluster.store.startNode(address)

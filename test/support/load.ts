@@ -16,7 +16,7 @@ export class Load {
   #isStopping = false
   #count = 0
 
-  /** The callers' keys begin with `name`. */
+  /** Starts the load. `name` is the prefix of all keys that it writes. */
   constructor(db: Database, name = 'caller') {
     this.#db = db
     this.#name = name
@@ -35,7 +35,7 @@ export class Load {
     }
   }
 
-  /** Waits for this many more acknowledged calls. Rethrows the error of the first failed call. */
+  /** Waits until the given number of additional calls have succeeded. Rethrows the error of the first failed call. */
   async progress(calls: number): Promise<void> {
     const goal = this.#count + calls
     const failure = Promise.all(this.#loops)

@@ -58,8 +58,8 @@ return items;
 `
 
 /**
- * Element `n` is the highest character that takes `n` bytes in UTF-8. Padding a prefix with these characters gives the
- * last possible key with that prefix.
+ * Element `n` is the highest code point that takes `n` bytes in UTF-8. Padding a prefix with these characters produces
+ * the last possible key with that prefix.
  */
 const HIGHEST_CHARACTERS = ['', '\u007f', '\u07ff', '\uffff', '\u{10ffff}'] as const
 
@@ -174,8 +174,8 @@ function programFor({ prefix, after = '', delimiter }: Query, count: number) {
 }
 
 /**
- * Returns the key after which a delimited listing resumes. If `after` belongs to a group of keys with a common prefix,
- * that group has already been listed, so this returns the last possible key in the group.
+ * Moves the cursor `after` past a group that has already been listed. For example, if `after` is in the group `a/b/`,
+ * returns the last possible key that starts with `a/b/`. A cursor outside any group is returned unchanged.
  */
 function skipListedGroup(after: string, prefix: string, delimiter: string): string {
   const at = after.startsWith(prefix) ? after.indexOf(delimiter, prefix.length) : -1

@@ -6,8 +6,8 @@ import type { ModuleScope } from './rule.ts'
 export interface Change {
   readonly assignment: Assignment
   /**
-   * The statement that initialized the value, such as the `x = []` before `x = append(x, 1)`. Only statements that are
-   * certain to have run count. Undefined if there is none, e.g. for a parameter.
+   * The statement that initialized the value, such as the `x = []` before `x = append(x, 1)`. Statements that might not
+   * have run are ignored. Undefined if there is no such statement, e.g. for a parameter.
    */
   readonly origin: Assignment | For | undefined
   /**
@@ -40,8 +40,8 @@ export class DataFlow {
   /** A stack of the enclosing blocks. Each maps a variable to the statement that last overwrote it in that block. */
   readonly #blocks: Map<string, Assignment | For>[] = []
   /**
-   * The enclosing loops. A read in a loop may see a change that the previous iteration made further down. We collect
-   * these reads in `uses`, and extend their ranges when we reach the end of the loop.
+   * A stack of the enclosing loops. A read at the top of a loop can see an assignment at the bottom, from the previous
+   * iteration. We collect such reads in `uses`, and later move each `Use.to` to the end of the loop.
    */
   readonly #loops: { readonly at: number; readonly uses: Use[] }[] = []
   /** The position of the most recently visited statement, as a token index. */
@@ -84,8 +84,8 @@ export class DataFlow {
   }
 
   /**
-   * Records a `Use` for each variable that `node` reads, except the variable `ignored`. Returns whether `node` reads
-   * `ignored`.
+   * Records a `Use` for each variable that `node` reads. The variable named by `ignored` is skipped, and the return
+   * value shows whether it was read.
    */
   #recordReads(node: TreeNode, statement: Statement, ignored?: string): boolean {
     const names = freeVariables(node)
@@ -105,8 +105,8 @@ export class DataFlow {
   }
 
   /**
-   * Whether `node` calls another program in the module. We normally ignore the read of `x` in `x = f(x)`, but a program
-   * might write its argument to the store.
+   * Whether `node` calls another program in the module. Such a program might write its argument to the store, so `x =
+   * f(x)` then counts as a real use of `x`.
    */
   #hasEffect(node: TreeNode | null): boolean {
     if (node === null || this.#scope === undefined) return false

@@ -34,8 +34,8 @@ export class LoneCluster {
   #round = 0
 
   /**
-   * `view` is the node's initial state. The executor times its work with a fake clock that advances 1 ms per reading.
-   * Set `turnMsMax` to limit the work per event loop turn; by default there is no limit.
+   * `view` is the node's initial state. The executor measures its work with a fake clock, which advances by 1 ms each
+   * time it is read. Set `turnMsMax` to limit the work per event loop turn; by default there is no limit.
    */
   constructor(options: Partial<ExecutorOptions> = {}, view = new MergedView()) {
     this.view = view
