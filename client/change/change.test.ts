@@ -244,8 +244,8 @@ describe('concurrent changes to one key from one process', () => {
       if (kind?.$case !== 'program' || !kind.value.text.includes('put')) met.reply(answer)
     })
     const db = await join(server)
-    // The first call keeps the queue busy, so that the next two are batched into one write. It needs a shorter timeout,
-    // or the other two would time out while still queued.
+    // The first call keeps the queue busy, so that the next two are batched into one write. Give the first call a
+    // shorter timeout, or the other two would time out while still queued.
     const first = failure(db.change('n', increment, { timeoutMs: 100 }))
     const others = [1, 2].map(() => failure(db.change('n', increment, { timeoutMs: 500 })))
     const errors = await Promise.all([first, ...others])

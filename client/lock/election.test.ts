@@ -50,7 +50,7 @@ test('an election has one leader at a time, and observers see each change', asyn
   expect(await withClockRunning(db.get('leader/e'))).toEqual({ value: { at: 'a' }, token: Number(first.token) })
   await withClockRunning(first.release())
   const second = await withClockRunning(waiting)
-  // Depose the leader by deleting its queue entry. With nobody renewing it, `leader/e` then expires.
+  // Depose the leader by deleting its queue entry. The key `leader/e` is then no longer renewed, so it expires.
   await withClockRunning(db.delete(second.place))
   await until(() => late.seen.length === 4)
   expect(second.signal.aborted).toBe(true)

@@ -46,8 +46,8 @@ export class Attempt implements Transaction {
    */
   readonly #readCache = new Map<string, FoundEntry>()
   /**
-   * Caches each key's owner, or undefined if it has none. If this transaction deletes an owner, later reads must hide
-   * the keys that it owns.
+   * Caches each key's owner (undefined for a key without one). If this transaction deletes an owner, later reads must
+   * treat that owner's keys as deleted too.
    */
   readonly #owners = new Map<string, string | undefined>()
   readonly #writes = new WriteSet()
@@ -156,8 +156,8 @@ export class Attempt implements Transaction {
     const earlier = { own: new Map(written && [[key, written]]), deleteCount: this.#writes.deleteCount }
     if (written !== undefined && !mayHaveLostOwner(key, earlier)) return decodeValue(written.value)
     const stored = await this.#readCached(key).catch((error: unknown) => {
-      // If we wrote this key, we are reading it only to check its owner. A write-only token cannot do that, but should
-      // still see its own write.
+      // A client with a write-only token should still see its own writes. So if this transaction wrote the key, ignore
+      // a permission error. We needed the stored entry only to check its owner.
       if (written === undefined || DecreeError.from(error).code !== 'not_allowed') throw error
       return { key, value: NULL_VALUE, revision: 0n }
     })
@@ -188,8 +188,8 @@ export class Attempt implements Transaction {
   /**
    * Yields the stored entries in the range. Throws `conflict` if the transaction's earlier reads have become stale.
    *
-   * The scan does not stop at `range.limit`, because deleted entries must not count towards the limit. The caller
-   * decides when to stop.
+   * This transaction may have deleted some of the entries, and those do not count towards `range.limit`. So the scan
+   * continues past the limit until the caller stops it.
    */
   async *#scanStored(
     prefix: string,
@@ -213,7 +213,7 @@ export class Attempt implements Transaction {
     }
   }
 
-  /** Returns the keys of the entries that this transaction has implicitly deleted by deleting their owners. */
+  /** Returns the keys in `entries` that are gone because this transaction deleted their owner. */
   async #deletedWithOwners(entries: readonly FoundEntry[], earlier: EarlierWrites): Promise<ReadonlySet<string>> {
     const candidates = entries.filter(({ key, revision }) => revision > 0n && mayHaveLostOwner(key, earlier))
     const unknown = candidates.filter(({ key }) => !this.#owners.has(key))
@@ -230,8 +230,8 @@ export class Attempt implements Transaction {
     const isDeleted = (key: string): boolean => {
       const owner = this.#owners.get(key)
       const index = owner === undefined ? undefined : this.#writes.deleteIndex(owner)
-      // Order matters. A put after the owner's deletion recreates the key. And a read must not see a deletion that was
-      // made after the read began.
+      // The owner's deletion does not count if the transaction wrote the key afterwards, because that write recreated
+      // the key. Nor does the deletion count if it came after this read began.
       return index !== undefined && index >= (earlier.own.get(key)?.deletesBefore ?? 0) && index < earlier.deleteCount
     }
     return new Set(candidates.map(({ key }) => key).filter(isDeleted))
@@ -250,8 +250,8 @@ export class Attempt implements Transaction {
 }
 
 /**
- * Whether this transaction may have deleted the key indirectly, by deleting its owner. Setting a key's TTL or deleting
- * the key detaches it from its owner, so such a key is unaffected.
+ * Whether this transaction may have deleted the key indirectly, by deleting its owner. False if the transaction set the
+ * key's TTL or deleted the key itself, because both operations detach a key from its owner.
  */
 function mayHaveLostOwner(key: string, { own, deleteCount }: EarlierWrites): boolean {
   const write = own.get(key)
@@ -270,8 +270,8 @@ function isWithin(key: string, prefix: string, { from, to, after, reverse }: Sca
 }
 
 /**
- * A stored entry found by a scan. `isDeleted` is true if this transaction deleted the entry by deleting its owner. The
- * scan must then skip the key, even if it has a buffered write.
+ * A stored entry found by a scan. `isDeleted` means that the entry is gone because this transaction deleted its owner.
+ * The scan must then skip the key, even if the transaction wrote to that key earlier.
  */
 interface Found {
   readonly entry: FoundEntry

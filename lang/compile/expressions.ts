@@ -140,11 +140,11 @@ function localSlot(at: number, { variables, locals }: Scope): number {
 
 function compileComparison(comparison: Comparison, scope: Scope): Evaluate {
   const { left, right } = comparison
-  // The check `get "code" == $code` has a trap: if the key is missing, an empty `$code` passes. That is because
-  // `null == ""` is true, except in modules. We warn when this happens at run time.
+  // Outside modules, `null == ""` is true. So if the key is missing, the check `get "code" == $code` wrongly accepts an
+  // empty `$code`. We warn about such a match at run time.
   //
-  // Only comparisons that may involve a parameter get the warning, since `get "code" == ""` is a normal way to test for
-  // a missing key.
+  // The warning is limited to comparisons that may involve a parameter, since `get "code" == ""` is a normal way to
+  // test for a missing key.
   const isComputed = ({ type }: Expression) => type !== 'literal' && type !== 'constant'
   const hasParameter = left.type === 'parameter' || right.type === 'parameter'
   const comparesInput = hasParameter || (scope.parameters.size > 0 && isComputed(left) && isComputed(right))
@@ -162,8 +162,10 @@ function compileBorrowed(expression: Expression, scope: Scope): Evaluate {
 }
 
 /**
- * Compiles a variable read. Set `isShared` if the program updates the variable in place and the value may be kept
- * elsewhere, as in `y = x`. The next update of `x` then works on a copy, so that `y` does not change.
+ * Compiles a variable read.
+ *
+ * After `y = x`, both variables refer to the same value, so updating `x` in place would also change `y`. Set `isShared`
+ * where that could happen. The next update of `x` then works on a copy.
  */
 function compileVariable({ name, at }: Variable, scope: Scope, isShared: boolean): Evaluate {
   const slot = scope.locals.has(at) ? localSlot(at, scope) : slotOf(name, scope)
@@ -206,8 +208,8 @@ function compileCall({ name, args, at }: CallExpression, scope: Scope): Evaluate
 }
 
 /**
- * Built-in functions that keep no reference to their arguments. Passing a list or map to any other function forces its
- * next update to make a copy. Without this exemption, a loop that calls `len(x)` and appends to `x` would copy `x` on
- * every iteration.
+ * Built-in functions that keep no reference to their arguments. After `x` is passed to any other function, the next
+ * update must copy `x`. If that also applied to `len`, a loop that calls `len(x)` and appends to `x` would make a copy
+ * on every iteration.
  */
 const INSPECTING_FUNCTIONS: ReadonlySet<string> = new Set(['len', 'contains'])

@@ -21,7 +21,7 @@ const LAST_SCOPED_NAME = new WeakMap<Caller, ScopedName>()
 
 /**
  * Makes a session private to the caller's token, by appending part of the token's hash to the session name. Otherwise a
- * client could guess another client's session name and read its recorded results.
+ * client could read another client's results by guessing the session name.
  */
 export function scopedSession(session: string, caller: Caller | undefined): string {
   if (caller === undefined || caller.hash === '') return session

@@ -21,9 +21,9 @@ import { entryBytes } from './size.ts'
 export interface Execution {
   readonly result: Result
   readonly writes: ReadonlyMap<string, Written>
-  /** Upper bound for the size of the writes in an encoded patch. */
+  /** An upper bound on the size of the writes in an encoded patch. */
   readonly bytes: number
-  /** Keys that own too many other keys to be deleted in one transaction. Later transactions finish deleting them. */
+  /** Deleted owners that had too many keys for one transaction. Later transactions delete the remaining keys. */
   readonly deferred?: ReadonlySet<string> | undefined
 }
 

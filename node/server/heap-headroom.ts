@@ -8,9 +8,9 @@ const HEADROOM_BYTES = 64 * 1024 * 1024
  * Lets the heap grow further between full garbage collections. This affects the whole process, so only the `server`
  * command calls it.
  *
- * V8 sets its collection threshold as a percentage of the heap size, but counts external buffers against it too. A
- * node's heap is small, so buffers for large values quickly reach the threshold. By default, V8 would collect ten times
- * a second and use half of the node's CPU time (see docs/internals/performance.md).
+ * V8 collects when the heap has grown by a certain percentage, and it counts external buffers as growth. A node's heap
+ * is small, so the buffers for large values soon trigger a collection. By default, V8 would collect ten times a second
+ * and use half of the node's CPU time (see docs/internals/performance.md).
  */
 export function keepHeapHeadroom(): void {
   let current = 0

@@ -47,8 +47,8 @@ function unacknowledgedResults(acked: number, ...parts: readonly Session['result
 }
 
 /**
- * Whether the merge left the session unchanged. We need not compare the results one by one. If the other fields match,
- * the merge removed no results, so an equal count means that it added none either.
+ * Whether the merge left the session unchanged. If the other fields match, the merge can only have added results, so
+ * comparing the number of results is enough.
  */
 function isSame(held: Session, merged: Session): boolean {
   return (

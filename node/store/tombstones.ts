@@ -2,7 +2,7 @@ import { successorKey } from '../shared/sorted-keys.ts'
 import { slotOf } from './rows.ts'
 import { type Row, type RowChange, type Table, type Tables, walk } from './tables.ts'
 
-/** Minimum number of obsolete tombstones that justifies a checkpoint just to delete them. */
+/** An extra checkpoint is worthwhile only if it can delete at least this many tombstones. */
 const SWEPT_MIN = 10_000
 /**
  * The maximum number of tombstones that `sweep` examines per checkpoint. There is a limit because a long checkpoint can
@@ -74,11 +74,11 @@ export class Tombstones {
   }
 
   /**
-   * Yields the changes that delete the tombstones of slots up to `floor`. Skips keys that this checkpoint already
-   * writes (`isChanging`).
+   * Yields a row deletion for each tombstone whose slot is at most `floor`. Skips keys that the current checkpoint is
+   * already writing (`isChanging`).
    *
    * A sweep is expensive: it reads every tombstone, and may span several checkpoints. So we start one only when all
-   * tombstones can go, or when their number has at least doubled since the last sweep.
+   * tombstones can be deleted, or when their number has at least doubled since the last sweep.
    */
   *sweep(floor: number, isChanging: (key: string) => boolean): Iterable<RowChange | undefined> {
     if (this.size === 0) this.#sweepProgress = null

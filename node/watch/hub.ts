@@ -19,14 +19,12 @@ export interface MergeProgress {
   readonly shown: number
   /** The body of the decree in slot `complete`. Null if the node does not have it, e.g. after a snapshot. */
   readonly body: Uint8Array | null
-  /**
-   * Whether we know the revision at slot `complete`. It is 0 before the first slot, and comes from `body` after that.
-   */
+  /** Whether we know the revision at slot `complete`. True if `body` is available or `complete` is still 0. */
   readonly isKnown: boolean
 }
 
 /**
- * Delivers the changes of chosen decrees to watches, in slot order. The hub learns that a decree is chosen when the
+ * Notifies watches of the changes in each chosen decree, in slot order. The hub learns that a decree is chosen when the
  * node merges it. After `quietTicksMax` ticks without any watches, the hub stops tracking decrees until a watch is
  * opened.
  */
@@ -54,7 +52,7 @@ export class WatchHub {
   /** Merged decrees that are waiting to be decoded, e.g. because an earlier slot is still missing. */
   readonly #pendingDecrees = new Map<number, Uint8Array>()
   #pendingBytes = 0
-  /** Whether the hub must be notified of merged decrees. */
+  /** Whether the hub is tracking decrees. If so, the node must report every decree that it merges. */
   isActive: boolean
   /** Whether the hub knows the current revision and can follow new decrees. False during catch-up from a snapshot. */
   isReady = false
@@ -91,8 +89,8 @@ export class WatchHub {
       this.isActive = true
       this.#restart(merged)
     }
-    // The hub may still have a backlog of decrees to decode. A watch that starts from "now" must not receive those, so
-    // pass it the revision at which the backlog ends.
+    // The hub may still have a backlog of decrees to decode. A watch that starts from "now" must skip that backlog, so
+    // it needs the backlog's last revision.
     const backlogRevision = this.recent.slot < merged.complete && merged.body !== null ? revisionOf(merged.body) : 0
     const watch = new Watch(prefix, after, this, wake, detail, backlogRevision)
     this.#watches.add(watch)
@@ -140,8 +138,8 @@ export class WatchHub {
     if (slot <= this.recent.slot || this.#pendingDecrees.has(slot)) return
     this.#pendingDecrees.set(slot, body)
     this.#pendingBytes += body.length
-    // The queue grows while we wait for a missing slot or decode a large decree. If it gets too big, drop it and let
-    // the watches catch up from the store.
+    // The queue grows while we wait for a missing slot or decode a large decree. If the queue gets too big, drop it and
+    // let the watches catch up from the store.
     const isBehindGap = slot > this.recent.slot + 1
     if (isBehindGap && this.#pendingBytes > this.options.valueBytesMax) this.#clearPending()
   }
@@ -190,8 +188,8 @@ export class WatchHub {
       )
       if (this.#pendingDecrees.delete(slot)) this.#pendingBytes -= body.length
       this.recent.add(decree)
-      // The decree must be in `recent` by now. Waking can take several event loop turns, and a watch that starts or
-      // catches up during that time would otherwise miss it.
+      // Waking the watches can take several event loop turns. A watch that starts or catches up in the meantime must
+      // not miss this decree, which is why we added the decree to `recent` first.
       yield* this.#wake(decree)
       this.revision = decree.revision
       this.#wakeWaiting()

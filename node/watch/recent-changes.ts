@@ -3,8 +3,8 @@ import type { DecreeChanges } from './decree-changes.ts'
 import type { WatchOptions } from './options.ts'
 
 /**
- * The changes of the latest decrees, without gaps. The newest decrees keep their values; older ones keep only the names
- * of the changed keys.
+ * The changes made in the most recent consecutive slots. For the newest decrees, we keep the changed keys and their
+ * values. For older decrees, we keep only the keys.
  */
 export class RecentChanges {
   readonly #options: WatchOptions
@@ -32,7 +32,7 @@ export class RecentChanges {
     return this.slot - (this.#decrees.length - this.#start)
   }
 
-  /** Adds the decree of the next slot. */
+  /** Appends the decree for the next slot. */
   add(decree: DecreeChanges): void {
     this.#decrees.push(decree)
     this.slot += 1
@@ -51,7 +51,7 @@ export class RecentChanges {
 
   /**
    * Returns the last slot that a watch at `revision` has seen in full. The watch resumes in the next slot. Returns null
-   * if changes that it needs have been evicted.
+   * if the watch needs changes that have been evicted.
    */
   slotAt(revision: number): number | null {
     if (revision >= this.revision) return this.slot

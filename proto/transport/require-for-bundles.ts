@@ -1,9 +1,10 @@
 import { createRequire } from 'node:module'
 
 /**
- * CommonJS packages still call `require` after esbuild bundles them into an ES module, where it does not exist. So we
- * install a global `require`, and `load-grpc.ts` removes it afterwards. The packages use it only for Node.js built-ins,
- * so any base path will do.
+ * The global object, on which we temporarily install `require`.
+ *
+ * ES modules have no `require`, but CommonJS packages still call it when esbuild bundles them into an ES module. They
+ * load only Node.js built-ins this way, so any base path will do. `load-grpc.ts` removes the function afterwards.
  */
 export const scope: { require?: NodeJS.Require | undefined } = globalThis
 

@@ -4,7 +4,9 @@ import type { Engine } from '../../node/engine/engine.ts'
 import { decodeChunk } from '../../node/store/chunk.ts'
 import type { ReadView } from '../../node/store/index.ts'
 
-/** Coverage events. Each must occur at least once in a series of runs, or the series has a coverage gap. */
+/**
+ * Coverage events: situations that the simulation should exercise. Each must occur at least once in a series of runs.
+ */
 export const WITNESSES = [
   'leader lost with requests in flight',
   'decree re-proposed',
@@ -219,8 +221,8 @@ function hidesLiveRow(chunk: Uint8Array, view: ReadView): boolean {
 const SILENT_TICKS = 10
 
 /**
- * A leader postpones rotation while a member looks unstable. Returns the reason for the delay, or null if there is
- * none:
+ * Returns the reason why leader rotation is overdue, or null if there is none. A leader postpones rotation while a
+ * member looks unstable:
  * - `returned`: a member has come back after a suspected failure.
  * - `silent`: a member has stopped responding.
  */

@@ -44,7 +44,9 @@ export class Invariants {
     return this.#configs.get(this.highest + 1) ?? fail(`no configuration is known for slot ${this.highest + 1}`)
   }
 
-  /** False between choosing a new configuration and choosing the first slot under it. */
+  /**
+   * Whether the latest configuration change, if any, is complete: a slot has been chosen under the new configuration.
+   */
   get isSettled(): boolean {
     return this.highest === 0 || this.#configs.get(this.highest)?.version === this.config.version
   }
@@ -95,8 +97,8 @@ export class Invariants {
   }
 
   /**
-   * Checks that a node has not lost a key or resurrected a deleted one, in the slots up to `marks.complete`. The node
-   * may drop tombstones only up to slot `marks.floor`, because peers may still need the later ones.
+   * Checks that a node's rows reflect every slot up to `marks.complete`: no key is lost, and no deleted key has come
+   * back. The node must also keep the tombstones from slots after `marks.floor`, because peers may still need them.
    */
   checkRows(node: NodeId, { marks, merged, rows }: Disk): void {
     for (const [slot, body] of merged) {
@@ -119,8 +121,8 @@ export class Invariants {
   }
 
   /**
-   * Checks that a removed node does not leave too early. The cluster needs it until the new configuration has chosen
-   * its first slot.
+   * Checks that a removed node does not leave too early. The node is needed until a slot has been chosen under the new
+   * configuration.
    */
   checkRemoval(node: NodeId): void {
     const ruling = this.#configs.get(this.highest)
@@ -144,8 +146,8 @@ export class Invariants {
         }
         return
       case 'heartbeatAck':
-        // A node may acknowledge a heartbeat without promising its ballot, as long as it has not durably promised a
-        // higher one.
+        // A node need not promise a ballot to acknowledge a heartbeat. But it must not have durably promised a higher
+        // ballot.
         if (compareBallots(disk.promised, body.ballot) > 0) fail(`${from} confirmed a ballot below its promise`)
         return
       default:
@@ -170,8 +172,8 @@ export class Invariants {
   }
 
   /**
-   * Checks that the decree chosen for `slot` cannot be lost: every majority must include a node that has it. Until a
-   * new configuration has chosen its first slot, we check the old configuration too.
+   * Checks that the decree chosen for `slot` cannot be lost: every majority must include a node that has the decree.
+   * During a configuration change, this must hold for both the old and the new configuration.
    *
    * `diskOf` returns undefined for a node that has lost its disk.
    */
@@ -194,10 +196,11 @@ export class Invariants {
   }
 
   /**
-   * Checks that a new leader has missed nothing before it proposes `slot`. It must have merged all earlier slots.
+   * Checks that a new leader has missed nothing before it proposes `slot`. It must have merged all earlier slots, and
+   * no later slot may have been chosen in a lower ballot.
    *
-   * If a later slot is already chosen in a lower ballot, the leader has overlooked it. A higher ballot is fine: this
-   * leader has already been replaced, and its proposals will be rejected.
+   * Slots chosen in a higher ballot are fine. They mean that this leader has already been replaced, so its proposals
+   * will be rejected.
    */
   checkNewLeader(node: NodeId, ballot: Ballot, view: Disk, slot: number): void {
     for (const [chosen, body] of this.chosen) {

@@ -8,7 +8,8 @@ const LINE_FEED = 10
 const SPACE = 32
 const TAB = 9
 /**
- * A quoted cell must end within this many bytes. A longer cell would be too large to store, so it counts as malformed.
+ * How many bytes to search for a cell's closing quote. A longer cell would be too large to store anyway, so we treat it
+ * as malformed.
  */
 const OPEN_BYTES_MAX = 2 ** 21
 /** The maximum length of a line in a table. A file with a longer line is rejected. */

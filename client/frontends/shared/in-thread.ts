@@ -4,8 +4,8 @@ import type { CallNode } from './node-channel.ts'
 import type { FrontendMessage, ServingLog, ServingOptions } from './options.ts'
 
 /**
- * Runs the HTTP or etcd server in the current worker thread. These servers have their own threads so that a large
- * request cannot delay the node, and an error cannot crash it.
+ * Runs the HTTP or etcd server in the current worker thread. A separate thread keeps large requests from delaying the
+ * node, and keeps server errors from crashing the node.
  *
  * `serve` must start the server, wait until the server is listening, and resolve with a shutdown function.
  */

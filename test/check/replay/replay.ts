@@ -8,23 +8,23 @@ import { floorsOf } from './order.ts'
 import { type Outcome, place } from './placing.ts'
 
 export interface ReplayOptions {
-  /** Compiles the programs. Default: a cache shared by all replays of this process. */
+  /** Compiles the programs. Default: a cache shared by all replays in this process. */
   readonly programs?: Programs
   /**
-   * Limits the search that fits programs with an unknown outcome into the history. The search may run this many
-   * programs, not counting the first full replay. Default: 200,000.
+   * How many program runs we may spend on working out which of the programs with an unknown outcome committed, and
+   * when. The first full replay does not count. Default: 200,000.
    */
   readonly runsMax?: number
 }
 
 /**
  * Replays the committed programs one by one in revision order. They must produce the results that the clients saw, and
- * their order must agree with real time. An aborted program must produce its result in some state that it could have
- * seen.
+ * their order must agree with real time. An aborted program is replayed on each state that it could have seen, and at
+ * least one result must match.
  *
- * Programs with an unknown outcome are harder. If clients saw revisions 5 and 7, one of these programs may have
- * committed at 6. But opening a session also uses up a revision, so we cannot be sure. We leave them out until a result
- * does not match, and then search for a way to fit them in (see `place`).
+ * Programs with an unknown outcome are harder. If clients saw revisions 5 and 7, such a program may have committed at
+ * 6. But opening a session also uses up a revision, so we cannot be sure. We leave these programs out at first. If a
+ * result does not match, we search for a way to fit them in (see `place`).
  *
  * The verdict is undecided if the search takes too long, or if a committed program has no revision or cannot be
  * replayed.
@@ -33,8 +33,8 @@ export function judgeReplay(operations: readonly Operation[], options: ReplayOpt
   const { programs = CACHE, runsMax = RUNS_MAX } = options
   const findings = new Findings('replay')
   const entries = entriesOf(operations, programs)
-  // A committed program that cannot be replayed normally makes the verdict undecided. But some histories record no
-  // program texts at all. For those, we just check the order of the revisions.
+  // If we cannot replay a committed program, the verdict is undecided. The exception is a history that records no
+  // program texts at all. In that case, we just check the order of the revisions.
   const unreplayable = operations.some(({ program }) => program !== null) ? entries.opaque : []
   for (const { operation, why } of unreplayable) {
     const message = `cannot replay the history, because line ${operation.line} committed and ${why}`
@@ -83,11 +83,11 @@ function report(outcome: Outcome, entries: Entries, operations: readonly Operati
         findings.add('duplicate-revision', message, [by, line])
         return
       }
-      // The mismatch is inconclusive if an unknown-outcome program uses randomness, because its writes cannot be
-      // reproduced.
+      // A program with an unknown outcome may have written random values. We cannot reproduce those values, so the
+      // mismatch would prove nothing.
       const isByChance = entries.unknown.some(({ reach }) => reach.isRandom)
-      // The mismatch is also inconclusive if the replayed program reads a key's revision. An unknown-outcome program
-      // may have written that key, and we can only guess at which revision.
+      // The mismatch is also inconclusive if the replayed program reads a key's revision. A program with an unknown
+      // outcome may have written that key, and we do not know exactly when.
       const isGuessed = entry.reach.asksRevision && entries.unknown.length > 0
       const isDecided = outcome.type === 'disagrees' && !sequence.isAmbiguous && !isByChance && !isGuessed
       const where = answer.revision === undefined ? '' : ` at revision ${answer.revision}`

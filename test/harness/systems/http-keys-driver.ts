@@ -30,8 +30,8 @@ export async function openHttpKeys({ addresses: [address = ''], keys }: DriverOp
     return { revision }
   }
   /**
-   * Reads a key. The response carries the revision of the key's last write, so report that as the revision of the read.
-   * A read at that revision would have returned the same value.
+   * Reads a key. The response contains only the revision of the key's last write, so we pretend that the read happened
+   * at that revision. The value would have been the same.
    */
   const get = async (key: number): Promise<Answer & { readonly read: number }> => {
     const { revision, value } = await ask('GET', key)
