@@ -56,8 +56,9 @@ export async function bundle(directory) {
 }
 
 /**
- * Whether an import is left out of the bundle. Dependencies and peer dependencies normally are. But our peer
- * dependencies are optional and might not be installed, so we bundle one if a third-party package needs it.
+ * Whether an import is left out of the bundle. We normally leave out dependencies and peer dependencies. The exception
+ * is a peer dependency imported by a third-party package. We bundle it, because our peer dependencies are optional and
+ * might not be installed.
  * @param {string} id
  * @param {string | undefined} importer
  */
@@ -108,11 +109,11 @@ async function precompileGrammar(directory) {
 }
 
 /**
- * Modules use `import.meta.url` to find worker scripts and the console, but bundling changes that URL. This plugin
- * restores the URL that each module would have in an unbundled dist/.
+ * Returns a plugin that keeps each module's `import.meta.url` the same as in an unbundled dist/. Modules use that URL
+ * to find worker scripts and the console.
  *
- * The replacement is relative to the module's chunk, which is not known until `renderChunk`. So `transform` only
- * inserts a placeholder.
+ * The URL must be computed relative to the module's chunk, which `transform` does not know yet. So `transform` inserts
+ * a placeholder, and `renderChunk` fills it in.
  * @returns {Plugin}
  */
 function preserveModuleUrls() {

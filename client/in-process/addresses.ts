@@ -37,7 +37,7 @@ type Members = NonNullable<Awaited<ReturnType<typeof readStoredMembers>>>
  * Returns the newest member list stored by the nodes at `addresses`, or null if there is no cluster yet.
  *
  * @param placeOf Returns the location of a node's data.
- * @param follows Whether to also read the data of members discovered along the way. Set this if `addresses` may be
+ * @param follows Whether to also check any other nodes that appear in that member list. Set this if `addresses` may be
  * incomplete.
  */
 export async function storedMembers(

@@ -48,7 +48,7 @@ export interface Bounds {
 
 /** The bounds of a scan that returns both keys and values. */
 export interface ScanRange extends Bounds {
-  /** For a scan with `keysOnly: true`, which does not transfer the values, see `KeysRange`. */
+  /** Must be false or omitted here. To scan keys without transferring their values, see `KeysRange`. */
   readonly keysOnly?: false | undefined
 }
 
@@ -57,10 +57,10 @@ export interface KeysRange extends Bounds {
   readonly keysOnly: true
 }
 
-/** Options of a scan. `timeoutMs` applies to each page, which is one request. */
+/** Options for a scan. Each page is a separate request, and `timeoutMs` applies per page. */
 export interface ScanOptions extends ScanRange, ReadOptions {}
 
-/** Options of a scan that leaves out the values. */
+/** Options for a scan that returns only keys. */
 export interface KeysOptions extends KeysRange, ReadOptions {}
 
 /** Options for counting entries. The bounds work the same way as in a scan. */
@@ -115,10 +115,10 @@ return [found, revisions${includeExpiry ? ', ends' : ''}];
 }
 
 /**
- * Rewrites a scan program so that it can fetch deeply nested values. Returns undefined if it fetches only keys.
+ * Rewrites a scan program so that it can fetch deeply nested values. Returns undefined for a keys-only scan.
  *
- * The program normally returns each value inside three lists, which can exceed the nesting limit. The rewritten program
- * calls `get` on each key instead, so the values arrive unwrapped in the result's `reads`.
+ * The normal result wraps each value in three levels of lists, which can push the value over the nesting limit. The
+ * rewritten program calls `get` on each key instead, so the values arrive unwrapped in the result's `reads`.
  */
 function withValuesInReads(text: string): string | undefined {
   if (!text.includes('found = scan ')) return undefined

@@ -17,7 +17,7 @@ afterEach(closeAll)
 
 const textOf = ({ kind }: ReceivedRequest['request']) => (kind?.$case === 'program' ? kind.value.text : '')
 
-/** Simulates a server whose stored programs can all write, so it rejects every call marked `readonly`. */
+/** Simulates a server on which no stored program is read-only. The server rejects every call marked `readonly`. */
 function withWriters(behave: Behaviour): Behaviour {
   return programs((met) =>
     textOf(met.request).startsWith('readonly ') ? met.reply(failed('protocol_error', 'it can write')) : behave(met),

@@ -16,8 +16,8 @@ interface Cluster {
 }
 
 /**
- * Handles joining the cluster. It answers other nodes that want to join, and admits them if this node leads. It also
- * sends this node's own request when the node has changed address or must retry its join.
+ * Handles join requests. This class answers nodes that want to join the cluster, and admits them if this node is the
+ * leader. It also sends a join request when this node's address has changed or an earlier attempt was cancelled.
  */
 export class Newcomers {
   readonly #options: EngineOptions
@@ -39,11 +39,11 @@ export class Newcomers {
     this.#send = send
   }
 
-  /** Handles a `form` message, with which another node announces itself or asks to join. */
+  /** Handles a `form` message. Other nodes send this message to announce themselves or to ask to join. */
   receive(form: FormMessage): void {
     const refusal = form.joins ? this.#admit(form) : null
     if (form.formed !== null || !this.#mayAnswer(form.address)) return
-    // The sender does not know of the cluster yet, so reply with the cluster's configuration.
+    // The sender does not know about the cluster yet, so reply with the cluster's configuration.
     this.#announceTo(form.address, form.from, { joins: false, ...(refusal === null ? {} : { refusal }) })
   }
 
@@ -85,9 +85,9 @@ export class Newcomers {
     if (phase?.type !== 'leading') return null
     const occupiesAddress = (member: Member): boolean => member.address === address && member.id !== id
     const occupant = phase.ruling.members.find(occupiesAddress)
-    // A new id at a member's address usually means that the member has lost its disk and must be replaced. But if the
-    // member is still responding, this may be a delayed request from an earlier node at that address. Ignore the
-    // request in that case.
+    // A new id at a member's address usually means that the member has lost its disk and must be replaced. But the
+    // request could also be a delayed message from a node that used to have that address. So ignore the request if the
+    // member is still responding.
     for (const member of membersAndLearner(phase.ruling).filter(occupiesAddress)) {
       if (core?.reachesMajorityOf({ ...phase.ruling, members: [member] })) return null
     }
@@ -97,8 +97,9 @@ export class Newcomers {
   }
 
   /**
-   * Whether this node may reply to `address`. An unknown sender may just be misconfigured, so it deserves a reply. But
-   * we answer at most `FOREIGN_MAX` unknown addresses, so that nobody can make us contact arbitrarily many hosts.
+   * Whether this node may reply to `address`. We reply even to unknown senders, because they may just be misconfigured.
+   * But we stop after `FOREIGN_MAX` unknown addresses, so that an attacker cannot make us contact arbitrarily many
+   * hosts.
    */
   #mayAnswer(address: string): boolean {
     if (this.#options.addresses.includes(address) || this.#addresses.at(address).length > 0) return true

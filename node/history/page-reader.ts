@@ -17,13 +17,13 @@ export interface Page {
 }
 
 /**
- * A page is full once it reaches this size. Its last entry may overshoot, so this leaves room in the response for one
- * entry of the maximum size.
+ * A page is full once it reaches this size. The last entry may take the page over this size, so we leave enough space
+ * in the response for the largest possible entry.
  */
 const PAGE_BYTES = 1024 * 1024
 /** Per-entry overhead in a message, excluding key, owner and value. */
 const ENTRY_BYTES = 48
-/** Work is measured in rows. A large value counts as one extra row per this many bytes. */
+/** Work is measured in rows. Reading this many bytes of a value counts as one extra row. */
 const ROW_BYTES = 1_024
 
 /**
@@ -53,10 +53,11 @@ export class PageReader implements Page {
   }
 
   /**
-   * Reads about `rowsMax` rows. First run `PastState.catchUp` to completion, in the same turn of the event loop.
+   * Reads about `rowsMax` rows. The caller must first run `PastState.catchUp` to completion, in the same turn of the
+   * event loop.
    *
-   * Deleting an owner and all its keys can take several transactions. Returns `half deleted` if the scan finds a key
-   * whose deletion was still in progress at the requested revision.
+   * Returns `half deleted` if the scan finds a key that was still being deleted at the requested revision. This is
+   * possible because deleting an owner and all its keys can take several transactions.
    */
   read(rowsMax: number): 'done' | 'later' | 'half deleted' {
     const marked = this.state.markedOwners()
@@ -68,8 +69,8 @@ export class PageReader implements Page {
         if (entry !== undefined && marked.has(entry.owner ?? key)) return 'half deleted'
         rows += entry === undefined ? 1 : this.#add(key, entry)
         if (this.more && !this.#query.count) return 'done'
-        // Interrupt the scan after `rowsMax` rows, or when the page fills up. After a full page we only count keys, so
-        // we can resume with a cheaper scan that skips the values.
+        // Interrupt the scan after `rowsMax` rows, or when the page fills up. Once the page is full, we only need to
+        // count keys, so we switch to a cheaper scan that skips the values.
         if (rows < rowsMax && this.#isFull === wasFull) continue
         this.#ranges.push(isReverse ? [prefix, from, key, true] : [prefix, successorKey(key), to])
         break

@@ -56,7 +56,7 @@ export interface Session {
   readonly dropped: boolean
   /** The client has acknowledged all requests numbered below this value, so their results are no longer needed. */
   readonly acked: number
-  /** Encoded results by request number, for requests at or above `acked` only. */
+  /** The encoded results of unacknowledged requests, by request number. */
   readonly results: ReadonlyMap<number, Uint8Array>
 }
 
@@ -182,7 +182,7 @@ export function isDeadRow(table: 'entries' | 'sessions', bytes: Uint8Array): boo
   return fieldOf(bytes, SessionRowTag.dropped) !== null
 }
 
-/** A reader positioned at the value of the field; null if the record lacks the field. */
+/** Returns a reader positioned at the field's value, or null if the record has no such field. */
 function fieldOf(bytes: Uint8Array, tag: number): BinaryReader | null {
   const reader = new BinaryReader(bytes)
   while (reader.pos < reader.len) {

@@ -32,7 +32,7 @@ export class FakeDns {
     this.#save()
   }
 
-  /** The command prefix that lets a child process resolve the names. */
+  /** The command prefix that lets a child process resolve the fake host names. */
   get prefix(): readonly string[] {
     return ['env', `NODE_OPTIONS=--require ${this.#hook}`]
   }
@@ -48,7 +48,7 @@ export class FakeDns {
     this.#save()
   }
 
-  /** Lets this process resolve the names until the returned function is called. */
+  /** Makes the fake host names resolve in this process. Returns a function that restores normal DNS lookups. */
   install(): () => void {
     return (createRequire(import.meta.url)(this.#hook) as { restore(): void }).restore
   }

@@ -32,7 +32,7 @@ export function encodeToSharedBuffer(write: Write): Uint8Array {
   return writeOrDiscard(SHARED_WRITER, write).finishShared()
 }
 
-/** Returns the bytes in a dedicated buffer, copying them if they are a view of a larger one. */
+/** Returns a copy if `bytes` is a view into a larger buffer. Otherwise returns `bytes` itself. */
 export function unshared(bytes: Uint8Array): Uint8Array {
   return bytes.length < bytes.buffer.byteLength ? new Uint8Array(bytes) : bytes
 }

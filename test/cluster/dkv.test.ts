@@ -12,7 +12,7 @@ import { waitFor } from '../support/wait.ts'
 
 const EXAMPLES = curlsIn('docs/reference/compatibility.md', 'DKV')
 
-/** The example nodes from DKV's documentation. Each node's REST port directly follows its RPC port. */
+/** The example nodes from DKV's documentation. Each node's REST port is its RPC port plus one. */
 const NODES = [
   { id: 'a', rpc: 7070, rest: 7071 },
   { id: 'b', rpc: 8080, rest: 8081 },

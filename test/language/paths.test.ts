@@ -32,7 +32,8 @@ const SMALL = 18
 const HARMLESS: ReadonlySet<Mutation> = new Set(['literal', 'kind', 'sign', 'space', 'comment', 'joined'])
 
 /**
- * Parses as in production: reduces the text to its shape (the tokens without literal values), then parses the shape.
+ * Parses the text the way production code does: reduces it to its shape (the tokens without literal values), then
+ * parses the shape.
  */
 function parse(text: string): ParseOutcome | 'refused' {
   return catchScanError(() => parseShape({ type: 'parse', shape: scan(text).shape }))
@@ -149,7 +150,7 @@ describe('the shape cache', () => {
           expectSame(other, parseStatements(scan(other).shape), tree)
         }
         accepted[outcome === 'refused' ? 'refused' : outcome.type === 'tree' ? 'parsed' : 'failed'] += 1
-        // Run each text twice, to be sure of testing a cache hit.
+        // Run each text twice, so that the second run hits the cache.
         for (const each of [text, other, text, other]) {
           expectSame(
             each,

@@ -5,8 +5,8 @@ const PAUSE_MS_MAX = 200
  * Polls `check` until it returns a value other than undefined or false, and returns that value. Throws an Error after
  * `timeoutMs` (default 30 s). The Error's `cause` is the last error that `check` threw.
  *
- * The polling interval is 20 ms, but is longer after a slow check. This keeps expensive checks, such as opening a
- * connection or starting a process, from taking CPU time away from the awaited work.
+ * We poll every 20 ms, or less often if the check is slow. Otherwise an expensive check, such as starting a process,
+ * would take CPU time away from the work that we are waiting for.
  */
 export async function waitFor<T>(
   what: string,

@@ -74,8 +74,8 @@ function differenceOf(
 ): Difference | null {
   if (saved === undefined) return present === undefined ? null : 'added'
   if (present === undefined) return 'missing'
-  // The cluster's clock is `aheadMs` fast, and we added that to the backup's expiry times. But the key may have been
-  // written while the clock was still correct. So let the two expiry times differ by up to `aheadMs`.
+  // We shifted the backup's expiry times by `aheadMs`, because the cluster's clock is that far ahead. But the key may
+  // have been written while the clock was still correct. So let the two expiry times differ by up to `aheadMs`.
   const isSame =
     (present.owner ?? '') === saved.owner &&
     Math.abs((present.expiresMs ?? 0) - saved.expiresMs) <= aheadMs &&

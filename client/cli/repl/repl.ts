@@ -41,7 +41,7 @@ interface ReplOptions {
    * `return`. Default false.
    */
   readonly terminal?: boolean
-  /** The timeout of each program, in milliseconds. Default 5,000. */
+  /** The timeout for each program, in milliseconds. Default 5,000. */
   readonly timeoutMs?: number | undefined
   /** Initial values for program parameters. Default: none. */
   readonly parameters?: Parameters | undefined

@@ -78,7 +78,8 @@ async function parseProblem(response: Response): Promise<Problem> {
   const { code, outcome } = described
   const isWithoutAnswer = code === 'timeout' || code === 'unreachable'
   if (!isWithoutAnswer || !/\/v1\/(kv|run)\b/.test(response.url)) return new Problem(described)
-  // Replace the node's message, whose references to servers and HTTP headers do not help a console user.
+  // The node's message refers to servers and HTTP headers. That does not help a console user, so show a simpler
+  // message.
   const effect =
     outcome === 'none' ? 'Nothing was changed.' : 'The change may still take effect. You can safely try again.'
   return new Problem({ ...described, detail: `The cluster did not answer in time. ${effect}` })

@@ -127,7 +127,7 @@ async function receive(
 }
 
 function parseEvent(text: string): ServerEvent {
-  // `split` returns `[name, value, '']` for each line, and the map ignores the third element.
+  // `split` returns `[name, value, '']` for each line. The `Map` constructor ignores the third element.
   const fields = new Map(text.split('\n').map((line) => line.split(/: ?(.*)/s) as [string, string]))
   return { type: fields.get('event') ?? '', data: fields.get('data') ?? '', id: fields.get('id') ?? '' }
 }

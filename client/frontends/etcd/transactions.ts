@@ -17,8 +17,8 @@ import { type Found, type Outcome, responseTo } from './txn-responses.ts'
 export type ReadAtRevision = (request: RangeRequest) => Promise<Found>
 
 /**
- * The results of a transaction's reads at past revisions, which we fetch in advance. A failed read is stored as its
- * error, because the transaction may never take that branch.
+ * The results of a transaction's reads at past revisions, which we fetch in advance. If a read fails, we store the
+ * error instead of throwing it, because the read may be in a branch that never runs.
  */
 type PrefetchedReads = ReadonlyMap<Step, Found | EtcdError>
 
@@ -73,9 +73,11 @@ const ABORT_ERRORS = new Map<string, () => EtcdError>([
 ])
 
 /**
- * Makes one attempt to run the transaction as a Decree program. If the program exceeds a limit, writes nothing and
- * returns undefined. The caller can then retry with other settings: `returned` controls how many entries the program
- * returns, and `isDeep` allows deeply nested values.
+ * Makes one attempt to run the transaction as a Decree program. `returned` controls how many entries the result
+ * includes, and `isDeep` allows deeply nested values.
+ *
+ * Returns undefined if the program exceeds a limit. Nothing is written in that case, so the caller can retry with
+ * different settings.
  */
 async function execute(
   call: EtcdCall,

@@ -29,8 +29,8 @@ export interface Context {
   /** The variables that are indexed or iterated over. */
   readonly containers: ReadonlySet<string>
   /**
-   * Registers a possible warning at token `at`. The syntax tree holds no literal values, so `describe` makes the final
-   * decision later, for each program text. It returns the warning message, or undefined if all is well.
+   * Registers a possible warning at token `at`. The syntax tree holds no literal values, so `describe` is called later
+   * with each program's literals. It returns the warning message, or undefined if no warning is needed.
    */
   suspect(at: number, describe: (literals: readonly Value[], source: Source) => string | undefined): void
 }

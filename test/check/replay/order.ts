@@ -28,10 +28,10 @@ export function floorsOf(operations: readonly Operation[]): readonly Floor[] {
 }
 
 /**
- * Returns the highest revision that each operation can have seen, or infinity if there is no bound. If A ended before B
- * began, A cannot have seen more than B did.
+ * Returns the highest revision that each operation could have seen, or infinity if there is no bound. If A finished
+ * before B began, A cannot have seen a higher revision than B.
  *
- * `writers` are the operations that committed a write. Each of them saw the revision just below the one it reported.
+ * `writers` are the operations that committed a write. A write that committed at revision n saw revision n - 1.
  */
 export function ceilingsOf(operations: readonly Operation[], writers: ReadonlySet<Operation>): readonly number[] {
   let ceiling = Number.POSITIVE_INFINITY
