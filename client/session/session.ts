@@ -37,9 +37,9 @@ import { Window } from './window.ts'
 const IMMEDIATE_REDIRECTS_MAX = 2
 
 /**
- * A client's connection to the cluster. It finds the leader, assigns each call a sequence number, and retries the call
- * under that number until it completes or its deadline passes. When a call needs a server-side session
- * (`ClusterSession`), one is opened. Sequence numbers keep increasing from one server-side session to the next.
+ * A client's connection to the cluster. It finds the leader and assigns each call a sequence number. A call is retried
+ * under that number until it completes or its deadline passes. Server-side sessions (`ClusterSession`) are opened on
+ * demand. Sequence numbers keep increasing from one server-side session to the next.
  *
  * Constructor parameters:
  * - `onConnect` is called when a server accepts a stream, or with an error when a server turns out to be incompatible.
@@ -124,8 +124,8 @@ export class Session implements StreamOwner {
   }
 
   /**
-   * When we abandon a call, we query its outcome in the background. Returns the result of that query, or undefined if
-   * there is none for this request. Works even after `close`.
+   * Returns the outcome of a call that this client abandoned. We query such outcomes in the background. Returns
+   * undefined if there is no query for this request. Works even after `close`.
    */
   trackedOutcome({ session, number }: RequestName, options: CallOptions = {}): Promise<Conclusion> | undefined {
     return this.#unknown.find(`${session}/${number}`, options)
@@ -164,8 +164,8 @@ export class Session implements StreamOwner {
     const call = this.#calls.get(response.number)
     const { kind } = response
     if (call === undefined) {
-      // While the preferred server is unresponsive, we probe it with copies of our calls. Its response may arrive after
-      // the call has finished elsewhere. If it was fast enough, switch back to that server.
+      // The call has already finished, but this response may be the answer to a probe. While the preferred server is
+      // unresponsive, we probe it with copies of our calls. If that server answered quickly enough, switch back to it.
       if (kind?.$case === 'committed' && this.#monitor.isBack(stream, response.number)) this.#onLeaderResponse(stream)
       return
     }
@@ -206,8 +206,8 @@ export class Session implements StreamOwner {
     for (const call of this.#calls) {
       if (!call.stopWaitingOn(stream)) continue
       if (!arrived) call.forgetCopy()
-      // We normally fail a call only when no attempt is in flight. With slow servers, the retries overlap and that may
-      // never happen. So also give up once every server has rejected us.
+      // We normally fail a call only when no attempt is in flight. But if the servers are slow, the retries overlap and
+      // there may always be one in flight. So also give up once every server has rejected the call.
       const isRefused = fatal && call.recordRejection(stream, this.routes.all)
       // Keep waiting if the request is still in flight to another server.
       if (call.isInFlight && !isRefused) continue
@@ -337,16 +337,16 @@ export class Session implements StreamOwner {
   }
 
   /**
-   * Takes back the sequence number of a call that has to wait. We acknowledge results in order, so a call that waits
-   * with number 5 would force the cluster to retain every result from 6 onwards.
+   * Releases the sequence number of a call that has to wait. We acknowledge results in order. If call 5 kept its number
+   * while waiting, the cluster would have to retain every result from 6 onwards.
    *
-   * The number must stay if the cluster may hold a result for it. That is the case if the call is in flight, may have
-   * taken effect, or is querying the outcome of an abandoned call.
+   * A call must keep its number if the cluster may hold a result under that number. This applies if the call is in
+   * flight, may have taken effect, or is querying the outcome of an abandoned call.
    */
   #releaseNumber(call: SessionCall): void {
     if (call.isInFlight || this.#unknown.open.has(call)) return
     if (call.kind.$case === 'program' && outcomeOf(call) === 'unknown') return
-    // No earlier attempt can have written anything, so it is safe to forget them all.
+    // None of the earlier attempts wrote anything, so it is safe to forget them.
     call.attemptsInDoubt = 0
     this.#calls.wait(call)
   }
@@ -377,8 +377,8 @@ export class Session implements StreamOwner {
     // recorded result.
     if (call?.tries === 0) stream.waitMs.add(stream.heardAtMs - call.sentAtMs)
     const { isLeaderKnown, leader, home } = this.routes
-    // Switch to the server that responded, unless we already treat the preferred server, `home`, as the leader. It
-    // should be the nearest, and it forwards our calls to the leader anyway.
+    // Switch to the server that responded, unless we are already using the preferred server, `home`. The preferred
+    // server should be the nearest one, and it forwards our calls to the leader anyway.
     if (!isLeaderKnown || (leader !== stream && leader !== home)) this.#follow(stream.address)
   }
 

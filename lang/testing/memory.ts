@@ -64,9 +64,7 @@ export class Memory implements ProgramView {
     return result
   }
 
-  /**
-   * Runs a program, and returns the keys and values that it read. The output format is that of the command-line client.
-   */
+  /** Runs a program, and returns the keys and values that it read, in the command-line client's output format. */
   show(text: string): string {
     const pairs = [...this.run(text).reads].map(([key, value]) => `${JSON.stringify(key)}: ${JSON.stringify(value)}`)
     return `result: {${pairs.join(', ')}}`

@@ -110,8 +110,8 @@ class Spans implements ScanListener {
     // Words such as `ttl` and `limit` are keywords only within their `put` or `scan`, which ends at a `;` or a block. A
     // `{` after an operand starts a block rather than a map.
     if (written === ';' || (written === '{' && this.#isAfterOperand)) this.#clauses.clear()
-    // `ttl` is a keyword when it follows an operand, as in `put k v ttl 5`. But in `put k ttl`, it is a variable that
-    // holds the value. So the key of a `put` must not count as an operand.
+    // `ttl` is a keyword when it follows an operand, as in `put k v ttl 5`. But `put k ttl` stores a variable named
+    // `ttl`, so the key of a `put` must not count as an operand.
     const isEndOfKey = look !== 'function' && this.#isEndOfKey(written)
     const isOperator = kind === 'sign' ? !')]}'.includes(written) : look === 'keyword' && written !== 'reverse'
     this.#isAfterOperand = !isEndOfKey && !isOperator && !written.endsWith('{')
@@ -148,7 +148,7 @@ class Spans implements ScanListener {
     // Only the parser can reliably tell `put k (v)` from `put f(x) v`. As a heuristic, assume a call if there is no
     // space before the parenthesis.
     const isCall = this.#previous === 'put' ? this.#text[end] === '(' : next === '('
-    // In a module, programs can call each other, even before they are declared. So highlight any called name there.
+    // In a module, highlight every call as a function, because it may refer to a program that is declared further down.
     return isCall && (builtins.has(word) || this.#outline !== undefined) ? 'function' : 'name'
   }
 

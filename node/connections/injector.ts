@@ -29,10 +29,10 @@ export function injectorFor(server: Server): Inject {
 }
 
 /**
- * Returns the HTTP/2 server that grpc-js created last. This is our only use of a private grpc-js field.
+ * Returns the most recently created HTTP/2 server inside grpc-js. This is our only use of a private grpc-js field.
  *
  * The default flow-control windows limit uploads to 64 KiB per round trip. grpc-js has no option to enlarge them and
- * does not expose its sessions, so we configure its server directly.
+ * does not expose its sessions, so we configure the HTTP/2 server directly.
  *
  * We could instead manage the sessions ourselves and relay each call to grpc-js, but that halves the throughput of
  * `KV.execute` (from 3,600 to 1,900 calls per second, with 32 callers and one node).

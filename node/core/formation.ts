@@ -30,10 +30,10 @@ export type FormStep =
  * Bootstraps a cluster from a list of addresses on first start. Like the core, this class is deterministic and does no
  * I/O.
  *
- * Each node first learns the id of the node at each address. However, a node may lose its disk during bootstrap and
- * return with a new id. One peer could then form a cluster with the old id, and another a second cluster with the new
- * id. To prevent this, each node writes a **pledge** to disk: a promise to form a cluster only with exactly these
- * members. The cluster is formed when all members have made the same pledge.
+ * The nodes first learn each other's ids. However, a node may lose its disk during bootstrap and return with a new id.
+ * Its peers could then form two clusters, one with the old id and one with the new id. To prevent this, each node
+ * writes a **pledge** to disk: a promise to form a cluster with one specific set of members and no other. The cluster
+ * is formed when all members have made the same pledge.
  */
 export class Formation {
   readonly #id: NodeId
@@ -137,8 +137,8 @@ export class Formation {
   }
 
   /**
-   * Decides whether this node belongs to an existing cluster that a peer has announced. It does if `config` lists it,
-   * or if its pledge shows that it was one of the founders.
+   * Decides whether this node belongs to an existing cluster that a peer has announced. The node must either be listed
+   * in `config` or have pledged to form that cluster.
    */
   #join(config: Config): FormStep {
     const isIncluded = membersAndLearner(config).some(({ id }) => id === this.#id)

@@ -16,8 +16,8 @@ export interface State {
   syncMark: SyncMark | null
 
   /**
-   * The members that are known to have voted for `accepted` in its ballot. By counting the votes itself, a follower
-   * learns that the decree is chosen without waiting for the leader. Null if votes go only to the leader.
+   * The members that are known to have voted for `accepted`, all in the same ballot. A follower counts these votes so
+   * that it can learn that the decree is chosen without waiting for the leader. Null if votes go only to the leader.
    */
   votesHeard: Set<NodeId> | null
 
@@ -46,8 +46,8 @@ export interface State {
   /** The highest slot known to be chosen. */
   knownChosen: number
   /**
-   * The newest configuration version under which a slot is known to have been chosen. A removed member must keep
-   * running until this reaches `config.version`, because an election may still need its promise.
+   * The version of the newest configuration that we know has been used to choose a slot. A removed member must keep
+   * running until this value reaches `config.version`, because an election may still need that member's promise.
    */
   settledVersion: number
   /** Tick at which a follower becomes a candidate. */
@@ -55,19 +55,19 @@ export interface State {
   /** Whether the next election skips the pre-vote. Set when this node retries after a failed ballot. */
   skipPreVote: boolean
   /**
-   * The number of elections that this node has started since it last saw a working leader. Timeouts back off as it
-   * grows (see `backoffFactor` in roles.ts).
+   * The number of elections that this node has started since it last saw a working leader. A higher count lengthens the
+   * timeouts (see `backoffFactor` in roles.ts).
    */
   failedElections: number
   /**
-   * The tick at which we stop refusing pre-votes from worse candidates than ourselves, or 0 before the first refusal.
-   * Without this deadline, a node that cannot win could block elections forever.
+   * Until this tick, we reject a pre-vote if we would make a better leader than the candidate. Without the deadline, a
+   * node that cannot win could block elections forever. The value is 0 until the first such rejection.
    */
   deferUntil: number
 
   /**
-   * Tombstones up to this slot may be dropped, because every member has durably caught up this far. Long-absent members
-   * are ignored. Never decreases while the node runs.
+   * Tombstones up to this slot may be dropped, because every member has the deletions on disk. Members that have been
+   * absent for a long time do not count. The value never decreases while the node runs.
    */
   collectable: number
   /** The leader must keep the tombstones of all slots above this one, because watches may still need them. */
@@ -77,7 +77,7 @@ export interface State {
   /** The tick at which each absent member went silent. This node records absences only while it is the leader. */
   absentSince: Map<NodeId, number>
   /**
-   * The highest slot whose tombstones any of our sync sources may have dropped. While we are behind this slot, an
+   * The peers that we synced from may have dropped tombstones up to this slot. While we are behind this slot, an
    * incremental sync could miss deletes, so we need a whole snapshot.
    */
   highestPeerFloor: number
@@ -87,8 +87,8 @@ export interface State {
   /** The tick at which this node fell behind, or 0 if it is caught up. */
   behindSince: number
   /**
-   * Watches and the history need the latest decree, but a node that caught up from a snapshot does not have it. This is
-   * the tick at which the node began waiting for that decree, or 0 if it is not waiting.
+   * The tick at which this node began waiting for the latest decree, or 0 if it is not waiting. Watches and the history
+   * need that decree, but a snapshot does not include it.
    */
   lacksDecreeSince: number
 }
@@ -111,8 +111,8 @@ export interface Preparing {
   readonly type: 'preparing'
   readonly ballot: Ballot
   /**
-   * The tick from which the candidate's timeout runs. It is reset when our own promise reaches the disk, because only
-   * then do we ask the other nodes for theirs.
+   * The tick at which the candidate's timer started. We cannot ask other nodes for promises until our own promise is on
+   * disk, so the timer restarts at that point.
    */
   since: number
   readonly promises: Map<NodeId, ReceivedPromise>
@@ -134,23 +134,24 @@ export interface Leading {
    */
   readonly reproposed: Accepted | null
   /**
-   * A leader that is still catching up records the tick of its last progress here, to detect a stall. An established
-   * leader uses the field to time leader rotation, and resets it after a failed handoff.
+   * The tick at which the leader's timer last started. While the leader is catching up, the timer detects stalls and
+   * restarts on any progress. Once the leader is established, the timer triggers leader rotation and restarts after a
+   * failed handoff.
    */
   since: number
   stage: 'completing' | 'reproposing' | 'established'
   /** The configuration whose members vote on the slot in flight, or on the next slot if the leader is idle. */
   ruling: Config
   /**
-   * The heartbeat round during which `ruling` took effect. A member that has just failed still looks reachable, so the
-   * next membership change counts only members that have answered a later round.
+   * The heartbeat round during which `ruling` took effect. For the next membership change, a member counts as alive
+   * only if it has answered a later round. Recent contact is not enough, because the member may have just failed.
    */
   rulingSince: number
   /** A configuration requested by the host, to be introduced by the next decree. Null if there is no such request. */
   requested: Config | null
   /**
-   * A new leader may find that no single node has all the slots it is missing. It then syncs from each of its voters in
-   * turn, and this lists the ones still to do. Otherwise null.
+   * The voters that a new leader still has to sync from. This list is used only when no single voter has all the
+   * missing slots, and is null otherwise.
    */
   union: NodeId[] | null
   /** The latest slot chosen in this ballot; 0 if there is none. */
@@ -160,8 +161,8 @@ export interface Leading {
   // Heartbeat rounds and follower tracking.
   round: number
   /**
-   * Maps each recent heartbeat round to the chosen slot that it announced. We measure a follower's lag against that
-   * slot, so slots chosen during the round trip do not count as lag.
+   * The value of `chosen` at the start of each recent heartbeat round. We measure a follower's lag against that value,
+   * so slots chosen during the round trip do not count as lag.
    */
   readonly roundChosen: Map<number, number>
   /** Maps each recent slot to the tick at which it was proposed. */
@@ -236,9 +237,9 @@ export interface Sync {
   readonly nonce: number
   readonly source: NodeId
   /**
-   * Whether to fetch data beyond the source's first gap too, e.g. slot 8 from a source that has slots 1 to 5 and 8. A
-   * new leader does this to collect its missing slots from several nodes. No slot counts as merged until the leader has
-   * synced from them all.
+   * Whether to fetch everything that the source has, even after a gap. For example, if the source has slots 1 to 5 and
+   * 8, we also fetch slot 8. A new leader uses this to collect its missing slots from several nodes. Those slots count
+   * as merged only after the last sync.
    */
   readonly everything: boolean
   /**
@@ -246,9 +247,9 @@ export interface Sync {
    * only a full copy reveals which keys were deleted.
    */
   readonly whole: boolean
-  /** The request covers rows written after this slot. It is 0 for a whole snapshot. */
+  /** The sync fetches rows written after this slot. The value is 0 for a whole snapshot. */
   readonly after: number
-  /** The request covers rows after this cursor. */
+  /** The latest sync request asks for the rows after this cursor. */
   readonly cursor: string
   /** Tick of the latest response. */
   progressAt: number

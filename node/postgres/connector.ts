@@ -49,9 +49,9 @@ const RETRY_DELAY_MS = 100
 /** The connection is dropped if the server takes longer than this to respond. */
 const QUERY_TIMEOUT_MS = 10_000
 /**
- * When the data moves to a new database server, we advance the revision counter past every revision that we know of.
- * Other Decree processes may have seen higher ones, so we add this safety margin. It is measured in database
- * transactions.
+ * A safety margin for the revision counter, measured in database transactions. When the data moves to a new database
+ * server, we advance the counter past every revision that we know of. We add the margin because other Decree processes
+ * may have seen higher revisions.
  */
 const COUNTER_MARGIN = 100_000
 /** The timeout in ms for the extra connection that `#isShared` opens to test a connection pooler. */
@@ -183,9 +183,8 @@ export class Connector {
   }
 
   /**
-   * Data copied from another database server can contain revisions that this server has not issued yet. This method
-   * advances the revision counter past them, so that none is used twice. If you know of such a revision, pass it as
-   * `seen`.
+   * Advances the revision counter past all revisions in use, so that none is issued twice. This is needed when the data
+   * was copied from another database server. `seen` is a revision that the caller knows to be in use.
    */
   async raise(connection: Connection, seen = 0): Promise<void> {
     const { behind, raise, continueAbove } = connection.statements
@@ -233,8 +232,8 @@ export class Connector {
   }
 
   /**
-   * Whether a connection pooler lends this client's database connection to other clients while this client is idle.
-   * Such a pooler is unusable, because the client would lose its settings and prepared statements.
+   * Whether a connection pooler lends our database connection to other clients while we are idle. We cannot use such a
+   * pooler, because we would lose our settings and prepared statements.
    */
   async #isShared(client: Client): Promise<boolean> {
     // Some poolers dedicate a connection to a client as soon as it changes a session setting. Those are safe to use, so
@@ -247,8 +246,7 @@ export class Connector {
       await other.connect()
       return (await processOf(other)) === own
     } catch (error) {
-      // If the pooler shared connections, it would have lent our idle connection to `other`. But `other` got no
-      // connection, so ours is not shared.
+      // `other` could not get a connection even though ours was idle, so the pooler does not share connections.
       if (sqlStateOf(error) === null) return false
       throw error
     } finally {

@@ -22,7 +22,7 @@ export function viewOf({ revision, entries }: State): ProgramView {
  */
 export type Lifetime = Pick<ViewEntry, 'expiresMs' | 'owner'>
 
-/** The store as a running program sees it. It copies the initial state, and applies writes to the copy. */
+/** A running program's view of the store. Writes are applied to a copy of the initial state. */
 export class NaiveStore {
   readonly #before: State
   readonly #now: Map<string, ViewEntry>
@@ -97,8 +97,8 @@ export class NaiveStore {
 }
 
 /**
- * Returns the revision at which the entry was created. Older releases did not record it, so for their entries it is
- * known only if the entry was never updated.
+ * Returns the revision at which the entry was created. Older releases did not record this revision, but we can infer it
+ * if the entry was never updated.
  */
 function createdOf({ created, version, revision }: ViewEntry): number | undefined {
   return created ?? (version === 0 ? revision : undefined)

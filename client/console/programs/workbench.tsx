@@ -26,7 +26,7 @@ export function Workbench() {
   const place = useRef<HTMLElement>(null)
   const openHere = (program: string, given?: ParameterInputs) => {
     open(program, given)
-    // On a small screen, the examples and the history are far below the editor, so take the user back up to it.
+    // Bring the user back to the editor. On a small screen, it is far above the examples and the history.
     place.current?.focus({ preventScroll: true })
     // Scroll only after the new program has rendered, because the program determines the panel's height.
     queueMicrotask(() => place.current?.scrollIntoView({ block: 'nearest' }))

@@ -8,7 +8,7 @@ it('reports an unknown outcome for a retry unless the cluster has checked for an
   expect(['timeout', 'overloaded', 'unreachable', 'closed'].map((code) => outcomeOf(code as ErrorCode))).toEqual(
     Array.from({ length: 4 }, () => 'unknown'),
   )
-  // An earlier attempt would have failed with the same error, so neither attempt had any effect.
+  // If a retry fails with one of these errors, the original attempt cannot have taken effect either.
   expect(['type_error', 'limit_exceeded', 'not_allowed'].map((code) => outcomeOf(code as ErrorCode))).toEqual(
     Array.from({ length: 3 }, () => 'none'),
   )
