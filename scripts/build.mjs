@@ -62,7 +62,7 @@ if (!flags.prepare && !ENTRY_POINTS.includes(flags.for)) {
 
 const consoleInputs = [
   ...listFiles(CONSOLE_DIRECTORY, ['.ts', '.tsx', '.css', '.html', '.svg', '.json']),
-  // The console's editor bundles the language, the REPL's help text and the example programs from the recipes.
+  // The console's bundle also contains the language, the REPL's help text and the example programs in recipes.md.
   ...listFiles('lang', ['.ts', '.ohm']),
   'client/cli/repl/help.ts',
   'docs/recipes.md',

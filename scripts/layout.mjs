@@ -3,10 +3,13 @@
 /** The directories with TypeScript sources. */
 export const SOURCE_DIRECTORIES = ['lang', 'node', 'client', 'proto', 'test', 'bench']
 
-/** The modules in client/ that the package exports: `index` is `decree`, `local` is `decree/local`, and so on. */
+/**
+ * The modules in client/ that the package exports. Applications import `index` as `decree`, `local` as `decree/local`,
+ * and so on.
+ */
 export const EXPORTS = ['index', 'admin', 'local', 'postgres', 'server', 'extend', 'conformance', 'keyv']
 
-/** The entry points of commands and worker threads. Their paths in dist/ are the same as in the sources. */
+/** The entry points of commands and worker threads. Each file has the same path in dist/ as in the source tree. */
 export const ENTRY_POINTS = [
   'client/main',
   'client/start',

@@ -11,8 +11,8 @@ export class RunNotes {
   /**
    * The strings that were built from a null. For example, `"user/" + null` adds `"user/"` to the set.
    *
-   * We compare by value, so an unrelated `"user/"` can cause a false warning. We accept that because the set costs
-   * nothing until it is needed. Tracking variables, as `NullJoins` does, would slow down every program.
+   * Strings are compared by value, so an unrelated `"user/"` can cause a false warning. Tracking variables would be
+   * more precise (see `NullJoins`), but would slow down every program.
    */
   #builtFromNull: Set<Value> | undefined = undefined
 
@@ -22,8 +22,8 @@ export class RunNotes {
   }
 
   /**
-   * Remembers `sum` if either operand is null or was itself built from a null, so that `usedAsKey` can warn about it.
-   * Call this after computing `sum = left + right`.
+   * Call this after computing `sum = left + right`. If the result is a string built from a null, even indirectly, we
+   * remember it so that `usedAsKey` can warn.
    */
   recordAddition(left: Value, right: Value, sum: Value): void {
     if (typeof sum !== 'string' || sum === '' || sum.length > limits.keyBytesMax) return

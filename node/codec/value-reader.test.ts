@@ -18,7 +18,7 @@ function read(bytes: Uint8Array): Value {
   return new ValueReader(new WireReader(bytes)).value(bytes.length)
 }
 
-/** Decodes with the generated decoder and `decodeValue`. */
+/** The reference decoder, built on the generated protobuf code. */
 function generated(bytes: Uint8Array): Value {
   return decodeValue(bytes)
 }

@@ -1,16 +1,16 @@
 // Deleting an owner, such as a lease, also deletes the keys that it owns. With many keys, this takes several
-// transactions. Meanwhile, no program may see the partial deletion or renew the lease.
+// transactions. Programs must not see the partial deletion or renew the lease during that time.
 //
-// So the first transaction marks the owner, and the last one deletes it. A program that touches a marked owner or its
-// keys waits for the deletion to finish, and then runs again.
+// So the first transaction marks the owner as "being deleted", and the last one deletes it. A program that touches a
+// marked owner or its keys waits for the deletion to finish, and then runs again.
 
 import type { ProgramView, ViewEntry, Written } from '../../lang/index.ts'
 import { MARKED_MS } from '../../proto/wire/entries-format.ts'
 import { Interrupted } from './heads.ts'
 
 /**
- * Returns the owner's entry with a special expiry time that means "being deleted". We leave the value unchanged,
- * because watchers see the marked entry as an ordinary write.
+ * Builds the write that marks an owner as "being deleted". The mark is a special expiry time. Watchers see this write
+ * like any other, so we leave the value unchanged.
  */
 export function markedForDeletion({ value, version, revision, created }: ViewEntry): Written {
   const createdAt = created ?? (version === 0 ? revision : undefined)

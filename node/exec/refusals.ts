@@ -52,8 +52,8 @@ const DEADLINE_FRACTION_MAX = 0.5
  * Returns a failure if a new request would probably wait too long, judging by the leader's recent throughput. Otherwise
  * returns null. A rejected request has no effect.
  *
- * The request must be able to start within `waitMsMax`, and to finish within half of its remaining time. An idle leader
- * accepts every request.
+ * The request must be able to start within `waitMsMax`, and to finish in half the time left until its deadline. An idle
+ * leader accepts every request.
  */
 export function checkExpectedWait(
   term: Term,

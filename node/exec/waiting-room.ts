@@ -4,8 +4,9 @@ interface Share {
 }
 
 /**
- * Limits the number and total size of waiting requests. One session must not crowd out the rest, so it may use only
- * half of what the others leave free. For example, if they hold 40 of 100 places, it may take 30.
+ * Limits the number and total size of waiting requests. For fairness, a session may use only half of the capacity left
+ * by other sessions. For example, if the limit is 100 requests and other sessions have queued 40, a session may queue
+ * 30.
  */
 export class WaitingRoom {
   readonly #countMax: number

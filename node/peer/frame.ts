@@ -30,7 +30,7 @@ function kindOf(message: PeerMessage): Kind {
 
 /**
  * The traffic class of each message type. Heartbeats and election messages are `liveness` traffic, so they never queue
- * behind decrees. Promises are the exception, because they can contain a decree.
+ * behind decrees. The exception is the `promise` message, which can contain a decree.
  */
 const TRAFFIC: Readonly<Record<Kind, Traffic>> = {
   ping: 'liveness',
@@ -66,8 +66,8 @@ export function trafficOf(message: PeerMessage): Traffic {
  */
 export function encodeFrame(message: PeerMessage, hello?: PeerHello): Uint8Array {
   const messages = [encodePeerMessage(message)]
-  // For speed, frames normally share one buffer. That is unsafe on an application's custom network, which may modify or
-  // transfer the buffer. Only the custom network's adapter passes `hello`.
+  // For speed, frames normally share one buffer. But a frame with `hello` goes to an application's custom network,
+  // which may modify or transfer the buffer. Such a frame needs its own buffer.
   const encode = hello === undefined ? encodeToSharedBuffer : encodedBy
   const frame = encode((writer) => PeerFrame.encode({ hello, messages }, writer))
   if (frame.length > LIMITS.peerMessageBytesMax) {

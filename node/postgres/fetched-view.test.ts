@@ -4,7 +4,7 @@ import { FetchedView, type FetchSet, NotFetched } from './fetched-view.ts'
 
 const entryOf = (revision: number) => ({ slot: 1, revision, version: 0, value: 'v' })
 
-/** Runs `use` and returns what `view` would have to fetch for it to succeed, or null if nothing is missing. */
+/** Runs `use`. If it fails on missing data, returns what `view` needs to fetch. Otherwise returns null. */
 function missingDataOf(view: FetchedView, use: () => unknown): FetchSet | null {
   try {
     use()

@@ -31,7 +31,7 @@ export type ServedCall = Pick<WatchStream, 'size' | 'has' | 'remove' | 'deny' | 
 
 /** Serves clients that watch for changes. A client opens a streaming call, which can carry many watches. */
 export interface WatchService {
-  /** The id of the cluster whose revisions are served, if known. */
+  /** The id of the cluster being watched, if known. */
   readonly cluster?: string | undefined
   /**
    * Accepts a client's streaming call. If this server cannot serve watches, returns an error message instead, and the
@@ -39,8 +39,8 @@ export interface WatchService {
    */
   accept(call: WatchCall): ServedCall | string
   /**
-   * Starts watching `prefix`, and sends the changes after revision `after` over `call`. Pass 0 to receive all existing
-   * entries first, or null to receive only future changes.
+   * Adds a watch on `prefix` to `call`. The client receives every change newer than the revision `after`. If `after` is
+   * 0, the watch starts with all existing entries. If it is null, the watch reports only future changes.
    */
   begin(call: ServedCall, id: number, prefix: string, after: number | null, detail?: WatchDetail): void
   /** Called when the client has ended the call. */
@@ -102,15 +102,18 @@ export class Watches implements WatchService {
     this.#hub.proceed(this.#host.merged())
   }
 
-  /** Advances one tick. If the node cannot serve watches, `unavailableReason` explains why, as a full sentence for clients. */
+  /**
+   * Advances one tick. If the node cannot serve watches, pass the reason. Clients see it, so it must be a full
+   * sentence.
+   */
   tick(unavailableReason: string | null): void {
     this.#ticks += 1
     this.#hub.tick()
     this.#unavailableReason = unavailableReason
     if (unavailableReason !== null) return this.refuse(unavailableReason)
     if (this.#hub.isActive && !this.#hub.isReady) {
-      // Watches take the current revision from the latest decree. A node that caught up from a snapshot has to fetch
-      // that decree separately. Its arrival does not change the store, so we may not be notified and have to poll.
+      // Poll for the latest decree, because watches need its revision. After catching up from a snapshot, a node
+      // fetches that decree separately, and may not notify us when it arrives.
       const merged = this.#host.merged()
       if (merged.isKnown) this.#hub.proceed(merged)
     }

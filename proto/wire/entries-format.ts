@@ -1,4 +1,4 @@
-/** Optional entry attributes that not all versions support. 0 or an empty string means the attribute is absent. */
+/** Optional entry attributes, which older versions may not support. An attribute is absent if it is 0 or empty. */
 interface EntryAttributes {
   readonly expiresMs?: number
   readonly created?: number

@@ -48,8 +48,10 @@ const RUN_ELSEWHERE = [
 ]
 
 /**
- * Options that make slow scripts finish quickly. We append them to the documented command, so they take precedence. If
- * the manual has several examples for one of these scripts, we run the first and only check the options of the rest.
+ * Options that make slow scripts finish quickly. We append them to the documented command, so they take precedence.
+ *
+ * To save more time, we normally run each of these scripts just once. For later examples, we only check that their
+ * options exist.
  */
 const QUICK_RUN_OPTIONS: Readonly<Record<string, readonly string[]>> = {
   sim: ['--seeds', '2'],

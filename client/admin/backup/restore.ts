@@ -91,12 +91,12 @@ export async function restoreBackup(
 }
 
 /**
- * The last request of a restore activates the backup's access tokens. If its response is lost, our retry fails with
- * `not_allowed` even though the restore succeeded. This function adds a hint to that error. `restored` is the number of
+ * Adds a hint to a `not_allowed` error, saying that the restore has probably succeeded. `restored` is the number of
  * entries accepted so far.
  *
- * We cannot be sure of success. The cluster may have required a token all along, or someone may have undone the restore
- * and added tokens.
+ * The last request of a restore activates the backup's access tokens. If the response is lost, those tokens lock out
+ * our retry. The hint is only a guess: the cluster may have required a token all along, or someone may have undone the
+ * restore and added tokens.
  */
 function explainFinalRejection(error: unknown, restored: number): unknown {
   const isDenied = error instanceof DecreeError && error.code === 'not_allowed'

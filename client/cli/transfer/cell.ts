@@ -43,7 +43,7 @@ export function parseCell(text: string, onLoss: (what: string) => void = () => {
   return typeof value === 'string' ? text : value
 }
 
-/** Parses a cell that is always a string, such as a key. */
+/** Parses a cell from a column that holds only strings, such as the key column. */
 export function parseText(text: string): string {
   return unquoted(text, (inner) => parseText(inner) !== inner)
 }
@@ -59,8 +59,8 @@ export function formatCell(value: WireValue | undefined, isUnsafe: (text: string
 }
 
 /**
- * Formats a string as a table cell that `parseText` can read back. `isUnsafe` selects extra strings to quote, such as
- * spreadsheet formulas. A number such as `-1` only looks like a formula, so it stays unquoted.
+ * Formats a string as a table cell that `parseText` can read back. Quotes the string if `isUnsafe` flags it, e.g. as a
+ * spreadsheet formula. Numbers such as `-1` are harmless, so they stay unquoted even if flagged.
  */
 export function formatText(text: string, isUnsafe: (text: string) => boolean): string {
   const needsQuotes = breaksRoundTrip(text) || (isUnsafe(text) && typeof parseCell(text) === 'string')

@@ -19,7 +19,7 @@ export interface ExportedEntry extends Pick<EntryWithOwner, 'key' | 'expiresMs' 
 interface ExportSource {
   /** Whether any entry has an expiry time. */
   hasExpiring(): Promise<boolean>
-  /** Yields the entries in batches. `notify` receives a warning if the source cannot provide complete information. */
+  /** Yields the entries in batches. `notify` receives warnings, e.g. that the export is not a consistent snapshot. */
   entries(notify: (sentence: string) => void): AsyncIterable<readonly ExportedEntry[]>
 }
 

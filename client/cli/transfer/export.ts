@@ -141,8 +141,8 @@ function createTableFormatter(
     const cells = columns === undefined ? [formatCell(value, isUnsafe)] : fieldsOf(key, value, columns)
     if (hasExpiry) cells.push(expiresMs === 0 ? '' : new Date(expiresMs).toISOString())
     const row = rowOf([formatText(key, isUnsafe), ...cells])
-    // An entry may happen to look exactly like the header row, and an import would then skip it. Quote its key to make
-    // it differ.
+    // Imports skip any row that is identical to the header. If this row happens to match, quote its key so that the
+    // entry is not lost.
     return `${row === head ? `"${key}"${row.slice(key.length)}` : row}\n`
   }
   return { begin: `${head}\n`, entry, end: '' }

@@ -7,8 +7,8 @@ export interface DiffLine {
 /** The number of unchanged lines to show before and after each change. */
 const CONTEXT_LINES = 1
 /**
- * How many lines the diff looks ahead for a match. The limit keeps it fast. If there is no match, all remaining lines
- * count as changed.
+ * To stay fast, the diff looks at most this many lines ahead for a match. If it finds none, all remaining lines count
+ * as changed.
  */
 const DISTANCE_MAX = 1_000
 
