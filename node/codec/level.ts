@@ -52,7 +52,9 @@ export class LevelReader {
     return map
   }
 
-  /** Decodes one list item or map value. Its protobuf field starts at offset `field` and must end by `limit`. */
+  /**
+   * Decodes one list item or map value. Its protobuf field starts at offset `field` and must not extend past `limit`.
+   */
   #value(field: number, limit: number): Value {
     const source = this.#source
     const start = contentOf(source, field)

@@ -45,8 +45,8 @@ export interface Task {
   /** The keys that the task is known to read. */
   readonly keys: readonly string[]
   /**
-   * Whether the task restores a backup. Such a task may write entries with any revision. It also needs the saved
-   * progress of earlier restores, so the batch fetches that first.
+   * Whether the task restores a backup. Such a task may write entries with any revision. Before running it, the batch
+   * fetches the saved progress of earlier restores.
    */
   readonly restores?: boolean
   /**
@@ -64,7 +64,7 @@ export interface BatchOptions extends Pick<ExecutionContext, 'stored' | 'logReda
   readonly mayWrite: boolean
   /**
    * Whether to take a lock before running. Batches that take the lock run one at a time, so they cannot conflict with
-   * each other. We use it for retries and under high contention.
+   * each other. Set for retries and under high contention.
    */
   readonly inTurn: boolean
   /** All transactions up to this revision had finished before the batch began. */
@@ -74,7 +74,9 @@ export interface BatchOptions extends Pick<ExecutionContext, 'stored' | 'logReda
   committing(): void
 }
 
-/** Thrown when a read-only batch finds expired keys. Its requests must run again in a batch that can delete them. */
+/**
+ * Thrown when a read-only batch finds expired keys. Its requests must run again in a batch that can delete the keys.
+ */
 export class WriteRequired extends Error {}
 
 /**
@@ -101,8 +103,8 @@ const PAGE_GROWTH = 4
 /** How long one batch may spend executing programs. Any remaining requests are deferred to the next batch. */
 const RUN_MS_MAX = 30
 /**
- * `headsBytesMax` keeps the executor from blocking the event loop while it reads key metadata from storage. Our rows
- * are already in memory, so we lift that limit.
+ * The default options, without the `headsBytesMax` limit. That limit keeps storage reads from blocking the event loop,
+ * but our rows are already in memory.
  */
 const EXECUTOR_OPTIONS = { ...DEFAULT_EXECUTOR_OPTIONS, headsBytesMax: Number.POSITIVE_INFINITY }
 
@@ -157,7 +159,9 @@ class Batch {
   readonly #immediateResponses: HeldResponse[] = []
   readonly #unparsed = new Map<Work, NotParsed>()
   readonly #ids = new RepeatableIds()
-  /** The session of the restore in progress. */
+  /**
+   * A restore saves its progress in a session record. This is the session's id, or null if no restore is in progress.
+   */
   #restoring: unknown = null
   /** If defined, the batch's snapshot includes every transaction up to this revision, and possibly some later ones. */
   #seenAtLeast: number | undefined
@@ -189,10 +193,10 @@ class Batch {
   }
 
   /**
-   * Wraps a read so that its result reports a revision that the snapshot fully includes.
+   * Wraps a read to correct the revision in its result.
    *
-   * Transactions can commit out of order. For example, our snapshot may include revisions 1 to 5 and 7, but not 6. The
-   * read then reports revision 5 and is marked `inexact`.
+   * Transactions can commit out of order, so our snapshot may have gaps. For example, it may include revisions 1 to 5
+   * and 7, but not 6. The read then reports revision 5 and is marked `inexact`.
    */
   #withSnapshotRevision(work: Work): Work {
     const revision = this.#seenAtLeast
@@ -215,8 +219,8 @@ class Batch {
       if (this.#options.mayWrite && highest > revision) throw new RevisionCounterBehind(highest)
       this.#deleteExpired(term, deleted)
       const unready: Work[] = []
-      // The budget limits how long we block the event loop. We yield between passes, so each pass starts a new budget.
-      // The first request always runs, which guarantees progress.
+      // The budget limits how long we block the event loop. We yield between iterations of the outer loop, so each one
+      // gets a new budget. The first request always runs, which guarantees progress.
       const budget = new TimeBudget(RUN_MS_MAX).renew()
       for (const work of waiting) {
         this.#ids.begin(work)

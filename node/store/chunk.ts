@@ -22,7 +22,8 @@ export interface ChunkRead {
 
 /**
  * The maximum number of rows scanned for one chunk. A peer that is nearly up to date needs few rows, so we could scan
- * the whole store without filling a chunk. Rather than keep the peer waiting, we send a partial or empty one.
+ * the whole store without filling a chunk. Rather than keep the peer waiting, we send the chunk early, even if it is
+ * empty.
  */
 export const CHUNK_ROWS_SEEN_MAX = 20_000
 
@@ -44,8 +45,8 @@ export function* readChunk(
 ): Pausable<ChunkRead> {
   const chunk: WireChunk = { format: 0, revision: 0, timeMs: 0, entries: [], sessions: [] }
   const done = (cursor: string): ChunkRead => {
-    // Writes continue while we scan. Read the revision and timestamp last, so that no row in the chunk is newer than
-    // they are.
+    // The chunk's revision and timestamp must be at least as recent as its rows. Writes continue during the scan, so
+    // read both values last.
     const { revision, timeMs } = state
     const format = formatFor(chunk.entries.map(({ key, row }) => [key, row ?? {}]))
     return { chunk: WireChunk.encode({ ...chunk, format, revision, timeMs }).finish(), cursor }

@@ -22,9 +22,9 @@ function merge(slot: number, entries: Patch['entries']): Parameters<Store['write
  * Starts a child process that opens the store in `directory`, prints a line, and runs `script`. The script can use
  * `store`, `merge(slot)` and `say(text)`.
  *
- * The `within` option is a command prefix for launching the child, such as a shell that sets resource limits. The
- * `onCompaction` script runs when compaction starts. If compaction fails, that script runs again with the error in
- * `failure`.
+ * - `within` is a command prefix for launching the child, such as a shell that sets resource limits.
+ * - `onCompaction` is code to run when compaction starts, and again if compaction fails. It can read the error from the
+ *   variable `failure`.
  */
 function spawnChild(
   directory: string,

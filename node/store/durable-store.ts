@@ -17,14 +17,14 @@ export interface DurableStoreOptions extends RecorderOptions {
   /** Whether `close` writes a checkpoint, so that there is no log to replay at the next startup. Default true. */
   readonly checkpointsOnClose: boolean
   /**
-   * Enables recovery if someone deletes the store's files while they are open. Called with null when the deletion is
-   * detected, and with an error for each failed attempt to recover.
+   * Set this callback to let the store recover if someone deletes its files while they are open. The callback receives
+   * null when the deletion is detected, and an error each time a recovery attempt fails.
    *
    * Open files remain readable, so the store recovers by copying its data to new files. After a successful copy, the
    * store stops with a RewrittenError and must be reopened.
    */
   readonly onDeleted: (failure: unknown) => void
-  /** How long to wait before retrying a failed copy of deleted files (see `onDeleted`), in ms. Default 10 s. */
+  /** The delay between attempts to recover deleted files (see `onDeleted`), in ms. Default 10 s. */
   readonly saveAgainMs: number
   /** Generates the 16-byte id of a new store. */
   readonly newStoreId: () => Uint8Array
@@ -178,8 +178,8 @@ export class DurableStore {
    * Returns a snapshot of all data. The caller must release it.
    *
    * By default, we write a checkpoint first, so the snapshot includes every write made before the call. If an older
-   * state will do, pass the last slot that you need as `slotMin`. We may then skip the checkpoint, in which case later
-   * slots may be only partly included.
+   * state will do, set `slotMin` to the last slot that you need. This can avoid the checkpoint, but later slots may be
+   * only partly included.
    */
   async snapshot(slotMin = Number.POSITIVE_INFINITY): Promise<StoreSnapshot> {
     if (this.#closing !== null) throw closedError(this.#place)
@@ -198,8 +198,8 @@ export class DurableStore {
    * Returns the store's disk usage. This reads no rows but does make system calls, so call it once a second rather than
    * per request.
    *
-   * Deleted and replaced rows may count as used space until the next checkpoint. To exclude them, set `isSettled`, and
-   * a checkpoint is written first.
+   * Deleted and replaced rows may count as used space until the next checkpoint. Set `isSettled` to force a checkpoint
+   * before measuring.
    */
   async measure(isSettled: boolean): Promise<Usage> {
     if (this.#closing !== null) throw closedError(this.#place)
@@ -220,7 +220,7 @@ export class DurableStore {
     return this.#closing
   }
 
-  /** Handles a storage failure by rejecting all pending and future writes. See `#tolerateFailure` for the exception. */
+  /** Rejects all pending and future writes after a storage failure, unless `#tolerateFailure` lets us continue. */
   fail(thrown: unknown, again?: RetryWrite): void {
     if (again !== undefined && this.#tolerateFailure(thrown, again)) return
     const error = writeError(this.#place, thrown)
@@ -235,9 +235,9 @@ export class DurableStore {
   /**
    * Returns whether the store should keep running after a failed write.
    *
-   * A failure is normally fatal. But if our files were deleted, exiting would lose the data, so we must survive long
-   * enough to copy it. The copy is made from the tables, so we retry a failed write to a table and ignore a failed
-   * write to the log.
+   * A failure is normally fatal. But if someone has deleted our open files, exiting would lose the data. We must stay
+   * up until we have copied the tables to new files. So we retry failed table writes. We ignore failed log writes,
+   * because the copy does not need the log.
    */
   #tolerateFailure(thrown: unknown, again: RetryWrite): boolean {
     if (this.#detectDeletion()) void this.#saveUntilDone()
@@ -271,8 +271,8 @@ export class DurableStore {
   }
 
   /**
-   * Rescues the data after the store's files were deleted, by copying it to new files. Retries until it succeeds. The
-   * copy may miss the latest writes, but those were never reported as durable.
+   * Copies the data from the deleted files to new ones, retrying until the copy succeeds. The copy may miss the latest
+   * writes, but those were never reported as durable.
    */
   async #saveUntilDone(): Promise<void> {
     if (this.#closing !== null || this.#hasFailed) return

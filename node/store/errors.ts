@@ -29,8 +29,8 @@ export class WriteError extends Error {
 }
 
 /**
- * Someone deleted the files of an open store, so the store saved its data to new files. It must be reopened before it
- * accepts writes again.
+ * Thrown after a store has recovered from the deletion of its files by copying its data to new ones. Reopen the store
+ * to write again.
  */
 export class RewrittenError extends WriteError {}
 

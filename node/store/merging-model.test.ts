@@ -16,8 +16,8 @@ const history = fc.array(fc.dictionary(fc.constantFrom(...KEYS), fc.boolean(), {
 })
 
 /**
- * Generates an event that occurs between two decrees. Two of the events test unfinished checkpoints. They start a
- * checkpoint, wait for `turns` event loop turns, and then either continue (`go on`) or crash.
+ * Generates an event that occurs between two decrees. To test unfinished checkpoints, `go on` and `crash` start a
+ * checkpoint and wait only `turns` event loop turns before continuing or crashing.
  */
 const event = fc.oneof(
   fc.record({ type: fc.constantFrom('look', 'collect', 'checkpoint') }),

@@ -15,8 +15,8 @@ export class Symmetry {
   readonly #bounds: Bounds
   readonly #duringElections: readonly number[]
   /**
-   * The valid renamings once the bounds allow no more elections, indexed by the bit set of past candidates. No other
-   * node can become a candidate now, so only those must keep their order.
+   * The valid renamings after the election limit has been reached. No new candidates can appear, so only past
+   * candidates must keep their order. The array index is the bit set of those candidates.
    */
   readonly #afterElections: readonly (readonly number[])[]
 

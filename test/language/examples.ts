@@ -6,8 +6,8 @@ import type { State } from './naive-store.ts'
 import type { LaidOut } from './print.ts'
 
 /**
- * A handwritten test program. Either the production and naive interpreters once disagreed on it, or it covers an
- * error-prone case.
+ * A handwritten test program. It covers an error-prone case, or a past disagreement between the production interpreter
+ * and the naive one.
  */
 export interface Example {
   readonly name: string

@@ -46,7 +46,7 @@ export class Truth {
   readonly #configs = new Map<number, Config>()
   /** Nodes that joined after the cluster was formed. */
   readonly #joined = new Set<NodeId>()
-  /** Nodes that know that the cluster is formed. */
+  /** Nodes that have recorded the cluster's formation on disk. */
   readonly #founders = new Set<NodeId>()
   readonly #lost = new Set<NodeId>()
   readonly #bounds: TruthBounds
@@ -102,8 +102,8 @@ export class Truth {
   }
 
   /**
-   * Checks that a removed node did not exit too early. It must stay up until the new members have chosen a decree,
-   * because an election may need it until then.
+   * Checks that a removed node did not exit too early. An election may still need the node until the new members have
+   * chosen a decree.
    */
   checkRemovedNodeExit(node: NodeId): void {
     const latest = this.#configs.get(Math.max(1, this.slots))
@@ -146,9 +146,9 @@ export class Truth {
           break
         }
         case 'chunk':
-          // A node should need a whole snapshot only if its peers have dropped tombstones that it missed. In some runs,
-          // peers keep tombstones for an absent member indefinitely, so that must not happen. Nodes that joined or left
-          // are exempt, because no tombstones are kept for non-members.
+          // A node needs a whole snapshot only if it missed deletes and its peers have dropped the tombstones. So if
+          // this run keeps tombstones for absent members indefinitely, a whole snapshot indicates a bug. Nodes that
+          // joined or left are exempt, because no tombstones are kept for non-members.
           if (write.whole !== null && this.#bounds.absentTicks >= LONG_TICKS && this.#isFounderAndMember(node)) {
             fail(`${node} needed a whole snapshot, although it was only briefly absent`)
           }
@@ -163,7 +163,7 @@ export class Truth {
     }
   }
 
-  /** Checks that the state recovered from the disk of `node` matches the writes that reached that disk. */
+  /** Checks that a node's recovered state matches its durable writes. */
   checkRestored(node: NodeId, { promised, accepted, marks, recent }: Restored): void {
     const durable = this.#diskOf(node)
     if (compareBallots(promised, durable.promised) !== 0) fail(`the disk of ${node} has the wrong promise`)
