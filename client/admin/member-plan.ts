@@ -24,8 +24,8 @@ export interface Target {
 interface Plan {
   readonly request: ChangeMembersRequest
   /**
-   * The change is complete once the member list meets this goal. Null if the operator is removing a node that is not a
-   * member. We still send that request, so the leader can confirm that there is nothing to do.
+   * The goal that the member list must meet for the change to be complete. Null if the operator is removing a node that
+   * is not a member. We still send that request, so the leader can confirm that there is nothing to do.
    */
   readonly target: Target | null
   /** The message to show on completion. */
@@ -86,8 +86,8 @@ function removalWarning(
   members: readonly MemberStatus[],
 ): string | null {
   const rest = members.filter((member) => member !== leaving)
-  // Warn only if the removal leaves a bare majority running. With fewer, the leader will reject it anyway. Removing a
-  // member that is already down costs no fault tolerance, so it needs no warning either.
+  // Warn only if the removal leaves a bare majority running. The leader rejects any removal that would leave fewer
+  // nodes than that. Removing a member that is already down costs no fault tolerance, so it needs no warning.
   if (rest.length === 0 || !isUp(servers, leaving) || toleratedFailures(servers, rest) !== 0) return null
   const needed = rest.filter((member) => isUp(servers, member)).map(({ address }) => address)
   if (rest.length === 1)

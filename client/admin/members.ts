@@ -96,8 +96,8 @@ export async function changeMembers(
   let progressedAtMs = askedAtMs
   let before = ''
   /**
-   * The last membership version that listed our change as pending, or 0 if none has yet. If the change is missing
-   * later, this distinguishes a cancellation from a lost request.
+   * The last membership version in which we saw our change pending, or 0 if we have never seen it. A change that
+   * disappears was cancelled, whereas one that never appears may have been lost.
    */
   let seenVersion = 0
   for (;;) {

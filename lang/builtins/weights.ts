@@ -5,7 +5,8 @@ import type { Spend } from '../values.ts'
  * The relative costs of basic operations, where processing one byte has a weight of 1. Each operation was measured with
  * its largest allowed arguments.
  *
- * A program pays one cost unit for a weight of 64. One unit should take at most 200 ns on a small machine.
+ * Programs are charged in cost units, and one unit equals a weight of 64. A unit should take at most 200 ns on a small
+ * machine.
  */
 export const weights = {
   /** The cost of copying one list element. */

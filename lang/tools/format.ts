@@ -81,8 +81,8 @@ interface Item {
 }
 
 /**
- * A formatted statement. `end` is the index of its last token. `inner` holds the comments that were inside the
- * statement. In the output, they appear above it.
+ * A formatted statement. `end` is the index of its last token. `inner` holds the comments found inside the statement,
+ * which are moved to the lines above it.
  */
 interface FormattedStatement {
   readonly text: string
@@ -264,8 +264,8 @@ class Formatter {
     }
     const next = tokens[token]
     const isFollowed = next !== undefined && count === comments.length && !hasLineEnd(text.slice(end, next.start))
-    // A comment in the middle of a line normally belongs to the code after it. If only the block's `}` follows, keep
-    // the comment with the statement before it, if there is one.
+    // A comment in the middle of a line normally belongs to the code after it. But a comment between a statement and
+    // the closing `}` stays with the statement.
     const isOfNext = isFollowed && (this.#lexemes.tokenText(token) !== '}' || this.#lexemes.tokenText(previous) === '{')
     if (isOfNext) return { trailing: [], own: comments }
     return { trailing: comments.slice(0, count), own: comments.slice(count) }

@@ -57,8 +57,8 @@ export type Result =
       readonly reads: ReadonlyMap<string, Value>
       readonly value: Value
       /**
-       * False if `reads` and `value` are missing. A retry gets a stored copy of the original result, and that copy
-       * omits them if they are too large.
+       * False if `reads` and `value` are missing. This happens when a retried request gets the stored result, and those
+       * fields were too large to store.
        */
       readonly complete: boolean
       /** True if the read may also reflect writes that are newer than `revision`. This happens only with PostgreSQL. */
@@ -117,8 +117,5 @@ function writeReads(writer: BinaryWriter, reads: ReadonlyMap<string, Value>): vo
 type Committed = Extract<Result, { type: 'committed' }>
 type Aborted = Extract<Result, { type: 'aborted' }>
 
-/**
- * We encode results without a request number, and prepend it when we send the response. Passing 0 makes protobuf omit
- * the field.
- */
+/** A request number of 0 makes protobuf omit the field. We prepend the real number when we send the response. */
 const NO_NUMBER = 0

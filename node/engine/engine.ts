@@ -147,9 +147,9 @@ export class Engine {
     this.#executor = new Executor(
       options.view,
       {
-        // Our own clock may be wrong. So until enough members have reported theirs, we count time from the last
-        // decree's timestamp. Only a new cluster has no decree and must trust our clock. A cluster is no longer new
-        // once we have accepted a decree, because the leader will re-propose it.
+        // Our own clock may be wrong. Until enough members have reported their clocks, we count time from the last
+        // decree's timestamp instead. We trust our clock only if there is no decree yet. Even a decree that is merely
+        // accepted counts, because the leader will re-propose it.
         clockMs: () => this.time.read(options.view.timeMs === 0 && this.#core?.state.accepted === null),
         memberBelow: (level) =>
           this.#config === null ? null : this.#peerStatus.findMemberBelow(level, this.#config, host.nowMs()),
@@ -220,8 +220,8 @@ export class Engine {
   }
 
   /**
-   * This node's id and promised ballot, sent with each forwarded request. The leader counts them as confirmation that
-   * it still leads, which can save a heartbeat round before a read (see `Core.isBackedBy`).
+   * This node's id and promised ballot, sent with each forwarded request. The leader uses the ballot to confirm that it
+   * is still the leader. This can save a heartbeat round before a read (see `Core.isBackedBy`).
    *
    * Null if this node is not running in a cluster, or has lost exclusive access to its storage.
    */
@@ -231,8 +231,8 @@ export class Engine {
   }
 
   /**
-   * The leader stamps each decree with the time. This is how far those timestamps run ahead of most members' clocks, in
-   * ms. A difference of a second or less is reported as 0.
+   * How far the leader's decree timestamps run ahead of most members' clocks, in ms. A difference of a second or less
+   * is reported as 0.
    */
   get timeAheadMs(): number {
     return this.#executor.timeAheadMs(this.time.read(false), this.#host.nowMs())
@@ -250,10 +250,10 @@ export class Engine {
   }
 
   /**
-   * How many ticks the host may sleep for. 1 means that the next tick must arrive on time. Any tick or message may
-   * change the value.
+   * How long the host may sleep, in ticks. A value of 1 means that the next tick must arrive on time. Any tick or
+   * message may change the value.
    *
-   * Sleeping only postpones ticks. The host must deliver the overdue ones before it calls `receive`, and whenever the
+   * Sleeping only postpones ticks. The host must deliver the overdue ticks before it calls `receive`, and whenever the
    * engine calls `wake`.
    */
   get restTicks(): number {
@@ -404,7 +404,7 @@ export class Engine {
   /** Called when the connection to a peer is broken and cannot currently be reopened. */
   unreachable(address: string): void {
     this.#wake()
-    // We ignore addresses outside the cluster. We only reply to such nodes, and never wait for them.
+    // We never wait for a node outside the cluster, so losing the connection to one needs no action.
     for (const id of this.#addresses.at(address)) {
       if (this.#core !== null) this.#log.onPeerLost(address)
       this.#step({ type: 'unreachable', node: id })
@@ -491,7 +491,7 @@ export class Engine {
       outside: (config, member) => {
         this.#outside = config
         // The cluster exists, but we are not part of it and cannot serve clients. Redirect them to the member that sent
-        // us `config`, which can point them to the leader.
+        // us `config`. That member can point them to the leader.
         this.#executor.deposed(member)
       },
     })
@@ -621,8 +621,8 @@ export class Engine {
     this.#host.serve(request, isUrgent, ({ chunk, cursor }) => {
       if (this.#core === null) return
       const { to, nonce, after, upTo } = request
-      // We have dropped tombstones up to slot `floor`, so a receiver that is further behind could miss deletes. Send
-      // the current value, because it may have advanced while we read the chunk.
+      // We have dropped tombstones up to slot `floor`, so a receiver that is further behind could miss deletes. Look up
+      // `floor` only now, because it may have advanced while we were reading the chunk.
       const { floor } = this.#core.state.marks
       this.#guarded(() => this.#send(to, { type: 'syncChunk', nonce, after, cursor, upTo, floor, chunk }))
     })

@@ -102,9 +102,9 @@ export class PostgresEngine implements ApiHandler, AdminHandler, Gatekeeper {
   static async open(options: EngineOptions): Promise<PostgresEngine> {
     const connector = await Connector.at(options)
     const connection = await connector.open()
-    // To start a watch after a client's write, we must know which changes that write saw. This takes two samples of the
-    // running transactions from before the write (see `Horizons.knownAt`). Take them now, so that even the first write
-    // is covered.
+    // A client may start a watch from the revision of its own write. To work out which changes that write saw, we need
+    // two earlier samples of the database's running transactions (see `Horizons.knownAt`). Take both now, before the
+    // first write can arrive.
     for (let count = 0; count < 2; count += 1) await sampleHorizon(connection, connector.horizons)
     return new PostgresEngine(options, connector, connection, await readTokens(connection))
   }
@@ -210,8 +210,8 @@ export class PostgresEngine implements ApiHandler, AdminHandler, Gatekeeper {
   }
 
   /**
-   * A non-null placeholder. This engine has no leader, but callers would take null to mean that it is cut off and may
-   * have stale tokens.
+   * A non-null placeholder, since this engine has no leader. Callers would take null to mean that the engine is cut off
+   * and may have stale tokens.
    */
   get leader(): object {
     return this.#connector
@@ -285,7 +285,7 @@ export class PostgresEngine implements ApiHandler, AdminHandler, Gatekeeper {
    *
    * The client runs an empty program to get the watch's starting revision, say 10. The write uses another database
    * connection, so it may commit first, at 11. The program would then report 11, and the watch would skip the write. So
-   * we note the revision on submission, and fall back to it if a write begins before the program finishes.
+   * if a write begins in the meantime, we report the revision that was current when the program was submitted.
    */
   #withSubmissionRevision(respond: Respond): Respond {
     const begun = this.#writes.begun()

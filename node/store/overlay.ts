@@ -22,8 +22,8 @@ export class Overlay<T extends { readonly slot: number }> {
   }
 
   /**
-   * Sets a row. `isStored` says whether the key has a live row on disk. It matters only if the key is not in the
-   * overlay yet.
+   * Sets a row. `isStored` says whether the key has a live row on disk. The flag is ignored if the key is already in
+   * the overlay.
    */
   set(key: string, value: T, isStored: boolean): void {
     const before = this.#changed.rows.get(key)
@@ -35,8 +35,8 @@ export class Overlay<T extends { readonly slot: number }> {
     }
     const frozen = this.#frozen?.rows.get(key)
     this.#changed.set(key, value, frozen === undefined ? isStored : !this.#isDead(frozen))
-    // Live rows and tombstones are scanned separately, so one cannot override the other in a scan. If this write
-    // deletes or recreates the key, we must therefore exclude its frozen row from scans.
+    // A scan of live rows never looks at tombstones. If this write deletes the key, the scan would still return the
+    // old, frozen row, so hide that row. Likewise, hide a frozen tombstone if this write recreates the key.
     if (frozen !== undefined && this.#isDead(frozen) !== isDead) this.#frozen?.hide(key)
   }
 
@@ -44,7 +44,8 @@ export class Overlay<T extends { readonly slot: number }> {
    * Drops the tombstone that `slot` wrote for `key`. The caller must be sure that no older write can still arrive.
    * Without the tombstone, that write would bring the key back.
    *
-   * Does nothing if the deleted row is still on disk, because the next checkpoint needs the tombstone to remove it.
+   * Does nothing if the deleted row is still on disk, because the next checkpoint needs the tombstone to remove that
+   * row.
    */
   forget(key: string, slot: number): void {
     const held = this.#changed.rows.get(key)
@@ -107,8 +108,8 @@ export interface Frozen<T> {
 class Generation<T> {
   readonly rows = new Map<string, T>()
   /**
-   * The keys in `rows` that also have a live row on disk, once any running checkpoint has finished. If one of them is
-   * deleted, the next checkpoint must remove it from disk.
+   * The keys in `rows` that also have a live row on disk. If such a key is deleted, the next checkpoint must remove it
+   * from disk. We treat a running checkpoint as already written.
    */
   readonly stored = new Set<string>()
   deletedOnDisk = 0

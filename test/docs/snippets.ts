@@ -6,8 +6,8 @@ import { type Block, type Page, ROOT } from './blocks.ts'
 import type { Stage } from './stage.ts'
 
 /**
- * A TypeScript code block that has been extracted to a file. A snippet can import `decree`. If a block is labelled with
- * a file name, other snippets on the same page can import it too.
+ * A TypeScript code block that has been extracted to a file. A snippet can import `decree`, as well as any block on the
+ * same page that is labelled with a file name.
  */
 export interface Snippet {
   readonly block: Block

@@ -50,7 +50,7 @@ export function EntryPanel({ name, changes: changeCount }: EntryPanelProps) {
   }, [changeCount])
 
   const removing = useAction()
-  /** Set while the user is asked to confirm deleting a key that owns other keys. */
+  /** Deleting a key that owns other keys requires confirmation. This is set while we wait for the user's answer. */
   const [owner, setOwner] = useState<{ readonly entry: WholeEntry; readonly keys: OwnedKeys } | null>(null)
   const report = async (isDeleted: boolean, done: string, before: WholeEntry | undefined) => {
     if (isDeleted) recordChange(name, { done, before, revision: null })

@@ -33,8 +33,8 @@ export function judgeRegisters(
 }
 
 /**
- * Reports reads of values that were never written, or were written only by operations that had no effect. This produces
- * a clearer message than a failed linearizability search would.
+ * Reports any read whose value was never written, or was written only by operations that had no effect. This produces a
+ * clearer message than a failed linearizability search would.
  */
 function hasImpossibleReads({ key, accesses, values, refused }: Register, findings: Findings): boolean {
   const written = new Set<State>([ABSENT])
