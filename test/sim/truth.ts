@@ -46,7 +46,7 @@ export class Truth {
   readonly #configs = new Map<number, Config>()
   /** Nodes that joined after the cluster was formed. */
   readonly #joined = new Set<NodeId>()
-  /** Nodes that have recorded the cluster's formation on disk. */
+  /** The initial members that have recorded the cluster's formation on disk. */
   readonly #founders = new Set<NodeId>()
   readonly #lost = new Set<NodeId>()
   readonly #bounds: TruthBounds
