@@ -57,8 +57,8 @@ function listing(resource: Resource): Prepare {
   return async (client, { objects }) => {
     const collection = await Collection.create(client, 'list', resource)
     await fill(client, collection, objects)
-    // In a real cluster, unrelated writes keep advancing the store's revision. The API server must then ask the store
-    // whether its cache is still current. Reproduce this by writing to another resource before each LIST.
+    // In a real cluster, unrelated writes keep advancing the store's revision. This forces the API server to revalidate
+    // its cache against the store. Simulate that by writing to another resource before each LIST.
     const touch = (n: number) =>
       client.send('PATCH', '/api/v1/namespaces/default', { metadata: { labels: { n: `${n}` } } })
     let count = 0
@@ -86,8 +86,8 @@ function watching(resource: Resource): Prepare {
       const arrived = nextChange()
       known = await Promise.race([arrived, collection.update(client, known).then(() => arrived)])
     }
-    // The watch opens lazily, so make one change now to open it. If we waited for the measurement, the store might
-    // already have compacted the watch's starting version.
+    // The watch opens lazily, so make one change now to open it. By the time the measurement begins, the store might
+    // have compacted the watch's starting version.
     await change()
     return [change]
   }

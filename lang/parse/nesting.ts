@@ -2,13 +2,11 @@ import { exceeded, SourceTextError } from '../errors.ts'
 import { limits } from '../limits.ts'
 
 /**
- * Tracks how deeply the parser would recurse at the current position. The depth is the number of open brackets plus the
- * number of prefix operators whose operand is still being read. For example, `x` in `!(-x)` is at depth 3. The operator
- * count restarts wherever a new expression or statement can begin.
+ * Tracks how deeply the parser would recurse at the current position. Each enclosing bracket or prefix operator adds
+ * one level. For example, `x` in `!(-x)` is at depth 3.
  *
- * The tracked depth is at least the depth of the syntax tree, even for invalid source text. There is one exception: a
- * minus sign directly after the word `ttl` is not counted. `ttl` may be a variable, in which case the sign is a
- * subtraction.
+ * We never underestimate the depth of the syntax tree, even for invalid source text. The only exception is `ttl -x`: we
+ * do not count the minus sign, because this could be a subtraction from a variable named `ttl`.
  *
  * Throws a `SourceTextError` if the depth exceeds `limits.nestingMax`.
  */

@@ -91,8 +91,8 @@ export function renderLayout(layout: Layout, level: number, columnsMax: number):
 }
 
 /**
- * Whether `first` fits in the `columns` that remain on this line. Any text that follows it in `rest` must fit too, up
- * to the next line break.
+ * Whether `first` fits in the `columns` that remain on this line. The text from `rest` up to the next line break must
+ * fit too.
  */
 function fits(first: Task, rest: readonly Task[], columns: number): boolean {
   let left = columns

@@ -5,17 +5,20 @@ import type { ExecutorOptions } from './options.ts'
 import { isRestoreInProgress, type Restore } from './restore-record.ts'
 
 /**
- * Bounds on how many sessions one `findIdle` call examines, not counting the extra ones described below. Examining 500
- * sessions takes about 0.3 ms.
+ * The minimum and maximum number of sessions that a `findIdle` call normally examines. It examines more while clients
+ * are opening new sessions. Examining 500 sessions takes about 0.3 ms.
  */
 const EXAMINED_MIN = 10
 const EXAMINED_MAX = 500
 /**
- * Each newly opened session makes the scan examine this many extra sessions. The number must be above 1, or the table
- * could grow as fast as we scan it, and idle sessions would pile up without limit.
+ * The number of extra sessions to examine for each newly opened session. This must be above 1. Otherwise, clients could
+ * open sessions as fast as we scan them, and idle sessions would pile up without limit.
  */
 const EXAMINED_PER_OPENED = 2
-/** A `findIdle` call examines at most this many extra sessions (about 3 ms of work). Later calls do the rest. */
+/**
+ * Caps the extra sessions that `EXAMINED_PER_OPENED` adds to one `findIdle` call (about 3 ms of work). The rest carry
+ * over to later calls.
+ */
 const EXAMINED_FOR_OPENED_MAX = 5_000
 /** A full scan of the sessions is spread over this many `findIdle` calls, or more if there are very many sessions. */
 const CALLS_PER_SCAN = 500
@@ -25,8 +28,9 @@ const CALLS_BETWEEN_SCANS = 100
 const IDLE_IDS_MAX = 5_000
 
 /**
- * Finds sessions that have been idle for too long, and adds their removal to a decree. It scans all sessions in id
- * order, a few per call. This avoids an index by time, and spreads out the work even if many sessions expire together.
+ * Finds sessions that have been idle for too long, and removes them as part of a decree. We scan all sessions in id
+ * order, a few at a time. This needs no timestamp index, and spreads out the work even if many sessions expire
+ * together.
  */
 export class SessionExpiry {
   /** The id of the last session examined, where the scan resumes. Empty at the start of each full scan. */
@@ -69,15 +73,15 @@ export class SessionExpiry {
   }
 
   /**
-   * Adds the removal of some idle sessions to the batch being built. A session is kept if an uncommitted batch uses it,
-   * or if it belongs to an unfinished restore.
+   * Removes some idle sessions as part of the current batch. A session is kept if an uncommitted batch uses it, or if
+   * it belongs to an unfinished restore.
    */
   drop(layers: Layers, options: ExecutorOptions, restore: Restore | null): void {
     this.isDue = false
     const { building, view } = layers
     this.#extraToExamine += EXAMINED_PER_OPENED * building.opened
-    // Every transaction in the batch may have opened a session. Allow twice as many drops, so that we remove sessions
-    // faster than clients can open them.
+    // We must remove sessions faster than clients can open them. Each transaction in the batch may have opened one, so
+    // allow at least two removals per transaction.
     let left = Math.max(options.dropsMax, 2 * building.count)
     for (let id = this.#idleIds.at(-1); id !== undefined && left > 0; id = this.#idleIds.at(-1)) {
       if (building.bytes + sessionBytes(id) > options.batchBytesMax) return

@@ -26,15 +26,14 @@ export class ForwardedRequests {
   }
 
   /**
-   * Calls `respond` if the members' votes show that a decree with the request's full result is chosen. This never
-   * happens for a read, or for a result that is too large to record.
+   * Waits for the request's result to appear in a chosen decree, and then calls `respond`. Reads and oversized results
+   * are not recorded in full, so they never trigger `respond`.
    *
    * Returns an idempotent function that cancels the wait. Call it when the result is no longer needed.
    */
   expect(request: Request, respond: Respond): () => void {
-    // If a request id were reused, we could respond with another request's result. So accept only sessions that a
-    // client opened explicitly, where ids are unique. A standalone call's id can be reused ten minutes after a write,
-    // or immediately after a read.
+    // Track only requests from explicitly opened sessions, because their ids are unique. A standalone call's id can be
+    // reused (ten minutes after a write, or immediately after a read), so we might respond with another call's result.
     if (request.kind.type !== 'program' || !isOfKind('client', request.session)) return () => undefined
     const waiting = { request: withScopedSession(request), respond }
     this.#waiting.add(waiting)

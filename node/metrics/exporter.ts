@@ -106,7 +106,8 @@ export async function createExporter() {
 function replaceSamples(target: Counter | Gauge, label: string | undefined, value: Value): void {
   target.reset()
   if (value === null) {
-    // `reset` leaves an unlabelled gauge at 0, which would look like a real measurement. Remove the sample.
+    // There is no value to report, but `reset` leaves an unlabelled gauge at 0. Remove that sample, or it would look
+    // like a real measurement.
     if (label === undefined) target.remove()
   } else if (typeof value === 'number') target.inc(value)
   else for (const [name, one] of value) target.inc({ [label ?? '']: name }, one)

@@ -13,8 +13,8 @@ export interface ServerState {
    */
   isLost: boolean
   /**
-   * Whether `Connector.raise` has brought this server's revision counter up to date. If the data came from another
-   * server, the counter may start out below revisions that clients have already seen.
+   * Whether `Connector.raise` has brought this server's revision counter up to date. If the data was copied from
+   * another database server, the counter may lag behind the revisions that clients have already seen.
    */
   isRaised: boolean
 }
@@ -79,8 +79,8 @@ export function wrapClient(
       const state = sqlStateOf(error)
       if (state === null || failureKindOf(error) === 'lost') lose()
       if (state === null) throw new ConnectionLost(describeDatabaseError(error), { cause: error })
-      // When a statement fails, those pipelined behind it fail too, with an unhelpful "transaction is aborted". The
-      // caller may see any of these failures first, so throw the original error for all of them.
+      // After one statement fails, the rest of the pipeline fails with an unhelpful "transaction is aborted". The
+      // caller may see any of these failures first, so always throw the original error.
       if (state !== IN_FAILED_TRANSACTION) failure = error
       throw failure ?? error
     }

@@ -14,8 +14,8 @@ const ROWS_MAX = 1_000
 /**
  * A client's watch on a key prefix. After each complete batch of changes, the client has a consistent view of the keys.
  *
- * A large batch takes several queries. If a transaction commits between two of them, we may see only some of its
- * writes. So before ending the batch, we also send everything that has changed since the first query.
+ * Reading a large batch takes several queries. If a transaction commits in between, we may miss some of its writes. So
+ * before ending the batch, we also send everything that has changed since the first query.
  */
 export type PostgresWatch = ReturnType<typeof postgresWatch>
 
@@ -55,8 +55,8 @@ export function postgresWatch(
   }
 
   /**
-   * Yields the changes that the client has not seen yet as one batch, and returns an updated record of what it has
-   * seen. An empty batch is skipped unless `sendIfEmpty` is set.
+   * Yields one batch with all changes that are new to the client, and returns a record of what the client has now seen.
+   * An empty batch is skipped unless `sendIfEmpty` is set.
    *
    * Returns null if the client needs tombstones that have already been dropped. The caller must then resend all
    * entries.
@@ -82,8 +82,8 @@ export function postgresWatch(
   /**
    * Yields all watched entries as one batch, and returns a record of what the client has now seen.
    *
-   * Returns null if the read took so long that tombstones written during it may be gone. The caller must then start
-   * over.
+   * A very slow read can miss concurrent deletions, because their tombstones are eventually dropped. In that case, the
+   * result is null and the caller must start over.
    */
   async function* entries(): AsyncGenerator<Batch, SeenChanges | null> {
     let from: Buffer | null = toBytes(maxKey(prefix, FIRST_USER_KEY))
@@ -155,14 +155,14 @@ export function postgresWatch(
     read: (): Progress => {
       const next = piece
       piece = null
-      // Start reading the following chunk while the caller sends `next`.
+      // Prefetch another chunk while the caller sends this one.
       if (!isReading && !isClosed) readPiece()
       return next === null ? 'idle' : new EncodedBatches([next])
     },
   } satisfies StreamedWatch & Record<string, unknown>
 }
 
-/** Converts ranges to statement parameters. */
+/** Converts revision ranges to two SQL array parameters: one for the lower bounds and one for the upper bounds. */
 export function rangeParameters(ranges: readonly Range[]): readonly (readonly number[])[] {
   return [ranges.map(([first]) => first), ranges.map(([, last]) => last)]
 }

@@ -15,7 +15,7 @@ export interface SettingOptions {
   readonly nodeIps: string | readonly string[]
   /** Whether to join the existing cluster at `nodeIps` if the node has no data yet. Default false. */
   readonly join?: boolean
-  /** The address to listen on, if others reach this node through a proxy or a forwarded port. Default: `myIp`. */
+  /** The address to listen on. Set this if the node is behind a proxy or a forwarded port. Default: `myIp`. */
   readonly listen?: string
   /** The directory for the data. Default: `./data/<ip>-<port>`. */
   readonly dataDir?: string
@@ -123,7 +123,7 @@ function unknownOptionError(key: string, known: readonly string[]): UsageError {
 /** Replaces the command-line flags in an error message with option names. For example, `--my-ip` becomes `myIp`. */
 export function withOptionNames(message: string): string {
   const names = [...NAMES].sort((a, b) => b.length - a.length).join('|')
-  // Quoted values are matched only so that they are skipped.
+  // A quoted value may contain text that looks like a flag, so match quoted values too and leave them unchanged.
   const flags = new RegExp(`"[^"]*"|(?<![\\w/])--(${names})(?![a-z-])`, 'g')
   return message
     .replace(/^error: /, '')

@@ -117,8 +117,8 @@ function restText(local: NodeModel, names: Names): string {
     state.votesHeard === null ? '' : `+${names.nodes(state.votesHeard)}`,
     marksText(state.marks),
     syncMarkText(state.syncMark),
-    // Peers may have dropped their tombstones up to slot `highestPeerFloor`. This affects how the node syncs, but only
-    // until it has caught up to that slot.
+    // Peers may have dropped their tombstones up to slot `highestPeerFloor`. A node that is behind this slot must sync
+    // from a full snapshot. Once the node has caught up, the value no longer matters, so we omit it.
     state.highestPeerFloor > state.marks.complete ? state.highestPeerFloor : '',
     [...state.recent]
       .sort((a, b) => a[0] - b[0])

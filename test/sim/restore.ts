@@ -4,7 +4,7 @@ import type { Random } from '../support/random.ts'
 import { Failure } from './failure.ts'
 import type { World } from './world.ts'
 
-/** The backup's last revision, which is higher than any that a new cluster has issued. */
+/** The backup's last revision. It is higher than any revision that the new cluster reaches before the restore. */
 const REVISION = 5_000
 /**
  * The last revision of the original cluster, which kept running after the backup was taken. One watcher tries to resume
@@ -64,8 +64,8 @@ export function restoreInSim(world: World, backup: SimBackup, random: Random, be
         return again(0)
       }
       if (response.type === 'failed' && response.code !== 'overloaded') {
-        // A chunk may be retried after the restore has finished. The cluster normally recognizes the retry, but a fast
-        // clock can expire its record of the restore early. It then rejects the chunk, which is harmless.
+        // A chunk may be retried after the restore has finished. If a clock runs fast, the cluster may have forgotten
+        // the restore by then and reject the chunk. This is harmless.
         if (world.truth.decrees.restore?.isFinished === true) {
           if (restored === 0) begun()
           restored = backup.entries.size

@@ -2,8 +2,8 @@ import type { Random } from '../support/random.ts'
 import type { ObservedResult, ParameterValue, Workload, WorkloadCall } from './workload.ts'
 
 /**
- * Group names. They share a prefix, so that their key ranges are adjacent. Their code point order differs from their
- * UTF-16 order, which exposes sorting bugs.
+ * Group names. The common prefix makes the groups' key ranges adjacent. To expose sorting bugs, the names sort
+ * differently by code point than by UTF-16 code unit.
  */
 const GROUPS = ['team', 'team\uffff', 'team😀'] as const
 /** First characters of the members' names. */

@@ -5,8 +5,8 @@ import { countText, listText, msText, sentence } from '../words.ts'
 import { earlierStatus, type Rule, runningMembers } from './view.ts'
 
 /**
- * The minimum free memory that a node should have. Under heavy load, it can need this much for queued requests,
- * responses and compiled programs.
+ * The minimum free memory for a node. A heavily loaded node can need this much for queued requests, responses and
+ * compiled programs.
  */
 const MEMORY_BYTES_MIN = 256 * 2 ** 20
 /** Warn when a node has used this fraction of its connection limit. */

@@ -5,8 +5,8 @@ import type { Input } from '../../value.ts'
 /** The default name of the column or field that contains the key. `--key` overrides it. */
 export const KEY = 'key'
 /**
- * The name of the column or field that contains the value: `{"key": "a", "value": 1}` stores 1 under the key `a`. If a
- * record has any other data fields, all its data fields are stored together as a map.
+ * The name of the column or field that contains the value. For example, `{"key": "a", "value": 1}` stores 1 under the
+ * key `a`. Extra fields turn the value into a map: `{"key": "a", "value": 1, "b": 2}` stores `{"value": 1, "b": 2}`.
  */
 export const VALUE = 'value'
 /** The name of the expiry column or field. The `$` makes a collision with the user's own field names unlikely. */
@@ -96,7 +96,7 @@ export function contentOf(base64: string): string | Uint8Array {
 /** Prefix of the keys that store import progress. Exports omit these keys. */
 export const PROGRESS_PREFIX = 'import-progress/'
 
-/** Warns that a column or field may not be stored as intended. `what` completes the sentence `the field "price" …`. */
+/** Warns that a column or field may not be stored as intended. The message has the form `the field "price" <what>`. */
 export type FieldWarner = (kind: 'column' | 'field', name: string | number, what: string) => void
 
 /**

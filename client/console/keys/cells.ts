@@ -10,8 +10,8 @@ export interface TableRow {
   /** The beginning of the value's JSON text. */
   readonly json: string
   /**
-   * Each field's name and the beginning of its JSON text. Empty unless the value is a map with at most `COLUMNS_MAX`
-   * fields.
+   * If the value is a map, its fields as pairs of name and truncated JSON text. Empty for other values, and for maps
+   * with more than `COLUMNS_MAX` fields.
    */
   readonly fields: readonly (readonly [name: string, json: string])[]
   /** The value's size in bytes, or null if the value was too large to load into the table. */
@@ -26,8 +26,8 @@ export interface Column {
 }
 
 /**
- * Returns one column per field name. Columns that contain lists or maps are wide, so they come last. Returns no columns
- * if there would be more than `COLUMNS_MAX`.
+ * Returns one column per field name, or an empty list if there are more than `COLUMNS_MAX` names. Columns that contain
+ * lists or maps are wide, so they come last.
  */
 export function columnsOf(rows: readonly Pick<TableRow, 'fields'>[]): readonly Column[] {
   const types = new Map<string, ValueType[]>()

@@ -42,7 +42,7 @@ export class DecreeSystem implements WatchableSystem {
   /** Each server's Redis instance, if the data is stored in Redis. */
   readonly #databases: ReadonlyMap<string, RedisServer>
 
-  /** `options` are passed to the servers. */
+  /** Starts a cluster, passing `options` to each server on the command line. */
   static async start(way: ClusterVariant = 'plain', options: readonly string[] = []): Promise<DecreeSystem> {
     if (way === 'redis') {
       const { nodes, databases } = await startRedisCluster(options, REDIS_SETTINGS)
