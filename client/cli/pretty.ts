@@ -80,8 +80,8 @@ function formatIndented(value: WireValue | undefined, columns: number, used: num
     label + formatIndented(item, columns - INDENT.length, label.length + 1)
   const items = asList(value)?.map((item) => element(item))
   if (items !== undefined) return group('[]', items)
-  // Apart from lists, only maps are split across lines. A byte string is printed as `{"$bytes": "…"}` but stays on one
-  // line, and so does a map whose first key is `$bytes`.
+  // Keep scalars on one line, including byte strings, which are printed as `{"$bytes": "…"}`. A map whose first key is
+  // `$bytes` also stays on one line.
   const pairs = asPairs(value)
   if (pairs === undefined || pairs[0]?.key === '$bytes') return flat
   const fields = pairs.map((pair) => element(pair.value, `${quoted(pair.key)}: `))

@@ -89,8 +89,8 @@ async function readAt(
 ): Promise<RowsPage> {
   const revision = parseAt(options.at)
   if (revision !== 0) return readRows(session, { ...query, revision: revision ?? 0 }, pickCallOptions(options))
-  // The store was empty at revision 0, but the node would take 0 to mean "current". So ask for an empty page by
-  // omitting the limit. We send the request only to have the node check the access token.
+  // The store was empty at revision 0, but the node would take 0 to mean "current". We still want the node to check the
+  // access token, so send a request for zero rows (`limit` defaults to 0).
   const page = await readRows(session, { ranges: query.ranges }, pickCallOptions(options))
   return { ...page, revision, more: false }
 }

@@ -19,7 +19,7 @@ const ROW_VALUE_NESTING_MAX = limits.valueNestingMax - 2
 /**
  * Passes `rows` to the program `text` as the list parameter `$name`.
  *
- * A value may be within the nesting limit on its own, but exceed it inside a list of rows. We send that value as a
+ * Wrapping a deeply nested value in a list of rows can push it over the nesting limit. We send such a value as a
  * separate parameter. The program then reassembles the rows in a variable, where the limit does not apply.
  */
 export function withRows(text: string, name: string, rows: readonly Row[]): Statements {

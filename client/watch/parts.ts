@@ -47,8 +47,8 @@ export class BatchAssembler {
     }
     if (more) return undefined
     const all = [...this.#changes.values()]
-    // A combined batch keeps only the last change to each key. That change's previous value may be one that the reader
-    // never saw, so leave it out.
+    // Omit previous values from a combined batch. It keeps only the last change to each key, so the reader may never
+    // have seen the value before that change.
     const latest = this.#merged || this.#reset ? all.map(withoutPrevious) : all
     const whole = {
       revision,

@@ -180,8 +180,8 @@ export class Gate {
   /**
    * Closes open calls whose tokens have expired or been revoked.
    *
-   * A caller's rights can also change in mid-stream, when its token is replaced or the cluster enables tokens. Such
-   * streams are closed too, so that the client reopens them with the new rights.
+   * Also closes a stream if the caller's rights have changed, so that the client reopens it with the new rights. This
+   * can happen when a token is replaced or the cluster enables tokens.
    */
   #recheckOpenCalls(gatekeeper: Gatekeeper): void {
     // If tokens are not required, all calls may continue.
@@ -258,7 +258,7 @@ class GuardedCall extends ServerInterceptingCall implements TrackedCall {
   refuse({ code, details, metadata }: Refusal): void {
     if (this.hasEnded) return
     this.sendStatus({ code, details, metadata: metadata ?? null })
-    // gRPC would not cancel the handler until the client had read all pending messages, so cancel it ourselves.
+    // Cancel the handler now. Otherwise, gRPC keeps it running until the client has read all pending messages.
     this.#listener?.onCancel()
   }
 

@@ -13,8 +13,8 @@ import type { NodeId } from './types.ts'
 export function onVoteObserved(step: Step, from: NodeId, vote: Body<'voted'>): void {
   const { state, rules } = step
   const { accepted, votesHeard } = state
-  // Count only votes for the decree that we have accepted ourselves. A vote does not include the decree, so for any
-  // other we would know neither the quorum nor the writes.
+  // Count only votes for the decree that we have accepted ourselves. We need the decree to determine the quorum and
+  // apply the writes, and a vote does not include it.
   if (accepted === null || votesHeard === null || !rules.isVoteFor(accepted, vote.ballot, vote.slot)) return
   if (rules.isMerged(state.marks, accepted.slot)) return
   votesHeard.add(from)

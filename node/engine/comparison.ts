@@ -18,16 +18,13 @@ const CHUNK_INTERVAL_TICKS = 100
  */
 const REQUEST_TIMEOUT_FACTOR = 10
 /**
- * The minimum time between rechecks of missing rows, as a multiple of the pause between chunks. A `Recheck` can force
- * the peer to checkpoint, and a delete-heavy workload would otherwise trigger them constantly.
+ * The minimum time between rechecks of missing rows, as a multiple of the pause between chunks. Each recheck can force
+ * the peer to write a checkpoint. Without this limit, a delete-heavy workload would trigger rechecks constantly.
  */
 const RECHECK_INTERVAL_FACTOR = 20
 /** How many ticks a `Recheck` may wait for this node to catch up with the cluster. */
 const RECHECK_TICKS_MAX = 1_000
-/**
- * The normal pause between chunks allows for this many rows. Comparing more rows takes more work, so a chunk with twice
- * as many is followed by twice the pause.
- */
+/** If a chunk contains more than this many rows, we pause proportionally longer to make up for the extra work. */
 const ROWS_PER_INTERVAL = 1_000
 /** The chunk size that a node uses when it has no peers and only checks its own records for damage. */
 const CHUNK_BYTES = 64 * 1024
@@ -59,8 +56,8 @@ interface PendingRequest {
 }
 
 /**
- * A planned second look at a chunk, once both nodes have caught up. Until then, we cannot tell a lost row from a
- * recently deleted one. Nor can we safely replace an unreadable row with the peer's copy.
+ * A chunk that we will compare again once both nodes have caught up. While either node lags, a lost row looks the same
+ * as a recently deleted one. It is also unsafe to repair an unreadable row from the peer's copy until then.
  */
 interface Recheck {
   readonly member: Member
@@ -69,16 +66,16 @@ interface Recheck {
   readonly unclear: ReadonlyMap<string, UnequalRow>
   readonly untilTick: number
   /**
-   * The slot that both nodes must reach before the recheck. No higher slot had been chosen at the time of the first
-   * check. Null until a majority has reported its progress (see `ChosenBound`).
+   * The slot that both nodes must reach before the recheck. By then, they have applied every decree that was chosen
+   * before the first check. Null until a majority has reported its progress (see `ChosenBound`).
    */
   bound: number | null
 }
 
 /**
  * Compares all of this node's data with another member's data in the background, one chunk at a time. Also repairs this
- * node's damaged records. The comparison uses rows that are already on the other member's disk, so it adds no cost to
- * writes. See `comparison-rules.ts` for the rules.
+ * node's damaged records. Writes do no extra work for the comparison, because the other member simply sends the rows
+ * from its disk. See `comparison-rules.ts` for the rules.
  */
 export class Comparison {
   readonly #options: ComparisonOptions
@@ -167,8 +164,8 @@ export class Comparison {
   }
 
   #serve(to: NodeId, { nonce, after, cursor: behind }: Request, slotMin: number, { marks }: State): void {
-    // The peer wants rows that are current as of `slotMin`, which may cost us a checkpoint. If we have not reached that
-    // slot yet, a checkpoint cannot help, so send whatever is on disk.
+    // The peer wants rows that are current as of `slotMin`, so we may have to write a checkpoint first. If we have not
+    // reached that slot yet, skip the checkpoint and send whatever is on disk.
     const request = { cursor: behind, slotMin: slotMin <= marks.complete ? slotMin : 0 }
     this.#host.storedChunk(request, ({ chunk, cursor, upTo }) => {
       this.#host.send(to, { type: 'syncChunk', nonce, after, cursor, upTo, floor: marks.floor, chunk })
@@ -263,8 +260,8 @@ export class Comparison {
   }
 
   /**
-   * Returns the cursor of the next chunk to check. Chunks with known problems jump the queue, but only every other
-   * time, so that the regular scan keeps moving.
+   * Returns the cursor of the next chunk to check. We alternate between chunks with known problems and the regular
+   * scan, so that the scan keeps moving.
    */
   #beginChunk(): string {
     const detour = this.#isPriorityChunk ? undefined : (this.#priorityChunks.shift() ?? this.#faults.next()?.cursor)

@@ -14,12 +14,12 @@ import {
 import type { Accepted, ChosenDecree, Decree, Write } from '../core/index.ts'
 import type { IdentityWrite } from './store.ts'
 
-// Encodes the Paxos core's writes for the write-ahead log. The core usually writes a decree twice: when it accepts the
-// decree, and when it merges it into the data. To save space, we log the decree only the first time.
+// Encodes the Paxos core's writes for the write-ahead log. A decree usually appears in two writes: one when it is
+// accepted, and one when it is merged into the data. To save space, we log the decree only the first time.
 
 /**
- * Encodes one write. Omits the write's decree if it is the same as `accepted`, the decree that the node last accepted
- * and has therefore already stored.
+ * Encodes one write. `accepted` is the node's last accepted decree, which is already stored. If the write contains the
+ * same decree, we omit the duplicate.
  */
 export function encodeWrite(write: Write | IdentityWrite, accepted: Accepted | null): LogWrite {
   switch (write.type) {

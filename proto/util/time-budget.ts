@@ -51,8 +51,8 @@ export class TimeBudget {
   }
 
   /**
-   * Call this instead of `renew` after a very slow step, to leave the next event loop turn free for other work.
-   * `isSpent` stays true, but `isOverdrawn` is cleared, so the caller skips only one turn.
+   * Clears `isOverdrawn` but leaves the budget spent. Call this instead of `renew` after a very slow step. The caller
+   * then skips exactly one event loop turn, which lets other work run.
    */
   forgiveOverdraft(): void {
     this.#spentMs = Math.min(this.#spentMs, this.#msMax)

@@ -13,7 +13,7 @@ export type Downtimes = ReadonlyMap<Trial, number>
 
 /** How long to observe the cluster after each event, in ms. */
 const OBSERVE_MS = 1_500
-/** Commits must resume within this time after a node is isolated or returns, in ms. */
+/** Commits must resume within this many ms after a node is isolated or reconnected. */
 const RESUME_MS_MAX = 20_000
 
 /**

@@ -18,8 +18,8 @@ const SLOWED_RATE_MAX = 0.7
 /**
  * Checks that decree timestamps do not run ahead of the members' median clock.
  *
- * When the clocks are set back, timestamps cannot follow. They keep advancing slowly until the clocks catch up, and so
- * does our upper bound (see `SLOWED_RATE_MAX`).
+ * Timestamps never go backward. If the clocks are set back, timestamps advance slowly until the clocks catch up. The
+ * check allows for this (see `SLOWED_RATE_MAX`).
  */
 export class TrueClock {
   #latestMs = 0

@@ -50,9 +50,10 @@ export class History {
   }
 
   /**
-   * Returns the next history entry that starts with what the user typed, if there is one. `step` is 1 for an older
-   * entry and -1 for a newer one. Editing the text starts a new search. The edited text is saved, so that the user can
-   * step back to it.
+   * Steps through the history entries that start with the typed text. `step` is 1 for an older entry and -1 for a newer
+   * one. Returns undefined if there are no more matches.
+   *
+   * Editing the input starts a new search. Stepping past the newest match restores the typed text.
    */
   recall(text: string, step: number): string | undefined {
     if (text !== this.#matches[this.#position]) {

@@ -14,9 +14,9 @@ import { HttpError } from './problem.ts'
 const GRACE_PERIOD_MS = 5_000
 
 /**
- * Returns the TLS server options for client certificates. The server requests a certificate only if one is required,
- * because the request makes browsers prompt the user. The certificate is verified after the handshake, so that a
- * rejected client can be told why.
+ * Returns the TLS server options for client certificates. Asking for a certificate makes browsers prompt the user, so
+ * we ask only when necessary. We verify the certificate after the handshake, so that we can send a rejected client an
+ * explanation.
  */
 export function certificateOptions({ certifiesClients }: TlsSettings) {
   return { requestCert: certifiesClients, rejectUnauthorized: false } as const

@@ -20,8 +20,8 @@ import { TABLES } from '../tables.ts'
 export const HEAD = 'decree:head'
 export const LOG = 'decree:log'
 /**
- * This key records that a lost or damaged store was discarded. A node that finds it must not bootstrap a new cluster,
- * because the old cluster may live on in the other members.
+ * This key records that a lost or damaged store was discarded. If the key exists, the node must not bootstrap a new
+ * cluster, because the other members may still be running the old one.
  */
 export const REPLACED = 'decree:replaced'
 

@@ -15,7 +15,7 @@ import type { LogPlace, LogPosition, LogReading, WriteAheadLog } from './log.ts'
 
 /** The files of a log, by segment number. */
 export interface SegmentFiles {
-  /** The name for these files in error messages. */
+  /** The name that identifies this log in error messages. */
   readonly place: string
   /** Numbers of the existing segments, ascending. */
   list(): readonly number[]
@@ -88,7 +88,7 @@ export class SegmentLogPlace implements LogPlace {
   }
 
   /**
-   * Replaces the log with an empty one that starts at `position`, where the store's tables expect replay to begin.
+   * Replaces the log with an empty one that starts at `position`, the replay position recorded in the store's tables.
    *
    * We create the new segment before removing the old ones, so that a crash always leaves at least one. Without any
    * segment, a store that had lost its tables would look new rather than damaged.
@@ -285,8 +285,8 @@ function openLog(means: LogContext, position: LogPosition, bytes: number, last: 
       position = { segment, offset: offset + encoded.length, sequence: frame.sequence }
       done()
     }
-    // A busy log might never become idle, because new records arrive during each background write. If someone is
-    // waiting for an idle log, use a blocking write, so that nothing can arrive in the meantime.
+    // The callbacks in `quiet` are waiting for the log to become idle. Under load, that might never happen, because new
+    // records arrive during each background write. So use a blocking write while any callback is waiting.
     files.write(segment, offset, encoded, written, quiet.length > 0)
   }
 

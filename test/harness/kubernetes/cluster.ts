@@ -19,7 +19,7 @@ export interface KubernetesOptions extends StoreOptions {
 }
 
 const READY_MS_MAX = 180_000
-/** The harness identifies processes by address. The controller manager has no address, so it uses this name. */
+/** The harness identifies processes by address. The controller manager has no address, so we use this name instead. */
 const CONTROLLERS = 'controller-manager'
 
 /** A Kubernetes control plane on loopback addresses. It has no kubelets, so no pod ever runs. */
