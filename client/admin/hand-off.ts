@@ -12,7 +12,7 @@ export interface HandOff {
   readonly leader: string
 }
 
-/** A leadership transfer that failed or was refused. An unknown address is null. */
+/** A leadership transfer that failed or was rejected. Each address is null if it is unknown. */
 type FailedHandOff = { readonly [Name in keyof HandOff]: string | null } & { readonly error: DecreeError }
 
 /** Response timeout in ms, long enough for the successor to take over. */

@@ -74,7 +74,7 @@ function readingOf(readNumber: ReadNumber): JsonReadOptions<Input> {
     number: (digits, _isFloat, _at, field) => readNumber(digits, field),
     map: (entries) => Object.fromEntries(entries),
     fault: invalid,
-    // Accept lone surrogates here. They are rejected later, when the error message can name the offending value.
+    // Accept lone surrogates here. A later check rejects them with a better error, which names the offending value.
     allowsHalfPairs: true,
   }
 }

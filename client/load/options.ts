@@ -45,6 +45,6 @@ export interface ExpiryOptions {
    * Returns an entry's expiry time in ms since 1970, or null if the entry never expires. By default, no entry expires.
    */
   readonly expiresMs?: (entry: LoadEntry) => number | null
-  /** Called after each transaction that skips already expired entries. `count` is the number that it skipped. */
+  /** Called after a transaction has skipped `count` entries because they had already expired. */
   readonly onExpired?: (count: number) => void
 }

@@ -82,8 +82,8 @@ export class RenewableSession implements Connection {
       return await this.#session.execute(program, mayWrite, options)
     } catch (error) {
       if (!(error instanceof DecreeError) || error.outcome !== 'none') throw error
-      // A token change closes old sessions that look idle, and this can interrupt a call. A stored program may take two
-      // requests, first as a read and then as a write, and its session looks idle in between. Retry such a call too.
+      // Also retry if a token change closed the session in the middle of this call. A stored program may be sent twice,
+      // first as a read and then as a write. Between the two requests, the old session looks idle and may be closed.
       const wasRetired = error.code === 'closed' && routes !== this.routes
       if (error.code !== 'not_allowed' && !wasRetired) throw error
       if (renewals === RENEWALS_MAX) throw error

@@ -11,7 +11,7 @@ export interface RecordFault {
   readonly at: string
   /** The peer that disagrees with this node about the record, or null if the local copy is unreadable. */
   readonly other: Member | null
-  /** Rows are checked one range at a time. This is the start of the record's range, so that we can check it again. */
+  /** The start of the row range that contains the record. A recheck of the record begins here. */
   readonly cursor: string
 }
 
@@ -54,8 +54,8 @@ export class Faults {
   }
 
   /**
-   * Forgets the faults that have been repaired in a range that we just checked. `unequal` lists the rows that are still
-   * bad. `other` is the peer that we compared with, or null in a single-node cluster.
+   * Forgets repaired faults after a range has been checked. `unequal` lists the rows that are still bad. `other` is the
+   * peer that we compared with, or null in a single-node cluster.
    */
   clearRepaired({ behind, through }: RowRange, other: NodeId | null, unequal: ReadonlySet<string>): void {
     for (const [name, fault] of this.#faults) {

@@ -131,8 +131,8 @@ test('writes of expiring keys are rejected while a member is outdated, and can b
   const sent = cluster.run('l1', 1, 'put lease A 1000')
   cluster.decree()
   expect(sent.responses).toMatchObject([{ type: 'committed' }])
-  // Once the store holds an expiring key, the leader stops checking the members' versions. So a member whose version is
-  // unknown does not block the next write.
+  // Once the store holds an expiring key, the leader no longer checks that all members support expiry. So the next
+  // write succeeds even though one member's version is unknown.
   cluster.lagging = { address: '127.0.0.3:50051', isOutdated: false }
   const late = cluster.run('l4', 1, 'put lease A 1000')
   cluster.decree()

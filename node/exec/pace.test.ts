@@ -11,7 +11,7 @@ test('the estimate is 0 until 100 ms have been measured', () => {
 
 test('the estimate is capped at the measured peak concurrency', () => {
   const pace = new WaitEstimator(0)
-  // One request at a time takes 20 ms. It does not follow that 1,000 concurrent requests take 20 s: they would be
+  // Sequential requests take 20 ms each. But 1,000 concurrent requests would not take 20 s, because they would be
   // batched into one decree.
   for (let ms = 20; ms <= 100; ms += 20) pace.answered(1, 0, ms)
   expect(pace.expectedMs(1_000)).toBe(20)

@@ -6,8 +6,8 @@ import { Failure } from './failure.ts'
  */
 const OUTAGE_MS = 3_000
 /**
- * How early a node may end the grace period that protects keys from expiry after an outage. A stale heartbeat can make
- * the outage appear to be over, so the node may start counting too soon.
+ * After an outage, keys must not expire during a grace period. We allow a node to end that period this many ms early,
+ * because a stale heartbeat can make the node start its timer before the outage is really over.
  */
 const TOLERANCE_MS = 1_300
 /** The highest clock rate of any node. */
@@ -29,7 +29,7 @@ export class TrueUptime {
     this.#renewalMs = renewalMs
   }
 
-  /** Updates the current time. `lateMs` is how long a leader's heartbeats may keep arriving after it has died. */
+  /** Updates the current time. `lateMs` is how long heartbeats may keep arriving from a dead leader. */
   update(nowMs: number, lateMs: number): void {
     this.#nowMs = nowMs
     this.#lateMs = lateMs

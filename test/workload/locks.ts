@@ -3,7 +3,7 @@ import type { Random } from '../support/random.ts'
 import { CallSequencer } from './call-sequencer.ts'
 import type { Workload, WorkloadCall } from './workload.ts'
 
-/** Only this many of the most recent callers keep making calls. */
+/** The maximum number of active callers. When one more joins, the oldest stops making calls. */
 const RECENT = 6
 
 /** A caller that has joined the lock's wait queue. */

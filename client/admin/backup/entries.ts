@@ -48,8 +48,8 @@ export async function* mergeJoin<A extends { readonly key: string }, B extends {
 /**
  * Like `entriesOf`, but skips keys that were being deleted when the backup was taken.
  *
- * Deleting a key that owns others, such as a lease, can take several transactions. The backup may have caught this
- * halfway, so we skip both the owner and its remaining keys.
+ * Deleting an owner (such as a lease) and all its keys can take several transactions. If the backup was taken partway
+ * through, we skip both the owner and its remaining keys.
  */
 export async function* liveEntriesOf(
   backup: Pick<BackupFile, 'read'>,

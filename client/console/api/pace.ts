@@ -1,7 +1,7 @@
 /**
- * The maximum pause between the requests of a long scan, in ms. To limit the load on the cluster, each pause normally
- * lasts as long as the previous request took. The pause is capped because a very slow request usually means that the
- * network is slow, not that the cluster is busy.
+ * The maximum pause between the requests of a long scan, in ms. To limit the load on the cluster, we pause longer after
+ * slower requests. But a very slow request usually indicates a slow network rather than a busy cluster, so we cap the
+ * pause.
  */
 const PAUSE_MS_MAX = 50
 

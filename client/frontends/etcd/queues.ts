@@ -218,8 +218,8 @@ function withWatch(
 ): Promise<void> {
   const { signal } = call
   return withSession({ ...call, timeoutMs: Number.POSITIVE_INFINITY }, async ({ watches }) => {
-    // By default, a watch may collapse several changes to a key into one. We want them all, so ask for previous values,
-    // which makes the node replay each change from its history.
+    // We need every change, but by default a watch may merge changes to the same key. Asking for previous values makes
+    // the node replay each change from its history.
     const start = { after: Promise.resolve(Number(revision)), showsFirst: false, previous: true, signal }
     const watching = watches.begin(prefix, start)
     await use(watching).finally(() => watching.end())

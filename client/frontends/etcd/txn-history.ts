@@ -19,12 +19,12 @@ import { type Found, hasWritten, type Outcome, responseTo, revisionBefore } from
 const DEFAULT_RANGE_REQUEST = RangeRequest.fromJSON({})
 
 /**
- * An etcd transaction may read more entries than a program can return. This function fetches them afterwards from the
- * node's history.
+ * Fills in a finished etcd transaction's read results from the node's history. This is needed when the transaction
+ * reads more entries than a program can return.
  *
- * The history has no states from the middle of a transaction, so we have to reconstruct them. Suppose that a
- * transaction puts `a`, deletes `b` and then reads a range. We take `a` from the state after the transaction, omit `b`,
- * and take all other keys from the state before it.
+ * Each read must see the transaction's earlier writes, but the history records only the states before and after the
+ * transaction. Suppose that a transaction puts `a`, deletes `b` and then reads a range. We take `a` from the new state,
+ * omit `b`, and take all other keys from the old state.
  */
 export async function withEntries(history: History, outcome: Outcome): Promise<Outcome> {
   const before = revisionBefore(outcome)

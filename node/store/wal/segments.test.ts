@@ -17,7 +17,7 @@ const OFFSETS = Array.from({ length: SEGMENT_BYTES }, (_, at) => at).filter(
   (at) => at < 100 || at >= HEAD_BYTES - 10 || at % rounds(1, 64) === 0,
 )
 
-/** Segment files in memory, whose bytes a test can damage. */
+/** In-memory segment files that a test can corrupt. */
 class MemoryFiles implements SegmentFiles {
   readonly place = 'the test'
   readonly files = new Map<number, Uint8Array>()

@@ -24,8 +24,8 @@ export const HEADER_TABLE_SIZE = 1
 const ENABLE_PUSH = 2
 export const INITIAL_WINDOW_SIZE = 4
 /**
- * A custom HTTP/2 setting that marks a client as calling only streaming methods. A node serves such a client with its
- * own HTTP/2 implementation instead of grpc-js. The id is in the private-use range, so other servers ignore it.
+ * A custom HTTP/2 setting. A client sends it to announce that it will call only streaming methods. The node then uses
+ * Decree's HTTP/2 implementation instead of grpc-js. The id is in the private-use range, so other servers ignore it.
  */
 const ONLY_STREAMS = 0xf0de
 

@@ -105,8 +105,8 @@ class UnseenAppends {
   /**
    * Creates one link of a chain: a helper node that points to the operation `node`.
    *
-   * A path through a chain stands for a single dependency, whose kind is on the first edge. The remaining edges must
-   * not block a search that filters by kind. So we make them write-write, the kind that every search follows.
+   * A path through a chain represents a single dependency, and only the first edge determines the kind of dependency.
+   * We label the remaining edges write-write, because every search follows write-write edges.
    */
   #helper(node: number): number {
     const helper = this.#graph.helper()
@@ -122,8 +122,8 @@ class UnseenAppends {
 /**
  * Orders A before B whenever operation A ended before operation B began.
  *
- * An edge for every such pair would take quadratic space. Instead, a chain of helper nodes forms a timeline. Each
- * operation has an edge into the timeline where it ended, and an edge out of the timeline where it began.
+ * An edge for every such pair would take quadratic space. Instead, a chain of helper nodes forms a timeline. A path
+ * enters the timeline at A's end time, and leaves it at B's start time.
  */
 function addRealTimeEdges(
   graph: GraphBuilder,
@@ -141,8 +141,8 @@ function addRealTimeEdges(
     if (operation.completed !== Number.POSITIVE_INFINITY) events[operation.completed] = operation
   }
   let moment: number | undefined
-  // Whether the next operation to end can reuse `moment`, the timeline's latest node. It cannot if another operation
-  // has begun since, because the two overlap and must stay unordered.
+  // Operations that end one after another can share a timeline node (`moment`). If another operation begins in between,
+  // we need a new node. Otherwise, we would impose an order on overlapping operations.
   let canReuseMoment = false
   for (const [line, operation] of events.entries()) {
     if (operation === undefined) continue

@@ -23,10 +23,7 @@ export interface ClientBehaviour {
 
 /** The call timeout while the cluster is healthy, in ms. It is long enough for every call to succeed. */
 const HEALTHY_TIMEOUT_MS = 30_000
-/**
- * The timeout for connecting a replacement client in `restart`, in ms. If it expires, the old client stays in use until
- * a later restart.
- */
+/** How long `restart` waits for a replacement client to connect, in ms. On timeout, the old client stays in use. */
 const CONNECT_MS_MAX = 3_000
 /**
  * An initial write to confirm that the cluster can commit. The workloads' setup calls cannot serve this purpose,
@@ -73,7 +70,7 @@ export class JudgedClients {
   /** Connects all clients and runs the workloads' setup calls. */
   async connect(): Promise<void> {
     while (this.#clients.length < this.#behaviour.clients) {
-      // Start each client on a different node. It stays there unless that node redirects it to the leader.
+      // Start each client on a different node. A client keeps using its node unless it is redirected to the leader.
       const at = this.#clients.length % this.#servers.length
       const servers = [...this.#servers.slice(at), ...this.#servers.slice(0, at)]
       this.#clients.push({ db: await connect({ servers, timeoutMs: HEALTHY_TIMEOUT_MS }) })
