@@ -31,7 +31,7 @@ const TIMEOUT_MS = 30_000
 /** How long to pause so that the nodes can merge recent writes into their storage tables. */
 const SETTLE_MS = 500
 
-/** The run is divided into periods with equal numbers of jobs. These are the measurements for one period. */
+/** The measurements for one period of the run. Each period processes the same number of jobs. */
 interface Period extends ResourceUsage {
   readonly jobs: number
   readonly perSecond: number

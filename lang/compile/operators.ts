@@ -42,9 +42,10 @@ export function compileChain({ first, terms }: Sum | Product, compile: Compile):
 }
 
 /**
- * Catches mistakes such as `"user/" + id` where `id` is null. In a module, this is an error. Elsewhere it is allowed,
- * but we mark the result as suspect. A suspect key causes a warning, and a suspect `delete scan` prefix causes an
- * error.
+ * Catches mistakes such as `"user/" + id` where `id` is null. In a module, this is an error.
+ *
+ * Outside modules, we allow the concatenation but remember its result. Using that result as a key causes a warning.
+ * Using it as the prefix of a `delete scan` causes an error.
  */
 export function checkNullConcatenation(left: Value, right: Value, sum: Value, frame: Frame, at: number): void {
   if (typeof sum !== 'string' && !(sum instanceof Uint8Array)) return

@@ -8,14 +8,15 @@ import { MODULE_KEY_PREFIX } from '../../proto/wire/entries-format.ts'
 export const SUMMARY_PREFIX = `${MODULE_KEY_PREFIX}/`
 /**
  * The key prefix for full modules. It must sort after `SUMMARY_PREFIX`, so that a restore writes the summaries first.
- * Undoing a restore finds modules by their summaries, and would miss a module that had none yet.
+ * When we undo a restore, we find the modules by their summaries. A module without a summary would be left behind.
  */
 export const FULL_MODULE_PREFIX = `${MODULE_KEY_PREFIX}:`
 
 /**
- * A marker key that locks out older versions, which would silently drop a token's permission to call stored programs.
- * We write it when we grant such a permission. Any decree, snapshot or backup that contains the key uses a format that
- * older versions reject.
+ * A marker key, written when a token is granted permission to call stored programs.
+ *
+ * Older versions would silently drop that permission. So any decree, snapshot or backup that contains this key uses a
+ * format that older versions reject.
  */
 export const GRANTS_KEY = `${MODULE_KEY_PREFIX} grants`
 

@@ -11,9 +11,9 @@ import { recordResult } from './sessions.ts'
  * session, so we create a session for the restore and store the progress as one of its results.
  */
 export interface Restore extends RestoreProgress {
-  /** The restore's session. Its id is a revision, so the latest restore has the highest id. */
+  /** The session that stores the progress. The session id is a revision, so the latest restore has the highest id. */
   readonly session: string
-  /** Counts the saves so far. A session stores results by request number, so each save uses this as its number. */
+  /** The request number under which the session stores this record. It increases each time we save the progress. */
   readonly step: number
 }
 

@@ -37,7 +37,7 @@ const RECORD_BYTES = 256
 /** A safe upper bound on the number of revisions that a cluster can assign per millisecond. */
 const REVISIONS_PER_MS = 1_000
 /**
- * `sourceRevisionMax` treats a backup as at most a year old, because the timestamp can be wildly wrong. For example, a
+ * The maximum age that we assume for a backup: one year. A backup's timestamp can be wildly wrong. For example, a
  * backup of an unused cluster is dated 1970.
  */
 const BACKUP_AGE_MS_MAX = 366 * 86_400_000
@@ -57,8 +57,8 @@ const RESTORE_RETRY_MS = 1_000
 /**
  * Adds a chunk of a backup to the batch being built, and responds with the number of entries restored so far.
  *
- * Entries are restored in key order, and each chunk must start where the previous one ended. Any other chunk has no
- * effect, so retries and concurrent senders cannot write an entry twice.
+ * Entries are restored in key order. A chunk is ignored unless it starts where the previous one ended. Retries and
+ * concurrent senders therefore cannot write an entry twice.
  *
  * The first chunk is accepted only if the cluster contains no entries and no modules.
  */
@@ -153,8 +153,10 @@ export function undoRestore(term: Term, respond: Respond, { batchBytesMax }: Lim
 }
 
 /**
- * Yields the keys to delete when undoing a restore. A module spans several keys, which must be deleted together. There
- * are few enough modules for one `undoRestore` call to delete them all, so we yield their keys first.
+ * Yields the keys to delete when undoing a restore.
+ *
+ * A module's keys must be deleted together, but the undo works in steps. So we yield all module keys first. They are
+ * few enough to fit in the first step.
  */
 function* restoredKeys(layers: Layers): Iterable<string> {
   for (const [key] of layers.scan(SUMMARY_PREFIX, '')) yield* keysOfModule(key.slice(SUMMARY_PREFIX.length))
@@ -203,7 +205,7 @@ function hasEntries(layers: Layers, prefix: string): boolean {
   return false
 }
 
-/** Whether the key stores access tokens or grants. A restore needs an empty cluster, but these keys do not count. */
+/** Whether the key stores access tokens or grants. Unlike user keys, these may already exist before a restore. */
 function isTokenKey(key: string): boolean {
   return key === ACCESS_KEY || key === GRANTS_KEY
 }
@@ -252,8 +254,8 @@ function invalid(why: string): Failure {
 }
 
 /**
- * The key that holds a backup's access tokens until the restore is complete. Activating them sooner could lock out the
- * operator halfway through.
+ * A temporary key that holds a backup's access tokens until the restore is complete. If the tokens took effect
+ * immediately, they could lock out the operator halfway through the restore.
  */
 export const RESTORED_ACCESS_KEY = '\0access of a backup'
 

@@ -36,7 +36,7 @@ export interface OpenBackend {
   close(): Promise<void>
 }
 
-/** A key with its value. The value null deletes the key. */
+/** A key-value pair. A null value deletes the key. */
 export interface Pair {
   /** Up to 2,700 characters long. Contains only letters, digits, `-` and `_`. */
   readonly key: string

@@ -105,8 +105,9 @@ describeStores('a store', (subject) => {
       const [empty, store] = [await openMemoryStore(), await openMemoryStore()]
       await subject.store.write([first, marks(1)])
       await store.write([first, marks(1)])
-      // An empty snapshot makes `subject` delete both rows. It cannot know which slot deleted them, so it leaves the
-      // tombstones at slot 1. `store` already has slot 1, but must not ignore these tombstones as old news.
+      // An empty snapshot makes `subject` delete both rows. The snapshot does not show when they were deleted, so the
+      // tombstones inherit slot 1 from the rows. `store` must apply these tombstones even though it has already merged
+      // slot 1.
       await subject.store.write([(await readChunkAsWrite(empty, 0, { upTo: 4 })).write])
       const { write } = await readChunkAsWrite(subject.store, 0, { upTo: 4 })
       await store.write([{ ...write, after: 1 }])
@@ -122,8 +123,8 @@ describeStores('a store', (subject) => {
       const { write, next } = await readChunkAsWrite(source, 0, { bytesMax: 1, upTo: 2 })
       expect(next).toBe('eb')
       await subject.store.write([write])
-      // The decree of slot 1 arrives late. It must not resurrect `a`, which slot 2 deleted, even though the tombstone
-      // is gone.
+      // Slot 2 deleted `a`, and the tombstone is gone. When the decree for slot 1 arrives late, it must not resurrect
+      // `a`.
       await subject.store.write([merge(1, { entries: entries(['a', 'b', 'c', 'd'], 'v') })])
       expect(keysOf(subject.store)).toEqual(['b', 'c', 'd'])
       await subject.reopen()

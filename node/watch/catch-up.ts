@@ -30,19 +30,19 @@ export class CatchUp {
   slot: number
   #revision: number
   /**
-   * Where to resume if a chunk ended in the middle of a decree. `#block` selects one of the decree's blocks of changes,
-   * and `#index` selects one of that block's changes to watched keys.
+   * Where to resume if a chunk ended in the middle of a decree. `#block` is an index into the decree's blocks. `#index`
+   * is the position within that block, counting only the changes that the client watches.
    */
   #block = 0
   #index = 0
   /**
-   * The rows sent so far may include writes from as late as this slot. The batch must not end before it, or the client
-   * could see only part of a transaction.
+   * The newest slot that may have affected the rows sent so far. The batch must continue through this slot, or the
+   * client could see only part of a transaction.
    */
   #visibleSlot = 0
   /**
-   * Records how recent a state we have sent for each key. If we sent a key's value as of slot 9, we can skip its
-   * changes in slots up to 9.
+   * Lets us skip outdated changes. For example, if we have sent a key's value as of slot 9, we can skip that key's
+   * changes up to slot 9.
    */
   readonly #slotBySentKey = new Map<string, number>()
   #isReset = false
@@ -97,9 +97,11 @@ export class CatchUp {
   /**
    * Whether ending the batch now could expose a half-finished deletion.
    *
-   * Deleting an owner, such as a lease, can take several decrees because its keys are deleted too. Clients use a batch
-   * of all entries as a snapshot (e.g. for an export), so it must not end midway. The store knows only whether a
-   * deletion is in progress right now, so the batch must first catch up with the store.
+   * Deleting a lease or another owner also deletes its keys, which can take several decrees. A client that asked for
+   * all entries (e.g. for an export) must see either all of those keys or none.
+   *
+   * The store cannot report whether a deletion was in progress at an earlier slot. So the batch must catch up with the
+   * store before we can check.
    */
   #mayShowHalfDeleted(): boolean {
     const { rows, shown } = this.#source
@@ -145,8 +147,8 @@ export class CatchUp {
   }
 
   /**
-   * Returns the next chunk of changes from the in-memory decrees after `slot`. Only the newest of these still hold
-   * their values. For the rest, we read the values from the store.
+   * Returns the next chunk of changes from the in-memory decrees after `slot`. Older decrees no longer hold their
+   * values, so we read those values from the store.
    */
   #readDecrees(bytesMax: number): readonly Uint8Array[] {
     const { recent, options } = this.#source
@@ -200,9 +202,9 @@ export class CatchUp {
     if (decree.hasValues && recent.slot - this.slot <= options.nearSlots) return block.change(index)
     work.rows += 1
     const latest = this.#readLatest(key)
-    // The key was deleted, and the store has already dropped the tombstone. Only the deleting decree has the
-    // deletion's revision, so keep replaying the key's changes until we reach it. If we no longer have a change's
-    // value, send a deletion in its place.
+    // If the key was deleted and its tombstone is gone, the store no longer knows the deletion's revision. So we replay
+    // the key's changes one by one, which eventually reaches the real deletion. A change whose value is no longer in
+    // memory is sent as a deletion too.
     if (latest === null) return decree.hasValues ? block.change(index) : encodeDeletion(key, revision)
     this.#slotBySentKey.set(key, recent.slot)
     return latest

@@ -20,7 +20,7 @@ interface DecreePosition {
 
 type Bounds = Pick<WatchOptions, 'rowsAtOnce' | 'responseBytes'>
 
-/** The changes that a decree makes to user keys, excluding internal keys. */
+/** The changes that a decree makes to user keys. Internal keys are left out. */
 export class DecreeChanges implements DecreePosition {
   readonly slot: number
   readonly before: number
@@ -143,9 +143,7 @@ function* splitIntoBlocks(
   const pending: Change[] = []
   let bytes = 0
   for (const batch of batches) {
-    /**
-     * The number of pending changes from earlier batches. A full block ends after these, to keep this batch together.
-     */
+    /** Where this batch starts in `pending`. If the block fills up, we cut it here to avoid splitting the batch. */
     let batchStart = pending.length
     for (const change of batch) {
       const size = change.end - change.start

@@ -17,7 +17,7 @@ const PREPARED = new Map<string, Program | ParseJob>()
 const OUTCOMES = new Map<string, ParseOutcome>()
 const FINISHED = new Map<string, Program>()
 
-/** Each program is compiled in a throwaway `ProgramCache`. Any capacity will do, as long as one program fits. */
+/** The capacity of the throwaway `ProgramCache` that compiles each program. It only has to hold one program. */
 const CACHE_BYTES = 64 * 1024 * 1024
 
 /**

@@ -8,8 +8,8 @@ import type { World } from './world.ts'
 /** How often to repeat a membership request. The request can be lost if the leader changes. */
 const RETRY_INTERVAL_MS = 250
 /**
- * How long members stay down. They must miss both a deletion and the dropping of its tombstone. Idle sessions expire in
- * this time, which provides the deletion.
+ * How long members stay down. They need to miss a deletion, and return only after its tombstone is gone. This is long
+ * enough for the cluster to delete an idle session and drop the tombstone.
  */
 const ABSENCE_MS = 3_000
 
@@ -34,11 +34,11 @@ export const HANDOFF_TO_RESTARTED: Fault = {
 /**
  * Makes two stale members try to catch up from each other.
  *
- * Suppose that A leads a cluster of A to E. We keep B and C down until the rest of the cluster has deleted rows and
- * dropped the tombstones. A stale node asks its first peer after the leader in id order, so B will ask C, and C will
- * ask B.
+ * Suppose that the members are A to E in id order, and A is the leader. We keep B and C down until the cluster has
+ * deleted rows and dropped the tombstones. A stale node tries its peers in id order, starting after the leader. So B
+ * will ask C, and C will ask B.
  *
- * Sometimes both restart together. Otherwise C restarts later, when B has itself caught up from a whole snapshot.
+ * In some runs, B and C restart together. In other runs, C stays down until B has caught up from a full snapshot.
  */
 export const MINORITY_ABSENT: Fault = {
   name: 'long absence of a minority',
@@ -51,8 +51,8 @@ export const MINORITY_ABSENT: Fault = {
     const [first] = absent
     if (first === undefined) return false
     for (const machine of absent) {
-      // We want this node to create tombstones when it catches up, but it does so only for rows that are on disk. Stop
-      // it gracefully, so that it checkpoints its rows first.
+      // We want this node to create tombstones when it catches up. That happens only for rows that are on disk, so stop
+      // the node gracefully to force a checkpoint.
       machine.stop(100)
       machine.mayStart = false
     }
@@ -75,7 +75,7 @@ export const REMOVED_WHILE_ABSENT = afterOthersAreReplaced('removed while all ot
 
 /**
  * Replaces all of a member's peers while it is down. Then stops half of the new members, including the leader, and
- * restarts the old member. The remaining members need its vote, although it has never heard of them.
+ * restarts the old member. The old member must now form a majority with nodes that it has never heard of.
  */
 export const NEEDED_AFTER_ABSENCE = afterOthersAreReplaced('needed after all others are replaced', (world, absent) => {
   const running = world.machines.filter((machine) => machine !== absent && isMember(world, machine))
@@ -87,8 +87,8 @@ export const NEEDED_AFTER_ABSENCE = afterOthersAreReplaced('needed after all oth
 })
 
 /**
- * Creates a fault that is injected only once. It keeps one follower down, replaces all other members with nodes at new
- * addresses, and then calls `finish`, which must restart the follower.
+ * Creates a fault that keeps one follower down and replaces all other members with nodes at new addresses. The fault
+ * then calls `finish`, which must restart the follower. This happens at most once per run.
  */
 function afterOthersAreReplaced(name: string, finish: (world: World, absent: Machine) => void): Fault {
   return {

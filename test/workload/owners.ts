@@ -2,11 +2,12 @@ import type { Random } from '../support/random.ts'
 import { CallSequencer } from './call-sequencer.ts'
 import type { ObservedResult, Workload, WorkloadCall } from './workload.ts'
 
-/** Calls operate on this many of the most recently created owner keys. */
+/** How many of the newest owners the workload chooses from. */
 const RECENT = 3
 /**
- * The number of keys per owner. It is large enough that deleting them can take several decrees (see
- * `ExecutorOptions.ownedMax`). It is small enough that creating them all fits in the simulator's smallest batch.
+ * The number of keys per owner. We want enough keys that deleting an owner can take several decrees (see
+ * `ExecutorOptions.ownedMax`). But the transaction that creates the keys must still fit in the simulator's smallest
+ * batch.
  */
 const KEYS_PER_OWNER = 4
 

@@ -17,7 +17,7 @@ export interface Reach {
 
 /**
  * Determines what a program can access by scanning its tokens, without parsing it. The token after `get`, `put` or a
- * similar keyword is taken to be a key. If a key is computed, the program is assumed to access any key.
+ * similar keyword is taken to be a key. If the program computes a key, we assume that it can access every key.
  */
 export function reachOf(text: string, parameters: Readonly<Record<string, Json>>): Reach {
   const words = (text.match(TOKENS) ?? []).filter((word) => !GAP.test(word))
@@ -66,7 +66,7 @@ const GAP = /^(?:\s|\/\/|\/\*)/
 
 const KEYED: ReadonlySet<string> = new Set(['get', 'put', 'delete', 'exists', 'version', 'revision', 'expires'])
 
-/** A response lists the values that a program read with `get`, but not what it read with these operations. */
+/** The read operations whose results are not listed in a response. Only the results of `get` are listed. */
 const UNREPORTED_READS: ReadonlySet<string> = new Set(['exists', 'version', 'revision', 'expires', 'scan'])
 
 const CONTROLS: Readonly<Record<string, string>> = { '\n': '\\n', '\r': '\\r', '\t': '\\t' }

@@ -20,7 +20,8 @@ export class Mirror {
   readonly collection: Collection
   readonly #client: KubeClient
   /**
-   * The ranges of resource versions that the mirror has watched, each as `(after, until]`. The last is still growing.
+   * The resource version ranges that the mirror has watched, each as `(after, until]`. The last range grows as events
+   * arrive.
    */
   readonly #watched: { readonly after: number; until: number }[] = []
   readonly #seen = new Set<number>()

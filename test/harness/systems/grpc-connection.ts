@@ -88,8 +88,9 @@ export class GrpcConnection {
    * Calls the method at `path` with an encoded message, and returns the encoded response. Throws `GrpcFailure` if the
    * call fails.
    *
-   * Keep the message below 32 KiB (half the default flow-control window), or the call may deadlock. We wait until the
-   * window has room for the whole message, but the server may not refill a window that is still half free.
+   * Keep the message below 32 KiB (half the default flow-control window), or the call may deadlock. We send nothing
+   * until the whole message fits in the window. The server, however, might refill the window only after we have used
+   * half of it.
    */
   call(path: string, message: Uint8Array): Promise<Uint8Array> {
     if (this.#failure !== null) return Promise.reject(this.#failure)
@@ -199,7 +200,7 @@ export class GrpcConnection {
     }
   }
 
-  /** Delivers each complete response of a stream. */
+  /** Passes each complete response in a streaming call's buffer to `received`. */
   #deliverResponses(stream: number, call: GrpcCall, received: (message: Uint8Array) => void, taken: number): void {
     for (let message = call.messages.next(); message instanceof Buffer; message = call.messages.next())
       received(message)
