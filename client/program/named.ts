@@ -18,8 +18,8 @@ export interface ModuleOptions {
 /**
  * Returns the program text to send for a call. Throws `invalid_argument` if the program name is invalid.
  *
- * A stored program is invoked with the text `call NAME` rather than through a new protocol field. Older servers reject
- * that text, whereas they would silently ignore an unknown field.
+ * A stored program is invoked with the text `call NAME`, so that older servers report an error. If we used a new
+ * protocol field instead, they would silently ignore it.
  */
 export function callText(program: string | ModuleProgram): string {
   if (typeof program !== 'string') {

@@ -67,13 +67,13 @@ export function nextTtl(last: Ttl, value: WireValue, ttlMs: Ttl): Ttl {
 }
 
 /**
- * Returns statements that write an entry without changing its expiry, in order of preference. The first also keeps the
- * entry's owner. The second is for older servers, which have no owners. `key` names a variable or parameter of the
- * program.
+ * Returns two alternative statements that write an entry without changing its expiry. Prefer the first, which also
+ * keeps the entry's owner. The second is for older servers, which do not support owners. `key` names a variable or
+ * parameter of the program.
  */
 export function expiryPreservingPuts(key: string, value: string): readonly string[] {
-  // Clamp the remaining TTL to at least 1 ms. The expiry time may already have passed, because an expired key exists
-  // until the cluster deletes it. Such a key must still expire after this write.
+  // An expired key exists until the cluster deletes it, so the remaining TTL can be zero or negative. Use at least 1
+  // ms, so that the key still expires after this write.
   const kept = `put ${key} ${value} ttl max(1, expires ${key} - now());`
   return [`put ${key} ${value} ttl keep;`, `if expires ${key} == null { put ${key} ${value}; } else { ${kept} }`]
 }

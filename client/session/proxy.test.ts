@@ -52,8 +52,8 @@ async function proxyTo(node: FakeServer) {
       for (const stream of streams) reject(stream, httpStatus)
     },
     /**
-     * Waits long enough for a pending request to reach the node, and for the response to reach the client. Does so by
-     * pinging the client and the node alternately.
+     * Pings the client and the node alternately. This takes long enough for a pending request to reach the node, and
+     * for the response to reach the client.
      */
     ping: async () => {
       for (const session of [downstream, upstream, downstream, upstream, downstream]) {

@@ -74,8 +74,9 @@ export class Window {
   }
 
   /**
-   * Whether an overload would probably make the call miss its deadline. We require a margin of twice the current
-   * response time. The margin is capped at half the call's timeout, or calls with short timeouts would never be sent.
+   * Whether an overload would probably make the call miss its deadline. The call's remaining time must be at least
+   * twice the current response time. However, we never require more than half of its timeout. Otherwise, calls with
+   * short timeouts would never be sent.
    */
   #isLate(call: SessionCall): boolean {
     return (

@@ -7,8 +7,8 @@ import type { Decree, Marks } from './types.ts'
 export function merge(step: Step, slot: number, decree: Decree): void {
   const { state, rules, options } = step
   if (rules.isMerged(state.marks, slot)) {
-    // Watches get the current revision from the latest decree. If we caught up from a snapshot, we have the slot's data
-    // but not its decree, so cache the decree now.
+    // If we caught up from a snapshot, we have this slot's data but not its decree. Cache the decree now, because
+    // watches get the current revision from the latest decree.
     if (slot === state.marks.complete && options.recentSlotsMax > 0) cacheDecree(step, slot, decree)
     return
   }
@@ -30,8 +30,8 @@ export function learnConfigFromDecree(step: Step, { header }: Decree): void {
 }
 
 /**
- * Records that a sync has merged all slots up to `slot`. The peers that sent the data may have dropped their tombstones
- * up to slot `floor`. We may then be missing those tombstones too, so we raise our own floor to match.
+ * Records that we have caught up through `slot` with data from our peers. Those peers may have dropped their tombstones
+ * up to slot `floor`. We may then be missing those tombstones too, so we raise our own tombstone floor to match.
  */
 export function completeUpTo(step: Step, slot: number, floor = 0): void {
   const marks = withComplete(step.state.marks, slot)
@@ -46,8 +46,8 @@ export function raiseFloor(step: Step): void {
 }
 
 /**
- * Updates and persists the marks, which record the slots that we have merged. The tombstone floor is stored with them,
- * so we raise it at the same time. A busy node then needs no extra write for `raiseFloor`.
+ * Records which slots we have merged, in memory and on disk. The same write also raises the tombstone floor, so a busy
+ * node needs no separate write for that.
  */
 function setMarks(step: Step, merged: Marks): void {
   const { state, rules } = step

@@ -10,11 +10,11 @@ export interface NamedCall {
    * Whether the client has declared the call read-only. If not, we record the result so that a retry does not run the
    * program again.
    *
-   * We cannot rely on the program's code instead, because it may be redeployed between attempts. A retry could find a
-   * read-only version even though the first attempt wrote data.
+   * We cannot infer this flag from the program's code, because the module may be redeployed between attempts. A retry
+   * could find a read-only version even though the first attempt wrote data.
    */
   readonly isReadOnly: boolean
-  /** Whether the client said if the call is read-only or may write. Old clients say neither. */
+  /** Whether the client explicitly marked the call as a read or a write. Older clients do not. */
   readonly isDeclared: boolean
 }
 

@@ -12,8 +12,8 @@ import { leaderOf } from '../support/status.ts'
 import { waitFor } from '../support/wait.ts'
 
 /**
- * `doctor` reports a slow disk if a sync takes nearly as long as the `--suspect` timeout. A long timeout prevents such
- * reports on a busy test machine.
+ * Options that keep `doctor` from reporting a slow disk on a busy test machine. A disk counts as slow if a sync takes
+ * nearly as long as the `--suspect` timeout.
  */
 const LONG_SUSPECT_OPTIONS = ['--suspect', '2s', '--rotate', 'off']
 const VALUE = 'x'.repeat(500_000)

@@ -90,8 +90,8 @@ const SCENARIOS: readonly Scenario[] = [
     name: 'expensive programs',
     alerts: ['DecreeBusyEventLoop'],
     happens: async () => {
-      // Each scrape resets Node's event loop monitor, which then needs two iterations to measure a delay. So block the
-      // loop several times, or the monitor would miss it.
+      // Block the event loop several times, because a single stall would go unnoticed. Each scrape resets the Node.js
+      // event loop monitor, which then needs two iterations to measure a delay.
       for (let turn = 0; turn < 4; turn += 1) {
         Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 150)
         await setImmediate()

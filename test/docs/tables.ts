@@ -23,7 +23,7 @@ export function settingRows(): readonly (readonly string[])[] {
   })
 }
 
-/** The expected first two columns of each table of limits, by heading. */
+/** The names and bounds that each limits table should list, keyed by the table's heading. */
 export const LIMIT_TABLES: Readonly<Record<string, readonly (readonly [name: string, bound: string])[]>> = {
   'Programs and values': rows(LANGUAGE_LIMITS),
   'Requests to a node': [...rows(NODE_LIMITS), ...rows(EXECUTOR_OPTIONS)],

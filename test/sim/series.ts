@@ -71,7 +71,7 @@ const UNDECIDED_MAX = 0.01
 /** The smallest acceptable mean number of committed transactions per run. */
 const COMMITTED_MIN = 30
 
-/** Runs the seeds in order, distributed over all workers. */
+/** Runs the seeds in parallel. Each worker takes the next seed as soon as it is free. */
 export async function runSeries(options: SeriesOptions): Promise<Series> {
   const { from, seeds, size, workers, msMax, failuresMax, onProgress } = options
   const series = new Series()

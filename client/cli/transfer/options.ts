@@ -27,8 +27,8 @@ export interface ExportCommandOptions extends SharedOptions {
   /** The fields to export as separate columns. If undefined, one column holds the whole value. */
   readonly columns?: readonly string[]
   /**
-   * Exports text such as `=A1` as is. By default, we add literal quotation marks so that a spreadsheet does not run the
-   * text as a formula.
+   * Disables formula escaping. By default, we add literal quotation marks to text such as `=A1`, so that a spreadsheet
+   * does not run it as a formula.
    */
   readonly plain?: boolean
 }

@@ -46,7 +46,7 @@ function valueOperand({ targetUnion }: Compare): Buffer {
   return targetUnion?.$case === 'value' ? targetUnion.value : Buffer.alloc(0)
 }
 
-/** Encodes a comparison as a parameter for a Decree program, leaving out the key range that it applies to. */
+/** Encodes a comparison as a parameter for a Decree program. The comparison's key range is not included. */
 export function encodeComparison(comparison: Compare): { readonly [name: string]: Input } {
   const { result, target } = comparison
   const sign = OPERATORS[result] ?? null

@@ -16,7 +16,7 @@ const SHUTDOWN_GRACE_MS = 1_000
  * At shutdown, requests in progress get a grace period. Event streams get none, because they never finish.
  */
 export function addConnectionCleanup(app: FastifyInstance): void {
-  /** The latest response of each connection. */
+  /** The most recent response on each connection. */
   const latest = new Map<Socket, ServerResponse>()
   const listen = ({ socket }: IncomingMessage, response: ServerResponse) => {
     if (!latest.has(socket)) socket.once('close', () => latest.delete(socket))

@@ -66,8 +66,8 @@ function sourceOf({ origin }: Change): Expression | undefined {
 /**
  * Whether the author probably meant to update a stored value, as in `u = get k; u.n += 1`.
  *
- * Plain assignments (`u.n = 1`) often just build a return value, so they do not count. Neither does an update in a loop
- * if the `get` is outside that loop.
+ * We ignore plain assignments (`u.n = 1`), because they often just build a return value. We also ignore updates that
+ * accumulate over the iterations of a loop.
  */
 function isUpdateOfStoredField(change: Change): boolean {
   const { name, steps, operator, value } = change.assignment
@@ -107,5 +107,5 @@ function isHelper({ declaration, programs }: ModuleScope): boolean {
   return called.has(declaration.name)
 }
 
-/** For each module, the names of the functions that it calls. Cached to avoid walking the module for every program. */
+/** The names that are called anywhere in each module. Cached so that we walk each module only once. */
 const calledNames = new WeakMap<ReadonlyMap<string, Declaration>, ReadonlySet<string>>()

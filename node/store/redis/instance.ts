@@ -67,9 +67,9 @@ function checkSyncSettings(settings: ReadonlyMap<string, string>, place: string)
   for (const [name, wanted] of REQUIRED_SETTINGS) {
     const value = settings.get(name)
     if (value === wanted) continue
-    // If Redis was restarted with `appendonly` off, it ignored its append-only file and loaded a possibly older
-    // snapshot. Turning the setting on with CONFIG SET would overwrite the file with that stale data, so recommend a
-    // restart.
+    // When Redis starts with `appendonly` off, it ignores its append-only file and loads a snapshot that may be stale.
+    // Enabling `appendonly` with CONFIG SET would then overwrite the append-only file with the stale data. So recommend
+    // a restart instead.
     const how = name === 'appendonly' ? 'and restart Redis' : 'or by CONFIG SET and CONFIG REWRITE'
     const remedy = `set "${name} ${wanted}" in redis.conf, ${how}`
     throw unusable(`${place} could lose writes that it has confirmed, because its ${name} is ${value}; ${remedy}`)

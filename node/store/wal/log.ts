@@ -22,7 +22,7 @@ export interface WriteAheadLog {
 }
 
 /**
- * A position in a log. The store saves one with its data to mark where replay should begin after a restart.
+ * A position in a log. The store saves a position with its data to mark where replay should begin after a restart.
  *
  * Records are written in groups called frames, and a position always lies between two frames. The fields are opaque to
  * the store, and a log implementation need not use `segment` or `offset`.
@@ -34,13 +34,13 @@ export interface LogPosition {
   readonly sequence: number
 }
 
-/** The storage location of a write-ahead log. It can read the existing log or create a new one. */
+/** The storage location of a write-ahead log. Use it to read the existing log or to create a new one. */
 export interface LogPlace {
   /** Whether this location contains any log records, regardless of which store wrote them. */
   hasRecords(): boolean
   /**
-   * Reads the records after `from`. If the log is damaged, throws a StoreError `corrupt`, either immediately or during
-   * iteration.
+   * Reads the records after `from`. If the log is damaged, throws a StoreError with the code `corrupt`, either
+   * immediately or during iteration.
    */
   read(storeId: Uint8Array, from: LogPosition): LogReading
   /** Replaces any existing log with an empty one, and passes the new log to `done` once it is durable. */

@@ -19,10 +19,10 @@ import { GrpcConnection } from './grpc-connection.ts'
 const WATCH = '/etcdserverpb.Watch/Watch'
 const RANGE = '/etcdserverpb.KV/Range'
 const TRANSACTION = '/etcdserverpb.KV/Txn'
-/** Number of connections, which the callers use round-robin. */
+/** The number of connections. They are used in round-robin order. */
 const CONNECTIONS = 4
 
-/** Default messages. Each request overrides a few fields. */
+/** Request templates with default values. Each request overrides a few fields. */
 const GET = RangeRequest.fromJSON({})
 const PUT = PutRequest.fromJSON({})
 const CREATE_WATCH = WatchCreateRequest.fromJSON({})

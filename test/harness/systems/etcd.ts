@@ -23,8 +23,8 @@ export class EtcdNodes extends Processes {
   readonly #prefixOf: (address: string) => readonly string[]
 
   /**
-   * Each member serves clients at its address, and peers on the next port. `prefixOf` can return a wrapper command
-   * under which to run the member's `etcd`.
+   * Each member listens for clients at its address, and for peers on the next port. `prefixOf` can return a wrapper
+   * command under which to run the member's `etcd`.
    */
   constructor(addresses: readonly string[], prefixOf: (address: string) => readonly string[] = () => []) {
     super(addresses)
@@ -71,7 +71,7 @@ export async function startEtcd(version: string): Promise<WatchableSystem> {
     addresses: [await stopOnError(nodes, () => nodes.leader())],
     died: nodes.died,
     processes: () => nodes.addresses.map((address) => runningPid(nodes.pid(address))),
-    // Connect the watchers to the leader. With 100 watchers, the leader's throughput is 50% higher than a follower's.
+    // Connect the watchers to the leader. With 100 watchers, throughput is 50% higher than if they use a follower.
     watchersAddresses: async () => [await nodes.leader()],
     progress: async () => {
       const { raftIndex, raftTerm } = await statusOf(await nodes.leader())
