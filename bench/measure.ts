@@ -48,8 +48,8 @@ interface Usage {
 }
 
 /**
- * Runs the callers through the warm-up and the measurement. Throws an Error if no call completed or responses are
- * inconsistent.
+ * Runs the callers through the warm-up and the measurement. Throws an Error if the responses are inconsistent, or if no
+ * call completes.
  */
 export async function measure(
   system: System,
@@ -62,7 +62,7 @@ export async function measure(
     await pause(warmUp * 1_000)
   }
   const before = await usageOf(system, (await callers.look()).processorUs)
-  // Without a warm-up, the measurement includes the very first calls, which are the slowest.
+  // If there is no warm-up, start the callers only now, so that we also measure their slow first calls.
   if (warmUp === 0) await callers.start(task)
   await pause(seconds * 1_000)
   const { latenciesMs, processorUs } = await callers.look()

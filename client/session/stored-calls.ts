@@ -10,8 +10,8 @@ type Send = (program: Program, mayWrite: boolean, options: CallOptions) => Promi
 /**
  * Calls stored programs.
  *
- * The client does not know whether a stored program writes. Read-only requests are faster, so we try one first. If the
- * server rejects it, we resend the call as a write and remember that for next time.
+ * The client does not know whether a stored program writes. We first send the call as read-only, which is faster. If
+ * the server rejects the call, we resend it as a write and remember that the program writes.
  */
 export class StoredCalls {
   readonly #send: Send

@@ -28,8 +28,9 @@ export interface Scanned {
    */
   readonly shape: string
   /**
-   * The values of the string, int and float literals, in the same order as their placeholders in `shape`. 2^63 is a
-   * valid int only when negated, so it gets its own placeholder (`MARKS.lowest`).
+   * The values of the string, int and float literals, in the same order as their placeholders in `shape`.
+   *
+   * The literal 2^63 has a special placeholder (`MARKS.lowest`), because it is a valid int only when negated.
    */
   readonly literals: readonly (string | bigint | number)[]
   readonly tokens: number
@@ -190,7 +191,7 @@ class Scanner {
     }
     const isBeginning = BEGINNING_WORDS.has(word)
     if (isBeginning) this.#nesting.resetPrefixes()
-    // An operand of `scan` can be another `scan`. That nests without brackets, so count the keyword as a level.
+    // `scan` expressions can nest without brackets, so count each `scan` as one level of nesting.
     else if (word === 'scan') this.#nesting.prefix(start)
     this.#isAfterOperand = !isBeginning || word === 'else'
     return end

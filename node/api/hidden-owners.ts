@@ -9,8 +9,8 @@ const PATH = [WatchResponseTag.batches, WatchBatchTag.changes, KeyChangeTag.prev
 const CHANGE_DEPTH = 2
 
 /**
- * Redacts an encoded `WatchResponse`. A changed key may be owned by another key that this watcher may not read. If so,
- * the owner's name is replaced by `HIDDEN_OWNER`.
+ * Redacts an encoded `WatchResponse`. If the watcher is not allowed to read a changed key's owner, the owner's name is
+ * replaced by `HIDDEN_OWNER`.
  *
  * We cannot redact before encoding, because all watchers share the encoded batches. The response is decoded only if
  * there is something to redact.

@@ -11,8 +11,10 @@ import { LIMITS } from '../shared/limits.ts'
 const SILENT_MS_MAX = 60_000
 
 /**
- * Node.js closes a connection whose client resets too many streams (a burst of 1,000, plus 33 per second). We ask the
- * client to reconnect at half that limit. The margin covers resets that arrive after the response, which we cannot see.
+ * How many streams a client may reset before we ask it to reconnect.
+ *
+ * Node.js allows a burst of 1,000 resets plus 33 per second, and then closes the connection. We allow only half as
+ * many, because our count misses any reset that arrives after the response.
  */
 const RESETS_MAX = 500
 const RESETS_PER_MS = 0.016

@@ -20,8 +20,8 @@ export function tickElection(step: Step): void {
   const { phase } = state
   if (phase.type === 'preparing') {
     const waited = state.tick - phase.since
-    // Give up if the promises take too long. We ask the other members only after our own promise is durable, so `since`
-    // is reset at that point.
+    // Give up if the promises take too long. The timer restarts once our own promise is durable, because only then do
+    // we ask the other members.
     if (waited >= options.suspectTicksMin * backoffFactor(step)) becomeFollower(step, null)
     else if (waited > 0 && waited % options.heartbeatTicks === 0) askForPromises(step, phase)
   } else if (state.tick >= state.electionAt) {

@@ -25,7 +25,7 @@ const CALLS_MIN = 10
  * trip to the leader plus the leader's round trip to a majority.
  */
 export class Placement {
-  /** For each node, how much round-trip time the recent calls would have taken with that node as the leader. */
+  /** The round-trip time from the caller to each node, summed over the recent calls. */
   #roundTripSums = new Map<NodeId, number>()
   #calls = 0
   #candidate: NodeId | null = null

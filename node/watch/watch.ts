@@ -40,7 +40,10 @@ export class Watch {
   /** Whether the client wants all existing entries before it receives changes. */
   readonly #wantsAll: boolean
   readonly #detail: WatchDetail
-  /** A large transaction takes several reads from the history. This is how many of its changes we have read so far. */
+  /**
+   * How many of the current transaction's changes we have read from the history. A large transaction takes several
+   * reads.
+   */
   #skipped = 0
   #isIdle = false
   /** True until the client has received its first batch. */
@@ -59,8 +62,8 @@ export class Watch {
    * `after` is the last revision that the client has seen. Pass 0 to receive all existing entries first, or null to
    * receive only future changes.
    *
-   * `source` can lag behind the store, so an old change could look like a future one. If it lags, pass the store's
-   * revision as `unreadRevision`. Otherwise pass 0.
+   * If `source` lags behind the store, pass the store's revision as `unreadRevision`. Otherwise pass 0. A watch for
+   * future changes uses this revision to skip changes that have already happened.
    */
   constructor(
     prefix: string,
@@ -80,7 +83,7 @@ export class Watch {
     this.#openedTick = source.ticks
   }
 
-  /** Whether the watch has a backlog to send. A new watch does not count until its first batch is complete. */
+  /** Whether the watch has a backlog to send. Always false until the first batch is complete. */
   get isBehind(): boolean {
     return !this.#isNew && !this.#isIdle
   }
@@ -197,8 +200,8 @@ export class Watch {
   }
 
   /**
-   * A decree's changes are split into blocks. Encodes the watched changes in the next block, skipping those up to
-   * revision `known`. Returns null if there is nothing to send.
+   * Encodes the watched changes in the decree's next `ChangeBlock`, skipping those up to revision `known`. Returns null
+   * if there is nothing to send.
    */
   #readBlock(decree: DecreeChanges, known: number): EncodedBatches | null {
     const block = decree.blocks[this.#block]
@@ -224,9 +227,10 @@ export class Watch {
     // opened as lag.
     const behindTicks = ticks - Math.max(decree.tick, this.#openedTick)
     const isLagging = behindTicks >= options.lagTicks && recent.revision - known >= options.lagRevisions
-    // We can afford to replay every transaction for one lagging watch, but not for many. So merge when a lagging watch
-    // has the same prefix as others, since they can share the result. Also merge when we cannot replay the decree,
-    // because its values are no longer in memory.
+    // We merge in two cases:
+    // - The decree's values are no longer in memory, so we cannot replay its transactions.
+    // - This watch lags, and other watches have the same prefix. Replaying every transaction for each watch would be
+    //   too expensive, but they can all share one merged batch.
     if (this.#isBatchOpen || (decree.hasValues && !(isLagging && this.#source.isShared(this.prefix)))) return false
     // We can merge only whole blocks of changes. A client that is partway through a block would receive some changes
     // twice, so it must finish the block first.
@@ -245,8 +249,8 @@ export class Watch {
   }
 
   /**
-   * Starts one batch with the changes that the client has missed, and returns its first chunk. `slot` is the last slot
-   * that the client has seen, or -1 if we know only its revision. If `slot` is null, the client gets all entries.
+   * Starts sending everything that the client has missed as a single batch, and returns the first chunk. `slot` is the
+   * last slot that the client has seen. Pass -1 if only the client's revision is known, or null to send all entries.
    */
   #beginCatchUp(slot: number | null, bytesMax: number): Progress {
     const known = slot === null ? null : { slot, revision: this.#revision ?? 0 }

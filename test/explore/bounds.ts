@@ -1,12 +1,12 @@
 /** The bounds of a search. All states within the bounds are explored. `main.ts` describes the possible events. */
 export interface Bounds {
-  /** The maximum number of times that nodes may become candidates, in total. Each candidacy opens one ballot. */
+  /** The maximum number of elections, across all nodes. Each election opens one ballot. */
   readonly ballots: number
   /**
    * How many of the three nodes may become candidates. For example, 2 allows only A and B.
    *
-   * A value above `ballots` adds no coverage. Two ballots involve at most two candidates, and a contest between B and C
-   * is just a contest between A and B under other names: only the order of the ids matters.
+   * A value above `ballots` adds no coverage, because each ballot has only one candidate. It does not matter which
+   * nodes compete, since only the order of their ids counts. For example, B against C is equivalent to A against B.
    */
   readonly proposers: number
   /** The highest slot for which a leader may propose a decree. */
@@ -49,9 +49,9 @@ export interface Bounds {
 /**
  * Whether the search must model the progress that followers report in their heartbeat responses.
  *
- * During a membership change, the leader must know how far each follower has caught up. A vote for slot n proves that
- * the follower has slot n - 1, but says nothing about earlier slots. So votes alone are enough only if there are at
- * most two slots.
+ * During a membership change, the leader must know how far each follower has caught up. With up to two slots, votes are
+ * enough: a vote for slot 2 proves that the follower has slot 1. But a vote for slot 3 proves only that the follower
+ * has slot 2, so slot 1 could still be missing.
  */
 export function needsFollowerProgress({ change, slots }: Bounds): boolean {
   return change !== '' && slots > 2

@@ -53,8 +53,10 @@ function checkWin({ invariants, chosenIn }: History, node: NodeId, { ballot, vie
 }
 
 /**
- * Checks that a new leader's rows reflect every decree chosen before `slot`. `proposed` is the decree for `slot`
- * itself, and the leader may already have merged it. If that decree deletes a key, we therefore cannot check the key.
+ * Checks that a new leader's rows reflect every decree chosen before `slot`.
+ *
+ * The leader may already have merged `proposed`, the decree for `slot` itself. So we skip any key that `proposed`
+ * deletes.
  */
 function checkRows(
   chosen: ReadonlyMap<number, string>,
@@ -63,7 +65,7 @@ function checkRows(
   slot: number,
   proposed: string | null,
 ): void {
-  // A merged slot above `slot` can only have come from a newer leader. In that case this leader can no longer commit
+  // If this node has merged anything beyond `slot`, there must be a newer leader. This node can then no longer commit
   // anything, so its rows do not matter.
   if ([...merged.keys()].some((above) => above > slot)) return
   const deleted = new Set([...chosen].map(([below, body]) => (below < slot ? deletedBy(body) : null)))

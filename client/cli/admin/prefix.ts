@@ -91,8 +91,8 @@ export function addDeleteCommand(define: Define, streams: Streams): void {
 }
 
 /**
- * Deleting a key also deletes the keys that it owns. Returns a phrase that describes these additional deletions, such
- * as ", and 3 owned keys outside the prefix", or an empty string if there are none.
+ * Describes the additional keys that are deleted along with their owners, e.g. ", and 3 owned keys outside the prefix".
+ * Returns an empty string if there are none.
  */
 function ownedText({
   outside,

@@ -65,10 +65,8 @@ export async function openCopyTarget(
 }
 
 /**
- * Determines which kind of store `text` refers to:
- * - A URL refers to etcd or PostgreSQL. Any other URL scheme causes a UsageError.
- * - Other text is a directory if it contains a slash or starts with a dot.
- * - Anything else is a list of node addresses.
+ * Determines whether `text` is an etcd URL, a PostgreSQL URL, a directory or a list of node addresses. A directory must
+ * contain a slash or start with a dot. Throws a UsageError for an unsupported URL scheme.
  */
 function kindOf(text: string): 'etcd' | 'postgres' | 'directory' | 'nodes' {
   if (/^etcds?:/.test(text)) return 'etcd'

@@ -51,8 +51,8 @@ export function TreeView({ tree, counts, isSelected, onSelect }: TreeViewProps) 
     element.scrollTop = Math.max(start + ROW_HEIGHT - element.clientHeight, Math.min(element.scrollTop, start))
   }
   /**
-   * Handles a click or key press on a row. Expanding a folder pushes other folders out of view, so it takes two clicks:
-   * one to select, and one to expand. With `toggles`, the folder expands or collapses immediately.
+   * Handles a click or key press on a row. The first click on a folder only selects it, because expanding it would push
+   * other folders out of view. A second click expands or collapses the folder. Set `toggles` to do so immediately.
    */
   const activate = (row: Row, toggles = false) => {
     if (row.type === 'more') tree.load(row.parent, true)

@@ -3,7 +3,7 @@ import { HeaderTable } from './header-table.ts'
 
 // HPACK, the header encoding of HTTP/2 (RFC 7541).
 
-/** Header values by lowercase name. Each character is one byte. */
+/** Header values, keyed by lowercase name. The strings are Latin-1, with one character per byte. */
 export type Headers = Readonly<Record<string, string>>
 
 /** Encodes the headers without compression. Every HPACK decoder accepts this form. */
