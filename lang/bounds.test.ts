@@ -293,8 +293,8 @@ describe('parse time is bounded for any input', () => {
 
   test('maximum nesting takes at most five times as long as a flat list with the same token count', () => {
     const depth = limits.nestingMax - 1
-    // The parser reuses its result for identical statements, so repeating a short one would measure almost nothing. Use
-    // one long statement instead.
+    // Use one long statement. Repeating a short statement would measure almost nothing, because identical statements
+    // are parsed only once.
     const parser = (item: string, count: number) => {
       const job = prepare(`x = [${`${item},`.repeat(count)}];`)
       if (!('shape' in job)) throw new Error('it was parsed immediately')

@@ -30,15 +30,15 @@ export function generateProtos() {
   rmSync(OUTPUT, { recursive: true, force: true })
   mkdirSync(OUTPUT, { recursive: true })
 
-  // These messages use a handwritten `Value` codec, which leaves values encoded. The `Value` codec generated below is
-  // only a reference implementation for tests.
+  // These messages use a handwritten `Value` codec that passes values through without decoding them. The `Value` codec
+  // generated below is only a reference implementation for tests.
   generateCodecs(MESSAGE_FILES, { 'Mdecree/v1/value.proto': posix.relative(`${OUTPUT}/decree/v1`, WIRE_VALUE) })
   // Users can put any 64-bit integer in these messages, so use bigint.
   //
   // Order matters: the call above also generates value.ts, without bigint, and we must overwrite that file.
   generateCodecs(['client.proto', 'decree/v1/value.proto'], { forceLong: 'bigint' })
   generateCodecs(['health/v1/health.proto', 'grpc/reflection/v1/reflection.proto'])
-  // etcd's messages are also sent as JSON, with the field names of the .proto files.
+  // etcd also has a JSON API, which spells field names exactly as the .proto files do.
   generateCodecs(['etcd.proto', 'etcd-lock.proto', 'etcd-election.proto'], {
     forceLong: 'bigint',
     outputJsonMethods: true,

@@ -328,8 +328,7 @@ describe('client status', () => {
     expect(lines).toContainEqual(['*', leader.address, 'leader', '3', '9', '9', '0', '8', '1.2.3', '0000'])
     expect(lines).toContainEqual([follower.address, 'follower', '3', '9', '5', '4', '8', '1.2.3', '0001'])
     expect(lines).toContainEqual([gone, 'unreachable: connection refused'])
-    // The second table lists the nodes that report storage statistics. The third lists the nodes that have compiled
-    // programs.
+    // The next two tables omit the follower, because it reports no storage statistics and its program cache is unused.
     expect(lines[4]).toEqual(['data', 'keys', 'tombstones', 'sessions', 'expired', 'in use', 'on disk', 'memory'])
     expect(lines[5]).toEqual(['*', leader.address, '100000', '12345', '7', '0', '28 MiB', '9.5 GiB', '95 MiB'])
     expect(lines[6]).toEqual(['program cache', 'shapes', 'bytes', 'text hits', 'shape hits', 'misses'])
@@ -386,7 +385,7 @@ describe('client status', () => {
     const told = { address: gone, slots: null, sinceMs: null, leftMs: null, ...delay }
     expect(nodes.map(({ held }) => held)).toContainEqual(expect.objectContaining({ entries: 100_000, delay: told }))
     expect(nodes.map(({ held }) => held)).toContain(null)
-    // The same node also delays the cleanup of expired sessions, so `status` reports it even with no tombstones left.
+    // Expired sessions are also kept for a lagging node, so `status` must report the delay even without tombstones.
     Object.assign(leader.status!.held!, { tombstones: 0, expiredSessions: 1 })
     expect((await run(['status', '--server-ip', leader.address])).stdout).toMatch(/: 1 expired session is kept /)
     Object.assign(leader.status!.held!, { expiredSessions: 0 })

@@ -33,9 +33,9 @@ export async function commit(request: Request, reads: ReadSet['check'], writes: 
   } catch (error) {
     const isOlder = latest !== PUT_PRESERVING_EXPIRY[0]
     if (!isOlder || !(error instanceof DecreeError) || error.code !== 'limit_exceeded') throw error
-    // Older servers have no `ttl keep`, so the commit program had to read every key's expiry time. In a large
-    // transaction, those reads can exceed a limit. Find the expiring keys in separate requests, so that the retry can
-    // use plain puts for the rest.
+    // Older servers do not support `ttl keep`, so the commit program had to read every key's expiry time. Those reads
+    // may be why it exceeded a limit. Find out in separate requests which keys expire, then retry with plain puts for
+    // all other keys.
     const expiring = await findExpiringKeys(request, writes)
     return send(PUT_PRESERVING_EXPIRY.at(-1) ?? '', (key) => expiring.has(key))
   }
@@ -59,9 +59,10 @@ function buildCommitProgram(
   const deleted = new Set<string>()
   for (const { key: name, value, ttlMs } of writes) {
     if (isNull(value)) deleted.add(name)
-    // Deleting a key also deletes the keys that it owns. If the transaction updates a key and then deletes its owner,
-    // swapping the two writes would bring the key back. The `lasting` list runs before `kept`, so deletes must join the
-    // updates in `kept` to stay in order. The same goes for a put that recreates a deleted key.
+    // Splitting the writes into lists can reorder them, because `lasting` is applied before `kept`. Suppose a
+    // transaction updates a key and then deletes the key's owner, which deletes the key too. If the delete ran first,
+    // the update would bring the key back. So deletes go into `kept` with the updates, as does any put that recreates a
+    // deleted key.
     const staysInOrder = keeps && deleted.has(name)
     const key = encodeValue(name, 'key')
     if (typeof ttlMs === 'number') timed.push([key, value, encodeValue(ttlMs, 'ttlMs')])
@@ -80,8 +81,8 @@ function buildCommitProgram(
 }
 
 /**
- * Returns the keys whose expiry the commit must preserve. These keys have an expiry time now, and their writes omit
- * `ttlMs`.
+ * Returns the keys whose expiry the commit must preserve: those that are already set to expire and are being written
+ * without `ttlMs`.
  */
 async function findExpiringKeys(request: Request, writes: Writes): Promise<ReadonlySet<string>> {
   const names = writes.flatMap(({ key, ttlMs }) => (ttlMs === undefined ? [key] : []))

@@ -32,7 +32,7 @@ function describeCharacter(character: string, code: string): readonly [what: str
 /**
  * Builds the error for an unterminated string that begins at `start`.
  *
- * The real mistake may be earlier: a string with a missing quote runs on until the next string begins. If an earlier
+ * The missing quote may really belong to an earlier string, which then swallowed the next opening quote. If an earlier
  * string spans several lines, pass its offset as `suspect` so the error can mention it.
  */
 export function unclosedString(text: string, start: number, suspect: number | undefined): SourceTextError {

@@ -133,8 +133,8 @@ describe('an in-process call', () => {
     await until(() => expect(numbers()).toHaveLength(60))
     expect(handler.asked.map(({ request }) => request.number)).toEqual(Array.from({ length: 60 }, (_, i) => i + 1))
     const most = Math.max(...turns.map((one) => turns.filter((other) => other === one).length))
-    // The node decodes up to `clientTurnBytesMax` bytes of queued requests per event loop turn. It also decodes
-    // `clientAtOnceBytesMax` bytes on arrival, which is at most two of these requests.
+    // The node decodes up to `clientTurnBytesMax` bytes of queued requests per event loop turn. The `+ 2` allows for
+    // the requests that it decodes on arrival, without queuing them.
     expect(most).toBeLessThanOrEqual(LIMITS.clientTurnBytesMax / (LIMITS.clientAtOnceBytesMax / 2) + 2)
     expect(new Set(turns).size).toBeGreaterThan(2)
     expect(call.isPaused()).toBe(false)

@@ -9,8 +9,8 @@ export interface Message {
 }
 
 /**
- * Describes how up to date a candidate is. Elections compare the fields in order, and favour higher values. The
- * candidate has merged every slot up to `complete`.
+ * Describes how up to date a candidate is. `complete` is the slot up to which the candidate's store has no gaps.
+ * Elections compare the fields in order, and favour higher values.
  */
 export interface Credentials {
   readonly acceptedSlot: number
@@ -49,7 +49,7 @@ export type MessageBody =
   /**
    * Asks the leader for the decree of `slot`. A node sends this in two cases:
    * - It was asked to accept `slot + 1`, but needs this decree first. It writes nothing in the meantime (rule A3).
-   * - It has caught up from a snapshot. Snapshots contain no decrees, but watches need the latest one.
+   * - It has caught up from a snapshot. Watches need the latest decree, which a snapshot does not contain.
    */
   | { readonly type: 'missing'; readonly ballot: Ballot; readonly slot: number; readonly complete: number }
   /** Rejects a request because its ballot or slot is outdated (rules A1 and B). */
@@ -81,7 +81,7 @@ export type MessageBody =
       readonly round: number
       readonly complete: number
       readonly applied: number
-      /** Whether the sender's software supports dropping tombstones. Decree 0.1.0 needs them to catch up. */
+      /** Whether the sender's software supports dropping tombstones. Decree 0.1.0 cannot catch up without them. */
       readonly collects: boolean
       /**
        * The sender's configuration version. Always 0 if the sender runs Decree 0.1.0, which does not support membership
@@ -116,23 +116,23 @@ export type MessageBody =
       /** For a snapshot, the row to resume after. Empty to start from the beginning. */
       readonly cursor: string
       /**
-       * The receiver may have missed some slots, e.g. it has 1 to 5 and 8. This asks for a snapshot of all it has,
-       * including slot 8. A new leader uses this to piece its data together from several nodes (rule C).
+       * Asks for a snapshot that also covers slots after a gap. For example, a receiver with slots 1 to 5 and 8
+       * includes slot 8. A new leader uses such snapshots to piece its data together from several nodes (rule C).
        */
       readonly everything: boolean
       /**
-       * Asks for a snapshot of every row. A node needs this if it has missed deletions whose tombstones are gone: it
-       * can then recognize the deleted keys by their absence. With only `after` = 0, it might get decrees instead of a
-       * snapshot.
+       * Asks for a snapshot of every row, even if the receiver could send decrees instead. A node may have missed
+       * deletions whose tombstones are now gone. It can only find those deletions by seeing which keys are absent from
+       * the snapshot.
        */
       readonly whole: boolean
       /**
-       * Marks the request as a consistency check between nodes, which bypasses the consensus core. The receiver may
-       * send its rows straight from disk, but they should be up to date through this slot.
+       * Set only when nodes compare their data, which bypasses the consensus core. The value is the slot through which
+       * the rows should be up to date. The receiver may send them straight from disk.
        */
       readonly compares?: number
     }
-  /** A node can answer a `syncRequest` with a series of `chosen` messages. This ends the series at slot `complete`. */
+  /** Ends a series of `chosen` messages sent in response to a `syncRequest`. `complete` is the last slot covered. */
   | { readonly type: 'syncEnd'; readonly nonce: number; readonly complete: number }
   /** A chunk of a snapshot. */
   | {
@@ -144,8 +144,8 @@ export type MessageBody =
       /** Every decree up to this slot is durable on the sender and reflected in the chunk. */
       readonly upTo: number
       /**
-       * The sender may have dropped tombstones up to this slot, so those deletions may be missing from the chunk. More
-       * tombstones can be dropped during the read, so the sender must fill this in afterwards.
+       * The sender may have dropped tombstones up to this slot, so those deletions may be missing from the chunk. The
+       * sender must set this field after reading the chunk, because the floor can rise in the meantime.
        */
       readonly floor: number
       readonly chunk: Uint8Array

@@ -8,8 +8,9 @@ import { TABLES, type Table } from './tables.ts'
 import { type QueuedWrite, type WriteLimits, writeQueue } from './write-queue.ts'
 
 /**
- * Many databases limit the size of an atomic write, so `OpenBackend.write` promises at most 500 pairs. We allow 100 for
- * new log records and 200 for deleted ones. The other 200 are for checkpoint rows (`RecorderOptions.sliceRows`).
+ * Keeps each `OpenBackend.write` call within 500 key-value pairs, because many databases limit the size of an atomic
+ * write. A call can add 100 log records and delete 200. That leaves 200 pairs for checkpoint rows
+ * (`RecorderOptions.sliceRows`).
  */
 const LIMITS: WriteLimits = {
   waitingBytesMax: Number.POSITIVE_INFINITY,
@@ -102,9 +103,9 @@ async function readPairs(place: string, { pairs }: OpenBackend) {
   return { tables, range, records: numbers.flatMap((number) => numbered.get(number) ?? []) }
 }
 
-// The first byte of a backend key tells what the key refers to:
-// - For a row, it is the table's index in `TABLES`. The row's key follows.
-// - For a log record, it is `RECORD`. The record number follows.
+// A backend key has one of two layouts:
+// - Row: one byte for the table's index in `TABLES`, then the row's key.
+// - Log record: the byte `RECORD`, then the record number.
 // The whole key is encoded as base64url, so that every backend can store it.
 
 const RECORD = 0xff

@@ -8,8 +8,8 @@ export class MessageTable {
   readonly #all: Message[] = []
   readonly #to: number[] = []
   /**
-   * We hash each message once for every way of renaming the nodes, and keep one array per renaming. A hash has 64 bits,
-   * so message n takes two elements: 2n and 2n + 1.
+   * The message hashes, with one array for each permutation of the node names. A hash has 64 bits, so message n takes
+   * two elements: 2n and 2n + 1.
    */
   readonly #hashes: number[][] = RENAMED.map(() => [])
   readonly #byText = new Map<string, number>()

@@ -10,7 +10,7 @@ interface CertificateCommandOptions extends SharedOptions {
 }
 
 const DAYS_DEFAULT = 365
-/** The maximum value of `--days`. A CA created by `cert init` is itself valid for only this long. */
+/** The maximum value of `--days`. It matches the lifetime of a CA created by `cert init`. */
 const DAYS_MAX = 3_650
 
 export function addCertificateCommands(define: Define, { stdout, stderr }: Streams): void {

@@ -170,8 +170,8 @@ export class Tree {
   }
 
   /**
-   * Scans ahead for subfolders among the keys that are not loaded yet. Subfolders are listed first, so the user expects
-   * to see them all on the first page.
+   * Scans ahead for subfolders among the keys that are not loaded yet. The tree shows subfolders above keys, so the
+   * user expects to see every subfolder on the first page.
    */
   async #findFolders(level: Level, search: Search): Promise<void> {
     let place: SearchCursor | null = level.place
@@ -218,16 +218,16 @@ export class Tree {
   }
 
   /**
-   * Whether the top-level folders are simply the prefixes that the access token may read. We use those for a restricted
-   * token, because it cannot scan the whole store for folders.
+   * Whether to show the access token's readable prefixes as the top-level folders. A restricted token cannot scan the
+   * whole store to discover folders.
    */
   get #startsAtRoots(): boolean {
     return this.text === '' && !this.#roots.includes('')
   }
 
   /**
-   * Returns the scans needed to load a folder. A text search starts with the keys that begin with the text, because a
-   * prefix scan is fast even in a large store. Slower scans then find the text elsewhere in a key.
+   * Returns the scans needed to load a folder. A text search tries the text as a prefix first, because a prefix scan is
+   * fast even in a large store. Slower scans then find the text elsewhere in a key.
    */
   #searchesOf(folder: string): readonly Search[] {
     const { text } = this

@@ -101,8 +101,8 @@ export function encodeStep({ operation, keys, branch }: Step, returnMode: Return
     }
     case 'requestDeleteRange': {
       const { prevKv } = operation.value
-      // A delete reports how many keys it removed, so it normally scans the whole range. But with `prevKv`, the client
-      // also wants the deleted entries. In `few` mode we then abort on a large range, as for a read.
+      // A delete must scan the whole range to count the keys that it removes. With `prevKv` it also returns their
+      // entries, so the size limit of `few` mode applies.
       const bound = prevKv && returnMode === 'few' ? scanMax : null
       return { ...common, does: 'delete', limit: wanted(prevKv ? Infinity : 0), scanMax: bound }
     }
@@ -117,8 +117,9 @@ export function encodeStep({ operation, keys, branch }: Step, returnMode: Return
         lease: lease === 0n ? null : leaseKey(lease),
         keepsValue: ignoreValue,
         keepsLease: ignoreLease,
-        // If the transaction later deletes this key, the value never reaches the node's history. But `none` mode
-        // fetches its results from that history. So the program aborts if the key is gone, and we retry in `all` mode.
+        // In `none` mode, we fetch the results from the node's history. A value that is put and then deleted in the
+        // same transaction never appears there. This flag makes the program abort in that case, so that we can retry in
+        // `all` mode.
         mustRemain: returnMode === 'none' && hasDeletes,
       }
     }

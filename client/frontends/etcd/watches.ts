@@ -46,8 +46,8 @@ class WatchStream {
   /**
    * Handles the requests in order until the client disconnects.
    *
-   * Patroni, an etcd client, does not notice when we cancel its watch. It keeps using a stale cache until the stream
-   * closes. So we close the stream ourselves once a client has finished sending and all its watches are cancelled.
+   * We close the stream ourselves once the client has finished sending and all its watches are cancelled. Otherwise
+   * Patroni, an etcd client, would not notice the cancellation and would keep using a stale cache.
    */
   async serve(requests: AsyncIterable<WatchRequest>): Promise<void> {
     const { signal } = this.#call
@@ -88,8 +88,8 @@ class WatchStream {
    */
   async #create(request: WatchCreateRequest): Promise<void> {
     const { signal, token } = this.#call
-    // By default, a watch starts from the current revision. Ask the cluster for it, because this node may be lagging.
-    // Starting too early would report changes that the client has already seen.
+    // By default, a watch starts from the current revision. Get that revision from the cluster, because this node may
+    // be lagging. Otherwise the watch could report changes that the client has already seen.
     const now = await this.#watches.currentRevision(signal)
     const problem = this.#problemOf(request)
     if (problem !== null) return this.#outbox.add(rejection(now, problem))

@@ -6,17 +6,17 @@ import { later } from '../../../proto/util/timers.ts'
 export const SLOW_SYNC_MS = 2
 /** Number of consecutive slow syncs after which the disk counts as slow. */
 const SLOW_IN_A_ROW = 8
-/** A slow disk may recover. To find out, we time one blocking sync after this many background syncs. */
+/** After this many background syncs, we time one blocking sync to see whether the disk is still slow. */
 const SYNCS_BETWEEN_MEASUREMENTS = 100
 /**
- * How long to wait for a background sync, in ms. If the disk hangs, the node would keep queuing records until it ran
- * out of memory. So on timeout we sync again, this time blocking the main thread. The stall also helps the other nodes
- * notice the failure quickly.
+ * How long to wait for a background sync, in ms. After that, we repeat the sync on the main thread, so a hung disk
+ * stalls the node. Otherwise the node would keep queuing records until it ran out of memory. The stall also helps the
+ * other nodes notice the failure quickly.
  */
 const BACKGROUND_SYNC_TIMEOUT_MS = 100
 /**
- * A background sync may time out just because the thread pool is busy, e.g. with DNS lookups. So after a timeout, we
- * avoid the pool for this many syncs.
+ * The number of syncs to run on the main thread after a background sync times out. We avoid the thread pool for a while
+ * because it may be busy, e.g. with DNS lookups.
  */
 const BLOCKING_SYNCS_AFTER_TIMEOUT = 1_000
 
@@ -44,8 +44,8 @@ export class DiskSync {
   readonly #slowMs: number
   readonly #system: typeof SYSTEM
   /**
-   * The number of consecutive slow syncs. After a background sync times out, we make this negative to avoid the thread
-   * pool for a while. Every sync then increments it until it reaches zero.
+   * The number of consecutive slow syncs. A negative value means that we are avoiding the thread pool after a timeout.
+   * While the value is negative, fast syncs increment it too.
    */
   #slowInARow = 0
   #syncsUntilMeasurement = 0

@@ -18,8 +18,8 @@ export class ConnectionOwners {
   readonly #names = new Map<number, string>()
   readonly #readTable: () => string
   /**
-   * The cached contents of `/proc/net/tcp`. The file also lists connections that we have yet to accept, so one read can
-   * serve a whole burst of them.
+   * The cached contents of `/proc/net/tcp`. A connection appears in the file even before we accept it, so one read can
+   * cover a whole burst of connections.
    */
   #table = ''
 

@@ -9,7 +9,7 @@ const INCREMENT = 'put $key get $key + $one;'
 const UPDATE = 'd = get $key; d.n += 1; put $key d;'
 const REWRITE = 'd = get $key; put $key d;'
 const TRANSFER = 'a = get $from; if a >= $amount { b = get $to; put $from a - $amount; put $to b + $amount; }'
-/** Data is loaded and read back in batches. This limits the total size of the values in a batch. */
+/** The maximum total size of the values in one batch, when loading data or reading it back. */
 const BATCH_BYTES_MAX = 1024 * 1024
 /**
  * The timeout in ms for connecting, loading the initial data and reading back the results. It is generous because the
