@@ -16,8 +16,8 @@ it("aborts the engine's step if it writes to a store that has already failed", a
   const storage = storageOf(store, { isStopping: () => false, fail: (why) => failures.push(why), onDamage: () => {} })
   await new Promise<void>((durable) => storage.write([promised(1)], durable))
 
-  // Make the store fail without the engine noticing, as it would in a failed checkpoint. This write bypasses `storage`,
-  // so the engine never sees the error.
+  // A store can fail without the engine noticing, e.g. during a checkpoint. Simulate that with a failing write that
+  // bypasses `storage`.
   isFull = true
   await expect(store.write([promised(2)])).rejects.toThrow('no room')
   expect(failures).toEqual([])

@@ -94,8 +94,8 @@ export function createCallMonitor(
     begin(deadlineMs: number): void {
       if (isClosed || (timer !== undefined && deadlineMs >= dueMs)) return
       const now = performance.now()
-      // Incoming bytes are timestamped when we notice them, and we do not look while idle. Look now. Otherwise the next
-      // check would mistake old bytes for new ones, and a dead server would seem alive.
+      // Bytes may have arrived while the timer was off, so account for them now. Otherwise the next check would treat
+      // them as fresh activity, and a dead server would seem alive.
       if (timer === undefined) for (const stream of routes.all) stream.checkActivity(now)
       scheduleCheck(Math.min(now + LIMITS.silenceMs, deadlineMs), now)
     },
@@ -137,8 +137,8 @@ export function isSilent(call: SessionCall, now: number): boolean {
 }
 
 /**
- * Returns how much longer a server may stay silent if the request is large. During the upload, the server reports its
- * progress only twice a second.
+ * Returns the extra time that a server may stay silent while it receives a large request. The time is needed because
+ * servers report upload progress only twice a second.
  */
 function uploadGraceMs({ bytes }: SessionCall): number {
   return bytes < LIMITS.largeBytes ? 0 : LIMITS.takingInMs

@@ -167,8 +167,8 @@ describe('the outcome of a call that got no response', () => {
       failure(db.run(WRITE, {}, { timeoutMs: 200 })),
     )
     await Promise.all(calls)
-    // The client tracks at most `unknownOutcomesMax` unknown outcomes, so it has given up on the oldest 500 calls. Its next
-    // request should acknowledge them, so that the cluster can discard their results.
+    // We exceeded the limit by 500, so the client has stopped tracking the oldest 500 calls. The next request should
+    // acknowledge those calls, so that the cluster can discard their results.
     await failure(db.run(WRITE, {}, { timeoutMs: 200 }))
     await vi.waitFor(() => expect(server.frames.at(-1)?.acked).toBeGreaterThanOrEqual(502), { timeout: 10_000 })
   })

@@ -14,8 +14,8 @@ const OVERDUE_TICKS = 2
 export function restTicks(state: Readonly<State>, options: CoreOptions, rules: Rules): number {
   const { phase, tick } = state
   if (state.sync !== null || state.marks.complete < state.knownChosen) return 1
-  // Do not defer ticks during a write, because a slow disk can freeze the whole process. Afterwards the core would get
-  // the deferred ticks before any waiting messages, and conclude that its peers had been silent.
+  // Do not defer ticks during a write, because a slow disk can freeze the whole process. After a freeze, deferred ticks
+  // are delivered before queued messages, so the core would wrongly conclude that its peers had been silent.
   if (state.durableToken < state.token) return 1
   if (phase.type === 'leading') {
     const heartbeatAt = tick - (tick % options.heartbeatTicks) + options.heartbeatTicks
@@ -24,8 +24,8 @@ export function restTicks(state: Readonly<State>, options: CoreOptions, rules: R
     return Math.max(1, Math.min(heartbeatAt, rotateAt) - tick)
   }
   if (phase.type !== 'follower') return 1
-  // This machine may be paused while we sleep. On resuming, the core gets the deferred ticks before any waiting
-  // heartbeats, so a long sleep could trigger a needless election. Sleep only until the next heartbeat is overdue.
+  // Sleep only until the next heartbeat is overdue. If the machine freezes while we sleep, the deferred ticks will be
+  // delivered before the heartbeats that queued up. Too many such ticks would trigger a needless election.
   const overdueAt = state.leaderHeardAt + options.heartbeatTicks + OVERDUE_TICKS
   return state.electionAt > overdueAt + 1 ? Math.max(1, overdueAt - tick) : 1
 }

@@ -27,8 +27,8 @@ export interface Request {
   /** The sender of the request. Undefined for in-process requests, which are unrestricted. */
   readonly caller?: Caller | undefined
   /**
-   * The promised ballot of the follower that forwarded this request, if any. The ballot can help to confirm that we
-   * still lead, so a read may not need a heartbeat round.
+   * If a follower forwarded this request, the ballot that it had promised. The follower can then count towards the
+   * majority that confirms our leadership, so a read may not need a heartbeat round.
    */
   readonly backing?: Backing | undefined
   readonly kind: ProgramCall | { readonly type: 'open' } | { readonly type: 'outcome'; readonly number: number }
@@ -46,8 +46,8 @@ export interface ProgramCall {
    */
   readonly managesLeases?: boolean
   /**
-   * Key ranges to read instead of running a program. The executor ignores this field, because the node that the client
-   * contacted reads the ranges from its own store.
+   * Key ranges to read instead of running a program. The executor ignores this field: whichever node received the
+   * client's request serves the ranges from its own store.
    */
   readonly rows?: RowsQuery
 }

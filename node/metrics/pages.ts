@@ -31,8 +31,9 @@ export type Pages = Readonly<Record<string, () => Page | Promise<Page>>>
 
 /**
  * Serves pages at `address` (`host:port`) until the server is closed. `onError` receives errors from rendering a page
- * or accepting a connection. This function throws an Error if it cannot listen on the address. The error message is
- * phrased for use inside a longer sentence.
+ * or accepting a connection.
+ *
+ * Throws an Error if listening fails. The message is a sentence fragment that callers can include in their own message.
  */
 export async function servePages(address: string, pages: Pages, onError: (error: unknown) => void): Promise<Server> {
   const server = createServer(HTTP_TIMEOUTS, (request, response) => {

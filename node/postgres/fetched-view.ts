@@ -39,8 +39,9 @@ interface Page {
 const NOTHING_HELD: RecordCounts = { entries: 0, tombstones: 0, sessions: 0, expiredSessions: 0 }
 
 /**
- * Makes the executor reject features above level 1, because our tables do not store a key's owner or creation revision.
- * Returns this backend's name for the error message, or null if `level` is supported.
+ * Returns null if this backend supports feature level `level` (see `FEATURES`). Otherwise returns the backend's name,
+ * for the executor's error message. Support stops at level 1, because our tables do not store a key's owner or creation
+ * revision.
  */
 export function memberBelow(level: number): string | null {
   return level > 1 ? 'a cluster that keeps its data in PostgreSQL' : null
@@ -162,7 +163,7 @@ export class FetchedView implements ReadView {
     return this.#sessions.get(id)
   }
 
-  /** Lists only the sessions in which restores record their progress. In this backend, no caller needs the others. */
+  /** Lists only the sessions that track the progress of a restore. This backend never needs to list other sessions. */
   sessionTimes(): Iterable<readonly [string, number]> {
     return this.#restores
   }

@@ -46,7 +46,7 @@ export function postgresWatches(connector: Connector) {
       watches.delete(watch)
       watch.close()
     },
-    // Never called. Only the watches of a Paxos node have to wait for a decree.
+    // Never called. This method makes a watch wait for the next Paxos decree, and this backend has no decrees.
     await: () => undefined,
   }
 

@@ -58,8 +58,8 @@ export const LIMITS = {
    * A safety margin that a restore adds to its starting revision. A very busy cluster uses about this many revisions in
    * a day.
    *
-   * The original cluster may have kept running after the backup, and we must not reuse any of its revisions. We
-   * estimate how far it got from the age of the backup, but the estimate can be too low if its clocks ran ahead. The
+   * The original cluster may have kept running after the backup, and we must not reuse any of its revisions. We use the
+   * backup's age to estimate that cluster's last revision, but the estimate can be too low if its clocks ran ahead. The
    * large jump also lets watches detect the restore.
    */
   restoreRevisions: 86_400_000_000,
@@ -81,8 +81,8 @@ export const LIMITS = {
    */
   clientAtOnceBytesMax: 64 * KiB,
   /**
-   * How many bytes of queued client requests are decoded in one turn of the event loop. This much normally takes a few
-   * ms, or up to about 20 ms with many small values. At least one request is always decoded.
+   * How many bytes of queued client requests are decoded in one turn of the event loop. Decoding this amount normally
+   * takes a few ms, or up to about 20 ms with many small values. At least one request is always decoded.
    */
   clientTurnBytesMax: 512 * KiB,
   /**

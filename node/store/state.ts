@@ -63,7 +63,7 @@ const EMPTY_STATE: NodeState = {
 /** The key of the only row in the table `state`. */
 export const STATE_KEY = Buffer.from('state')
 
-/** Identifies the store's write-ahead log, and the position at which recovery starts to replay it. */
+/** Identifies the store's write-ahead log and the position where recovery starts. */
 export interface StoreLog {
   /** The store's id, 16 bytes. */
   readonly storeId: Uint8Array

@@ -77,7 +77,7 @@ export type NodeEvent =
   | { readonly type: 'stand' }
   /** The leader proposes a decree for the next slot. */
   | { readonly type: 'propose' }
-  /** The leader's clock ticks. It merges the chosen decrees or, if newly elected, continues fetching missing data. */
+  /** On a clock tick, the leader merges the chosen decrees. A new leader continues fetching missing data instead. */
   | { readonly type: 'tick' }
   /** A read arrives at a leader. Writes up to slot `answered` have been acknowledged, so the read must see them. */
   | { readonly type: 'read'; readonly answered: number }
@@ -91,11 +91,13 @@ export interface Outcome {
   readonly local: NodeModel
   readonly sent: readonly Message[]
   /**
-   * The votes that became durable. They determine what is chosen, so the checker records them before checking the other
-   * effects.
+   * The votes that became durable. The checker records votes first, because it must know what is chosen before it can
+   * check anything else.
    */
   readonly votes: readonly Vote[]
-  /** Each batch of writes, with the node's resulting data. Both must agree with the chosen decrees. */
+  /**
+   * Each batch of writes, with the node's resulting data. The writes and the data must agree with the chosen decrees.
+   */
   readonly merges: readonly { readonly view: Disk; readonly writes: readonly Write[] }[]
   readonly wins: readonly Win[]
   /** The highest slot whose results the node may have sent to clients, or 0 if there is none. */
@@ -243,8 +245,8 @@ class EventRunner {
   }
 
   /**
-   * Makes the node start an election by faking a handoff from a peer. The node ignores ballots below its promise, so we
-   * pick the lowest peer ballot that it will accept.
+   * Makes the node start an election by faking a handoff from a peer. The node ignores ballots below its promise, so
+   * the handoff carries a ballot that is just high enough.
    */
   #stand(): void {
     if (this.#state.phase.type !== 'follower') {
@@ -334,8 +336,8 @@ class EventRunner {
     }
     for (const message of send) {
       STATELESS_INVARIANTS.sent(message, this.#local.disk)
-      // Drop handoff messages, which a leader sends when it is removed. They only make the receiver start an election,
-      // and the explorer already tries that on its own.
+      // A leader that is removed from the cluster sends a handoff message. Drop the message: it would only start an
+      // election, and the explorer already tries elections on its own.
       if (message.body.type !== 'handoff') this.#effects.sent.push(withoutCollectionFields(message, this.#bounds))
     }
     for (const notice of notices) {
@@ -353,9 +355,8 @@ class EventRunner {
           const { to, nonce, after, cursor, upTo } = notice
           const { chunk, cursor: next } = this.#local.view.chunk(after, cursor, ROWS_PER_CHUNK)
           const { floor } = this.#local.view.marks
-          // The snapshot covers the slots up to `upTo`, and the requester needs our tombstones to learn of later
-          // deletions. If we may have dropped some of those, it would have to start over. Don't bother sending the
-          // chunk.
+          // Skip a chunk that would only force the requester to start over. That happens if we may have dropped
+          // tombstones newer than the snapshot's slot, `upTo`, because the requester could then miss those deletions.
           if (this.#rules.isBelowFloor(after, floor) && !this.#rules.mayEnd(upTo, floor)) break
           this.#effects.sent.push({
             cluster: CLUSTER,
@@ -411,8 +412,8 @@ class EventRunner {
 }
 
 /**
- * The explorer triggers tombstone collection itself, so this clears the heartbeat fields that normally control it. We
- * keep `complete` if the leader needs it for a membership change.
+ * Clears the heartbeat fields that control tombstone collection, because the explorer triggers collection itself. Keeps
+ * `complete` if the leader needs it for a membership change.
  */
 function withoutCollectionFields(message: Message, bounds: Bounds): Message {
   const { body } = message

@@ -76,8 +76,8 @@ function isPossible({ core, pending }: NodeModel, happening: NodeEvent, sent: Re
 /**
  * Converts the explorer's actions to a list of events to replay.
  *
- * The explorer does not record a delivery whose only effect is a reply. If a later step uses that reply, we must put
- * the delivery back.
+ * The explorer does not record a delivery whose only effect is a reply. If a later step uses that reply, we must add
+ * the missing delivery to the list.
  */
 function traceStepsOf(worlds: Worlds, actions: readonly Action[]): TraceStep[] {
   const steps: {
@@ -98,8 +98,8 @@ function traceStepsOf(worlds: Worlds, actions: readonly Action[]): TraceStep[] {
     }
     steps.push({ action, sent: transition.sent, answers })
   }
-  // Every message that the trace delivers must have been sent by an earlier step. Walk backwards, and keep each
-  // delivered message in `wanted` until we find that step.
+  // The trace must send every message that it delivers. Walk backwards, and keep each delivered message in `wanted`
+  // until we reach the step that sent it.
   const traceSteps: TraceStep[] = []
   const wanted = new Set<number>()
   for (const { action, sent, answers } of steps.reverse()) {
@@ -109,8 +109,8 @@ function traceStepsOf(worlds: Worlds, actions: readonly Action[]): TraceStep[] {
       wanted.add(messageId)
       traceSteps.push({ node, happening: { type: 'deliver', message: worlds.messages.at(messageId) } })
     }
-    // A reply may have to wait for a disk write. The `persist` step then sends it, but an earlier delivery caused it.
-    // Leave the reply in `wanted`, so that we find that delivery too.
+    // A `persist` step only releases replies that were waiting for the disk. Keep those replies in `wanted`, because we
+    // still need to find the deliveries that caused them.
     if (kindOf(action) !== 'persist') for (const some of sent) wanted.delete(some)
     if (kindOf(action) === 'deliver') wanted.add(messageIdOf(action))
     traceSteps.push({ node: nodeOf(action), happening: eventOf(action, worlds.messages) })

@@ -14,7 +14,7 @@ import { runClient } from '../../client/testing/run-client.ts'
 import { freeAddresses } from '../../proto/testing/addresses.ts'
 import { PLAIN_CREDENTIALS } from '../../proto/transport/channel.ts'
 
-/** The shortest usable interval, because backups are named after their time in whole seconds. */
+/** The shortest usable interval, because the timestamp in a backup's name has a resolution of one second. */
 const BACKUP_INTERVAL_MS = 1_000
 const HOUR_MS = 3_600_000
 
@@ -124,7 +124,7 @@ describe('with many entries', () => {
   it('an export is a consistent snapshot despite concurrent writes', async () => {
     let isOver = false
     const write = async () => {
-      // Keep setting the first and last keys to the same new value. If they differ in an export, it was not a snapshot.
+      // Keep setting the first and last keys to the same new value. In a consistent export, the two values must match.
       for (let n = 0; !isOver; n += 1) await db.run('put "u/0" $n; put "u/99" $n;', { n })
     }
     const writing = write()

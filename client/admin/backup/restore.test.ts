@@ -58,11 +58,11 @@ it('reports an unknown outcome if a request times out without a response', async
 
 it('adds no hint to other rejections', async () => {
   const error = refusal(NO_TOKEN, 'unknown')
-  // Completing a restore activates the backup's access tokens, so a retry of the last request may be denied. That
-  // cannot explain these two rejections: the first comes too early, and the second backup has no tokens.
+  // The hint applies only if the restore may have completed and activated the backup's access tokens. In the first
+  // case, the last chunk was never sent. In the second, the backup has no tokens.
   await expect(restore(MANY, 0, error)).rejects.toBe(error)
   await expect(restore(MANY, 1_000, error, 'a')).rejects.toBe(error)
-  // The only request had no effect, so the backup cannot have been restored.
+  // This restore takes a single request, which is known to have had no effect. So the restore cannot have completed.
   const first = refusal(NO_TOKEN, 'none')
   await expect(restore(2, 0, first)).rejects.toBe(first)
   const invalid = new DecreeError('invalid_argument', 'the access tokens are damaged')

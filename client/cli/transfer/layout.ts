@@ -81,8 +81,8 @@ function isComplete(line: string): boolean {
 
 /**
  * Detects the top-level structure of a JSON file. A lone object is ambiguous: `{"a": 1, "b": 2}` holds two entries, but
- * `{"key": "a", "value": 1}` is a single exported entry. If the user named a key field, the object is always a single
- * entry.
+ * `{"key": "a", "value": 1}` is a single exported entry. If the user has specified which field holds the key, the
+ * object is always a single entry.
  */
 function shapeOf(text: string, key: string | undefined): Shape {
   const pieces = new JsonPieces('sequence')

@@ -6,8 +6,8 @@ import { withDecodeErrors } from '../text-input.ts'
 const MARK_BYTES = 4
 const LINE_FEED = 10
 /**
- * The ASCII code of "0". In every supported encoding, a code unit below this value is a complete character, so the
- * input can safely be split after such a unit. A code unit is two bytes in UTF-16, and one byte in the other encodings.
+ * The input can safely be split after any code unit below this value, such as a space or a comma. In every supported
+ * encoding, such a unit is a complete character. A code unit is two bytes in UTF-16, and one byte otherwise.
  */
 const DIGIT_ZERO = 0x30
 
@@ -53,9 +53,8 @@ export async function* decodeStream(
 }
 
 /**
- * Finds an offset at which `bytes` can be cut without splitting a character, or returns 0. Prefers the end of the last
- * complete line. Failing that, cuts after e.g. a space or comma, which is never part of a longer character (see
- * `DIGIT_ZERO`).
+ * Returns an offset at which `bytes` can be cut without splitting a character, or 0 if none is found. Prefers the end
+ * of the last complete line. Otherwise cuts after a character such as a space or a comma (see `DIGIT_ZERO`).
  */
 function decodableBytes(bytes: Uint8Array, encoding: string): number {
   const width = encoding.startsWith('utf-16') ? 2 : 1
