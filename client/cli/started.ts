@@ -27,8 +27,8 @@ export function executableCommand(program: 'client' | 'server', { script, env, d
 }
 
 /**
- * Detects how the user started this process, for example through npx. Messages that suggest a command to run will then
- * use the same form.
+ * Detects how the user started this process, so that messages can suggest matching commands. For example, a user who
+ * ran npx is shown npx commands.
  */
 export function detectExecutableNames(): void {
   const started: Invocation = { script: process.argv[1] ?? '', env: process.env, directory: process.cwd() }

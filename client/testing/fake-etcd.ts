@@ -20,7 +20,7 @@ import { Leadership } from '../frontends/etcd/leadership.ts'
 import { type Method, methodsOf } from '../frontends/etcd/methods.ts'
 import { buildRangeResponse } from '../frontends/etcd/order.ts'
 
-/** An in-process fake etcd server. It implements just enough of the API for a client to read all of its data. */
+/** An in-process fake etcd server. It implements just enough of the API for a client to read the whole store. */
 export class FakeEtcd {
   readonly address: string
   revision = 0n

@@ -3,8 +3,8 @@ import type { WireValue } from '../../proto/wire/wire-value.ts'
 import { ValueReader } from './reader.ts'
 
 /**
- * Returns a value's size as the server counts it for its limits, erring on the high side. The server adds a fixed
- * overhead per element, so this can be several times the encoded length. Visits every element.
+ * Estimates the size that the server checks against its limits, erring on the high side. The server adds a fixed
+ * overhead per element, so the result can be several times the value's encoded length. Visits every element.
  */
 export function countedBytes(wire: WireValue | undefined): number {
   return wire === undefined ? SCALAR_BYTES : count(new ValueReader(wire), 0)

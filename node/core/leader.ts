@@ -72,7 +72,8 @@ function catchUpBeforeLeading(step: Step, phase: Leading): void {
   const { state, rules } = step
   const last = (phase.reproposed?.slot ?? 1) - 1
   if (rules.completeThrough(state.marks) < last && phase.reproposed !== null) {
-    // A promise may carry a decree for slot `last`. That saves us a fetch, but only if it is the chosen decree.
+    // A promise may carry a decree for slot `last`, which can save us a fetch. We can trust that decree if it was
+    // accepted in ballot `origin` or later.
     //
     // `origin` is the ballot that first proposed our decree for slot `last + 1`. A leader starts a slot only after the
     // previous one is chosen, so `last` was chosen by then. From that ballot on, Paxos allows only the chosen decree to
@@ -89,10 +90,9 @@ function catchUpBeforeLeading(step: Step, phase: Leading): void {
   if (phase.union === null && best !== undefined && best[1].complete >= last) {
     return startSync(step, best[0])
   }
-  // The nodes that elected us all have gaps, but together they have every slot up to `last`. So sync from each in turn.
-  //
-  // The node that accepted `last + 1` had to merge `last` first. Every earlier slot was merged by a majority, and any
-  // majority includes a node that elected us.
+  // Every node that elected us has gaps, so sync from each in turn. Together they have every slot up to `last`:
+  // - The node that accepted `last + 1` had to merge `last` first.
+  // - Every earlier slot was merged by a majority, and any majority includes a node that elected us.
   phase.union ??= [...phase.promises.keys()].filter((id) => id !== state.id)
   const source = phase.union[0]
   if (source !== undefined) return startSync(step, source, true)
@@ -121,8 +121,8 @@ function establish(step: Step, phase: Leading): void {
 }
 
 /**
- * Queues `config` for the leader's next decree. It may update an address, or start or cancel a membership change.
- * Starting a change does not add or remove any members yet; later decrees do that.
+ * Queues `config` for the leader's next decree. The new configuration may update an address, or start or cancel a
+ * membership change. Starting a change does not add or remove any members yet; later decrees do that.
  */
 export function onReconfigure(step: Step, config: Config): void {
   const { phase } = step.state
@@ -198,8 +198,8 @@ export function onVoted(step: Step, from: NodeId, { ballot, slot }: Body<'voted'
 }
 
 /**
- * Sends the latest chosen decree to a follower that missed it, if we still have it. The follower could not accept the
- * next slot without that decree, so we also resend any pending `accept`.
+ * Handles a follower's request for the latest chosen decree. Sends the decree if we still have it. Also resends any
+ * pending `accept`, which the follower had to ignore while the decree was missing.
  */
 export function onMissing(step: Step, from: NodeId, message: Body<'missing'>): void {
   const { state } = step

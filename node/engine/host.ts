@@ -70,11 +70,11 @@ export interface EngineHost {
    * if the parser died. The engine submits one job at a time.
    */
   parse(job: ParseJob, done: (outcome: ParseOutcome | null) => void): void
-  /** Called when the node learns of a cluster, and whenever the member addresses change. */
+  /** Called when the node first has a cluster configuration, and whenever the member addresses change. */
   reconfigured?(): void
   /**
-   * Reports that the node cannot continue. It is called once, after the engine has stopped. `isRemoved` is true if the
-   * node was removed from the cluster.
+   * Reports that the node cannot continue. Called once, after the engine has stopped. `isRemoved` is true if the node
+   * was removed from the cluster.
    */
   fatal(why: string, error?: unknown, isRemoved?: boolean): void
 }
@@ -112,8 +112,8 @@ export interface EngineOptions {
   /** Limits on the history of recent changes. If omitted, the node keeps no history. */
   readonly history?: Partial<HistoryBounds> | undefined
   /**
-   * The node compares its data with another member's data one chunk at a time. This is the interval between chunks, in
-   * ticks. Default 100.
+   * The interval between data comparisons, in ticks. Each comparison checks one chunk of this node's data against
+   * another member's copy. Default 100.
    */
   readonly comparisonTicks?: number | undefined
   /** Whether to move leadership to the member that would give clients the lowest mean latency. Default false. */

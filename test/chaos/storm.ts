@@ -20,11 +20,11 @@ export interface FaultContext {
 
 /** The number of fault injection loops that run concurrently. */
 const INJECTOR_COUNT = 2
-/** The delay before retrying a fault that is currently impossible, in ms. */
+/** The delay before retrying a fault that could not be injected, in ms. */
 const RETRY_MS = 50
 /**
- * A slow machine may not reach the required number of commits or inject every kind of fault in the planned time. Fault
- * injection may then run up to this many times as long.
+ * The maximum duration of fault injection, as a multiple of the planned duration. A slow machine may need extra time to
+ * reach the required number of commits and inject every kind of fault.
  */
 const OVERRUN_FACTOR_MAX = 3
 /** How often to check whether fault injection should stop, in ms. */

@@ -45,8 +45,8 @@ export function addCopyCommand(define: Define, streams: Streams): void {
 }
 
 /**
- * Returns the source and target of the copy. Either can come from an environment variable, because a URL may contain a
- * password and other users of the machine can see command-line arguments.
+ * Returns the source and target of the copy. Either can come from an environment variable. That keeps passwords off the
+ * command line, where other users of the machine could see them.
  */
 function resolveSourceAndTarget(args: readonly string[]): readonly [from: string, to: string] {
   const given = [...args]
@@ -125,14 +125,13 @@ export async function copyEntries(
   const sourceAheadMs = (await from.timeAheadMs?.()) ?? 0
   const { state, pieces } = await openSnapshot(from)
   const read = () => entriesIn(pieces)
-  // Fingerprint the snapshot, so that an interrupted copy cannot be resumed after the source has changed.
+  // Fingerprint the snapshot, so that an interrupted copy can resume only if the source is unchanged.
   const hash = createHash('sha256').update(JSON.stringify([state.cluster, state.revision, state.entries]))
   const backup = { head: state, trailer: { entries: state.entries, sha256: hash.digest('hex') }, read }
   const targetAheadMs = (await to.timeAheadMs?.()) ?? 0
   await restoreBackup(backup, to.write, onProgress, targetAheadMs)
-  // A cluster's clock may be ahead of real time, so we correct the expiry times that we read from it. The correction
-  // shrinks as real time catches up. Two reads of the same key can therefore differ, and verification must allow for
-  // that.
+  // Verification must tolerate some drift in expiry times. If a cluster's clock is ahead of real time, we adjust its
+  // expiry times by the difference. That difference shrinks over time, so two reads of the same key can disagree.
   return { ...state, driftMsMax: Math.max(sourceAheadMs, targetAheadMs) }
 }
 

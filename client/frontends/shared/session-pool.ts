@@ -146,8 +146,7 @@ export class SessionPool {
   }
 
   /**
-   * A token can expire or be revoked while its connection is in the pool. Checks for that after a request is denied,
-   * and drops the connection if so.
+   * Drops the pooled connection if its token has expired or been revoked. Called after a request is denied.
    *
    * Never throws. The client needs the original error to know whether its request may have taken effect.
    */

@@ -67,7 +67,7 @@ export class DirectorySegmentFiles implements SegmentFiles {
   /** The segment that is being written to. */
   #file: ({ readonly segment: number } & SyncedFile) | null = null
   #creating: Promise<void> = Promise.resolve()
-  /** The segments that a restart would need. We track them to detect whether someone deletes one. */
+  /** The segments that a restart would need. We track them so that we notice if one is deleted externally. */
   readonly #needed = new Set<number>()
   /** Set after `close` is called or a file operation fails. Prevents any further writes. */
   #isStopped = false
