@@ -22,7 +22,7 @@ async function count(prefix: string): Promise<number> {
   return entries
 }
 
-/** Returns the keys with a version above 0, which means that they were written more than once. */
+/** Returns the keys that were written more than once. A key's first write has version 0. */
 async function versionsAbove0(keys: readonly string[]): Promise<readonly string[]> {
   const found: string[] = []
   for (let n = 0; n < keys.length; n += 400) {

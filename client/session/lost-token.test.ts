@@ -15,8 +15,8 @@ const WRITES: readonly (readonly [name: string, write: (db: Database) => Promise
 ]
 
 /**
- * Calls `write` against a fake server that commits the transaction but then rejects the access token. If `isRenewed` is
- * set, the client can obtain a new token.
+ * Simulates an access token that expires during `write`. The fake server commits the transaction, but responds with an
+ * authentication error. If `isRenewed` is set, the client can obtain a new token.
  */
 async function writeWithExpiringToken(write: (db: Database) => Promise<unknown>, isRenewed: boolean) {
   const store = new Store()

@@ -151,7 +151,8 @@ describe('broken streams', () => {
     const far = await serve(answerAfter(2 * LIMITS.silenceMs))
     const farther = await serve(answerAfter(4 * LIMITS.silenceMs))
     const db = await join(far, farther)
-    // Count the slow responses. A busy machine can cause a few, and each one justifies a request to the other server.
+    // On a busy machine, a response may really be late, and the client is then right to try the other server. Count
+    // those responses, so that the final assertion can allow for them.
     let late = 0
     const put = async () => {
       const fromMs = performance.now()
@@ -182,7 +183,7 @@ describe('broken streams', () => {
 
 describe('deadlines', () => {
   /**
-   * Runs a program on a server that never responds to it. Once the request has arrived, advances the fake clock to the
+   * Makes a call time out. The server receives the program but never responds, and we advance the fake clock to the
    * deadline.
    */
   async function expire(text: string, behave: Behaviour = programs(() => {})) {
@@ -270,8 +271,8 @@ describe('deadlines', () => {
 
 describe('expired sessions', () => {
   /**
-   * Simulates an expired session. The server gives the first session the id 7, and rejects all its programs with
-   * `session_expired`. The next session gets the id 8 and works normally.
+   * Simulates an expired session. Every program in the first session (id 7) fails with `session_expired`. The next
+   * session (id 8) works normally.
    */
   function forgetful(before: Behaviour = () => {}): Behaviour {
     let opened = 6

@@ -18,8 +18,8 @@ export class Ownership {
   }
 
   /**
-   * Attaches `key` to `owner`, or throws a TokenError if that is not allowed. Call this before writing the key. `entry`
-   * is the owner's entry.
+   * Attaches `key` to `owner`, or throws a TokenError if that is not allowed. `entry` is the owner's entry. Call this
+   * before writing `key`.
    */
   add(owner: string, entry: Pick<Written, 'value' | 'owner'> | undefined, key: string, at: number): void {
     const [own, owned] = [JSON.stringify(owner), JSON.stringify(key)]
@@ -40,7 +40,7 @@ export class Ownership {
     else given.add(key)
   }
 
-  /** Yields the owner's current keys lazily, because there may be very many. May yield duplicates. */
+  /** Yields the owner's current keys lazily, because the list can be huge. May yield duplicates. */
   *of(owner: string): Iterable<string> {
     for (const keys of [this.#view.owned?.(owner) ?? [], this.#attached.get(owner) ?? []]) {
       for (const key of keys) if (this.#ownerOf(key) === owner) yield key
@@ -48,8 +48,8 @@ export class Ownership {
   }
 
   /**
-   * Returns a page of up to `limit` keys that `owner` owns, in key order. The page starts after the key `after`, and
-   * includes only keys that `isShown` accepts.
+   * Returns up to `limit` of the owner's keys, in key order. Includes only keys that are greater than `after` and pass
+   * the `isShown` filter.
    */
   page(owner: string, { after, limit }: OwnedPage, isShown: (key: string) => boolean): readonly string[] {
     const belongs = (key: string) => this.#ownerOf(key) === owner && compareKeys(key, after) > 0 && isShown(key)
@@ -63,9 +63,10 @@ export class Ownership {
   }
 
   /**
-   * Whether `owner` owns any key outside `prefixes`. There may be too many keys to read them all. So when a key matches
-   * a prefix, we skip the rest of that prefix by starting a new scan. `onSeek` is called for each scan, so that its
-   * cost can be charged to the program.
+   * Whether the owner has a key that matches none of `prefixes`.
+   *
+   * An owner can have too many keys to read. So once a key matches a prefix, we seek past all other keys with that
+   * prefix. `onSeek` lets the caller charge the program for each seek.
    */
   hasKeyOutside(owner: string, prefixes: readonly string[], onSeek: () => void): boolean {
     const prefixOf = (key: string) => prefixes.find((prefix) => key.startsWith(prefix))

@@ -128,7 +128,7 @@ function measure(text: string, { tokens, nesting }: Scanned, kind: 'program' | '
 
 const ANY_KEYS = { keys: [], parameters: [], computed: true }
 
-/** We cannot analyse a call to a stored program, because only the cluster has the source. So assume the worst. */
+/** Worst-case assumptions about a stored program. We cannot analyze it, because only the cluster has its source. */
 const UNKNOWN: Behaviour = {
   canWrite: true,
   reads: ANY_KEYS,

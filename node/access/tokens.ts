@@ -27,8 +27,8 @@ export class Tokens {
   }
 
   /**
-   * Returns the caller's token, even if it has expired, or undefined if it is unknown. On the etcd port, the returned
-   * token also enforces etcd's access rules.
+   * Returns the caller's token, or undefined if there is no such token. Does not check for expiry. For a caller on the
+   * etcd port, the token's guard also enforces etcd's access rules.
    */
   of({ hash, isEtcd }: Caller): KnownToken | undefined {
     return (isEtcd ? this.#forEtcd : this.#byHash).get(hash)

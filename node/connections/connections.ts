@@ -16,8 +16,8 @@ import { type ListenerTlsOptions, SecureListener, type Serve } from './secure-li
 import { TaskQueue } from './task-queue.ts'
 
 /**
- * How often the server sends any keepalives that are due, and closes connections whose certificates are no longer
- * trusted.
+ * How often the server checks its connections. Each check sends any keepalives that are due, and closes connections
+ * whose certificates are no longer trusted.
  */
 const ACTIVITY_CHECK_MS = 500
 
@@ -94,7 +94,7 @@ interface Limits {
   readonly admission: Admission
   readonly tasks: TaskQueue
   readonly clientsMax: number
-  /** Null if TLS is disabled. */
+  /** The TLS listener, or null if TLS is disabled. */
   readonly secured: SecureListener | null
 }
 
@@ -103,7 +103,7 @@ interface IncomingCall {
   readonly path: string
   serve(): void
   refuse(why: Status): void
-  /** Calls `accepted` when the service starts to respond, unless it rejects the call outright. */
+  /** Registers a callback that runs when the response starts. It does not run if the call is rejected outright. */
   onAccepted(accepted: () => void): void
 }
 
@@ -125,7 +125,10 @@ function route(call: IncomingCall, tcpSocket: Socket, { admission, tasks, client
   tasks.run(call.serve)
 }
 
-/** Serves a connection with our own HTTP/2 code instead of grpc-js. Keeps it in `open` until it closes. */
+/**
+ * Serves a connection with our own HTTP/2 code instead of grpc-js. The connection stays in the `open` set until it
+ * closes.
+ */
 function serveDirect(
   server: NodeServer,
   socket: Socket,
@@ -168,8 +171,8 @@ function watchSession(session: ServerHttp2Session, tcpSocket: Socket, open: Set<
 }
 
 /**
- * Returns an interceptor that applies `route` to the calls that grpc-js serves. To delay a call, it holds back the
- * request headers (metadata), because grpc-js does not start the handler without them.
+ * Returns a grpc-js interceptor that passes each call through `route`. grpc-js does not start a handler until the
+ * request headers (metadata) arrive, so we delay a call by holding back its headers.
  */
 function routingInterceptor(tcpSockets: ReadonlyMap<string, Socket>, limits: Limits): ServerInterceptor {
   return ({ path }, call) => {

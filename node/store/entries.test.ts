@@ -10,8 +10,8 @@ import type { RowChange } from './tables.ts'
 import { NO_FEATURES_USED } from './testing/conformance.ts'
 
 /**
- * Enough keys to form long runs of tombstones for scans to skip (see `Gaps`). The last two prefixes sort differently in
- * UTF-8 and UTF-16.
+ * The test keys. We need enough of them to test how scans skip long runs of tombstones (see `Gaps`). The last two
+ * prefixes sort differently in UTF-8 and UTF-16.
  */
 const KEYS = ['a', 'b', '\ue000', '😀'].flatMap((one) => Array.from({ length: 12 }, (_, n) => `${one}${n}`))
 

@@ -80,8 +80,8 @@ function revisionIn(answer: ProgramResult): number {
 }
 
 /**
- * Stores a test case's initial entries. Entries with the same `revision` share a transaction, and repeated puts bring
- * each key to its `version`. Returns the revisions that the store actually assigned.
+ * Stores a test case's initial entries, using one transaction per revision. Each key is written repeatedly until it
+ * reaches the required version. Returns the revisions that the store actually assigned.
  */
 async function prepare(session: Session, entries: ReadonlyMap<string, Entry>): Promise<readonly number[]> {
   const revisions: number[] = []

@@ -4,7 +4,7 @@ import { expand, parseValue, readValue } from './notation.ts'
 
 /** An incorrect program that a user might write. */
 export interface Mistake {
-  /** The 1-based line on which the mistake starts. */
+  /** The line of the file on which this example starts, counting from 1. */
   readonly line: number
   readonly before: ReadonlyMap<string, Entry>
   readonly parameters: ReadonlyMap<string, Value>
@@ -28,7 +28,10 @@ export function parseMistakes(text: string): readonly Mistake[] {
   return mistakes
 }
 
-/** Returns a copy of `text` in which the recorded output of each mistake is replaced with the result of `tell`. */
+/**
+ * Regenerates the recorded output in a file of incorrect programs, and returns the new file contents. `tell` produces
+ * the output for one program.
+ */
 export function record(text: string, tell: (mistake: Mistake) => string): string {
   return mapParagraphs(text, (lines, mistake) => {
     if (mistake === null) return lines

@@ -34,9 +34,11 @@ export interface LaidOut {
 }
 
 /**
- * Prints a syntax tree as tokens, and renumbers the tree's positions and literal slots to match. In the input tree,
- * each literal slot is an index into `literals`. `style` adds random variations such as redundant parentheses. If
- * `style` is null, the output is plain and has no line breaks.
+ * Prints a syntax tree as tokens. Also returns a copy of the tree whose positions refer to those tokens (see
+ * `LaidOut`). `literals` holds the values of the input tree's literals.
+ *
+ * `style` adds random variations such as redundant parentheses. If `style` is null, the output is plain and has no line
+ * breaks.
  */
 export function layOut(program: Tree, literals: readonly Value[], style: Choices | null): LaidOut {
   const layout = new Layout(literals, style)
@@ -440,8 +442,8 @@ class Layout {
   /**
    * Prints an optional scan clause.
    *
-   * Two kinds of operand need parentheses in case another clause follows, such as `limit 5`. A nested scan would take
-   * the limit as its own. A variable named `expires` would be parsed as the operator of that name.
+   * Some operands need parentheses, or they would swallow the next clause. In `from scan "a" limit 5`, the limit would
+   * apply to the inner scan. Similarly, a variable named `expires` could be mistaken for the `expires` operator.
    */
   #clause(word: string, node: Expression | null): Expression | null {
     if (node === null) return null

@@ -14,7 +14,7 @@ import { type CrashKind, type DiskFailure, type DiskUser, type ScheduleIo, SimFi
 import type { Schedule } from './schedule.ts'
 import type { Witness } from './witness.ts'
 
-/** The current behaviour of a disk. */
+/** Settings that control a simulated disk's speed and failures. */
 export interface DiskBehavior {
   /** Mean duration of a write, in ms. Each write takes between 0.5 and 1.5 times as long. */
   commitMs: number
@@ -39,7 +39,7 @@ export class SimDisk {
   readonly #witness: Witness
   #tables: MemoryTables
   #files: SimFiles
-  /** Unfinished commits. */
+  /** The commits in flight. Each function applies one commit to the tables. */
   #commits = new Set<() => void>()
   /** Incremented whenever a process opens the disk or crashes, so that I/O from earlier processes can be ignored. */
   #generation = 0
@@ -160,9 +160,9 @@ export class SimDisk {
     checkpoint: <T>(act: () => T) => Promise<T>,
   ): Promise<void> {
     this.#files.close()
-    // `user.saving()` records which writes the new files will contain, so it must run just as our checkpoint starts.
-    // But our checkpoint may have to wait for one that is already running. So we let one checkpoint finish first, and
-    // start the real one from its callback.
+    // `user.saving()` records which writes the new files will contain, so it must run just as a checkpoint starts. But
+    // `checkpoint` does not start immediately if another checkpoint is running. We therefore call it twice: the outer
+    // call waits until the store is free, and the inner call takes the copy.
     const { tables, log, saved } = await checkpoint(() => {
       const saved = user.saving()
       return checkpoint(() => ({ ...this.#copy(), saved }))

@@ -46,9 +46,9 @@ export interface SaveOptions {
 }
 
 /**
- * Saves a point-in-time snapshot of all entries to a file or a stream. A file appears only once it is complete.
- * `timeoutMs` limits the search for a node that can serve the backup. If `survivors` is true, the backup comes from the
- * most up-to-date reachable node, even if a majority is down.
+ * Saves a point-in-time snapshot of all entries to a file or a stream. The file does not appear until the backup is
+ * complete. `timeoutMs` is the time allowed for finding a node to back up from. If `survivors` is true, the backup
+ * comes from the most up-to-date reachable node, even if a majority is down.
  *
  * Errors from the output stream are rethrown unchanged. Any other failure throws a DecreeError.
  */
@@ -103,8 +103,8 @@ export async function restoreInto(
 }
 
 /**
- * Restores the backup file at `path`, sending each chunk through `send`. Set `isPostgres` if the target uses
- * PostgreSQL, so that we first check that it can store the entries.
+ * Restores the backup file at `path`, sending each chunk through `send`. If the target uses PostgreSQL (`isPostgres`),
+ * we first check that PostgreSQL can store the entries.
  */
 export async function restoreFile(
   path: string,
@@ -124,8 +124,10 @@ export async function restoreFile(
 }
 
 /**
- * Writes a backup to a stream, and ends the stream unless `end` is false. Returns the snapshot's metadata. Propagates
- * errors from `pieces` and the stream, and throws a DecreeError `unreachable` if chunks are missing.
+ * Writes a backup's chunks (`pieces`) to a stream, and returns the snapshot's metadata. Ends the stream unless `end` is
+ * false.
+ *
+ * Throws a DecreeError `unreachable` if chunks are missing. Read and write errors are rethrown unchanged.
  */
 export async function writeBackup(
   pieces: AsyncIterable<BackupPiece>,

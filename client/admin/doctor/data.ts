@@ -41,10 +41,7 @@ function divergentDataFinding(nodes: readonly string[], text: string): FindingDr
   }
 }
 
-/**
- * The doctor reports a problem if the latest backup is more than this many backup intervals old. The limit allows for
- * one late backup.
- */
+/** The maximum acceptable age of the latest backup, measured in backup intervals. It allows for one late backup. */
 const INTERVALS_MAX = 2
 
 export const oldBackups: Rule = (view) => {
@@ -58,8 +55,8 @@ export const oldBackups: Rule = (view) => {
       ? 'no scheduled backup has been written there'
       : `one should be made every ${durationText(everyMs)}`
   const ignored = future === 0 ? '' : ` This ignores ${countText(future, 'file')} with a date in the future.`
-  // Suggest a `backup --every` command only if there are no backups yet. The command would use the default retention
-  // (`--keep`), so it could delete backups that the operator wants to keep.
+  // Our suggested `backup --every` command uses the default retention (`--keep`), which could delete backups that the
+  // operator still wants. So suggest the command only if there are no backups yet.
   const isEmpty = latestMs === null && future === 0
   return {
     code: 'backup-old',

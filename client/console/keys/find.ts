@@ -24,8 +24,8 @@ export interface Search {
 }
 
 /**
- * The position at which a search resumes. The search continues with the keys that satisfy `key > after` and `key >=
- * prefix + from`. A null bound is ignored.
+ * The position at which a search resumes. The remaining keys satisfy `key > after` and `key >= prefix + from`. A null
+ * bound is ignored.
  */
 export interface SearchCursor {
   readonly after: string | null

@@ -44,11 +44,11 @@ export function toStoreError(place: string, thrown: unknown): unknown {
 
 /** One connection to Redis. It never reconnects. Calls are answered in order. */
 export interface Connection {
-  /** The Redis instance's name in messages. */
+  /** How messages refer to this Redis instance, e.g. "Redis at localhost:6379". */
   readonly place: string
   /** A random token that identifies the node. The node stores it in Redis to claim ownership of the data. */
   readonly token: string
-  /** True until either side is known to have closed the connection. */
+  /** Whether the connection is still open, as far as we know. */
   readonly isOpen: boolean
   /** Resolves when the connection breaks or Redis closes it. */
   readonly lost: Promise<void>

@@ -70,7 +70,7 @@ export function marks(applied: number, floor = 0): Write {
 
 export const result = (text: string): Uint8Array => new Uint8Array(Buffer.from(text))
 
-/** All chunks of the store's snapshot, as writes for another store. */
+/** Reads the store's snapshot, and returns the writes that copy it into another store, one per chunk. */
 export async function chunks(store: Store, after: number, bytesMax: number): Promise<Write[]> {
   const writes: Write[] = []
   let cursor = ''

@@ -15,7 +15,7 @@ export class Writer {
   readonly collection: Collection
   /** The last acknowledged state of each object. */
   readonly objects: KubeObject[] = []
-  /** The Kubernetes resource version that each acknowledged create or update produced. */
+  /** The Kubernetes resource versions returned by successful create and update requests. */
   readonly versions: number[] = []
   writes = 0
   /** The number of requests that were retried after an unknown outcome. */
@@ -43,7 +43,7 @@ export class Writer {
     if (this.retries > retries) this.#permanent.add(name)
   }
 
-  /** Updates a random object. One time in ten, it replaces the object with a new one instead. */
+  /** Picks a random object and updates it. About 10% of calls delete the object and create a new one instead. */
   async change(): Promise<void> {
     const index = randomInt(this.objects.length)
     const known = this.objects[index]
