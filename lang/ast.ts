@@ -329,8 +329,8 @@ export type Step = IndexStep | MemberStep
 
 interface PathStep extends Node {
   /**
-   * Set if the step uses optional chaining (`?.`). If the value before `?.` is null, the whole path evaluates to null.
-   * The step's `at` points to the `?.` token.
+   * Set if the step uses optional chaining, in which case `at` points to the `?.` token. If the value before `?.` is
+   * null, the whole path evaluates to null.
    */
   readonly isOptional?: true
 }

@@ -11,7 +11,7 @@ import { waitFor } from '../../test/support/wait.ts'
 import { distributionCells, ms } from './report.ts'
 
 /**
- * The load during the restarts: `CALLERS` concurrent callers, together running at `SHARE_OF_PEAK` of the peak
+ * The load during the restarts: the number of concurrent callers, and their combined rate as a fraction of peak
  * throughput. Callers are not tied to one node.
  */
 const CALLERS = 16
@@ -21,8 +21,8 @@ const LATENCY_MS_MAX = 150
 const WARM_UP_MS = 3_000
 const PEAK_MS = 3_000
 /**
- * We measure normal latency for `BASELINE_MS` before stopping a node. We keep measuring for `TAIL_MS` after it exits,
- * and again after it has restarted and caught up.
+ * `BASELINE_MS` is how long we measure normal latency before stopping a node. `TAIL_MS` is how long we keep measuring
+ * after each step of the restart: the node's exit and its recovery.
  */
 const BASELINE_MS = 1_000
 const TAIL_MS = 500

@@ -78,8 +78,8 @@ test('calls that are too close to their deadlines do not hold up new calls', asy
   const refused = run(3_000)
   await vi.advanceTimersByTimeAsync(50)
   expect(await refused).toMatchObject({ end: 'overloaded none' })
-  // Fill the in-flight limit with 16 calls, and redirect them when less than half of their time is left. During an
-  // overload, the client considers that too late to resend them.
+  // During an overload, the client does not resend a call that has used more than half of its timeout. Send 16 calls to
+  // reach the in-flight limit, hold them past that halfway point, and then redirect them.
   const held: Answer[] = []
   serve = (_, answer) => held.push(answer)
   const late = Array.from({ length: 16 }, () => run(3_000))

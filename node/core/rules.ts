@@ -18,18 +18,18 @@ export interface Rules {
   isMerged(marks: Marks, slot: number): boolean
   /**
    * Whether `accepted` is known to be the chosen decree (rules A3, A4 and F). The caller must know that the slot was
-   * decided in ballot `chosenIn` or before. From then on, every ballot proposes the same decree. An earlier ballot may
-   * have proposed a different one.
+   * decided no later than ballot `chosenIn`. That ballot and all higher ones can only propose the chosen decree, but a
+   * lower ballot may have proposed something else.
    */
   isChosenOne(accepted: Accepted, chosenIn: Ballot): boolean
   /** Whether a vote counts for this node's accepted decree. Both the ballot and the slot must match (rule D). */
   isVoteFor(accepted: Accepted, ballot: Ballot, slot: number): boolean
   /**
-   * False except in tests. Under rule A3, a node needs the changes of slot N - 1 before it can accept a decree for slot
-   * N. Without them, it must reply `missing`.
+   * Whether a node may accept a decree for slot N without having the changes of slot N - 1. False except in tests: rule
+   * A3 requires the node to reply `missing`.
    */
   mayAcceptWithoutPrevious(): boolean
-  /** False except in tests. Under rule A3, a node must not write anything when it answers a proposal with `missing`. */
+  /** Whether a node may write anything when it answers a proposal with `missing`. False except in tests (rule A3). */
   writesBeforeMissing(): boolean
   /**
    * Whether an acceptor must refuse a `prepare` message (rule B). The ballot must be higher than the promised one,
@@ -37,13 +37,13 @@ export interface Rules {
    */
   refusesPrepare(promised: Ballot, ballot: Ballot, isOwner: boolean): boolean
   /**
-   * Returns the last slot that this node has merged with no gaps before it. Under rule C, a new leader that starts at
-   * slot N may not execute programs until this reaches N - 1.
+   * Returns the slot up to which this node has merged every decree. Under rule C, a new leader that starts at slot N
+   * must be complete through slot N - 1 before it executes programs.
    */
   completeThrough(marks: Marks): number
   /**
-   * Returns the slot up to which this node may drop tombstones. The leader allows up to `collectable`, but we never go
-   * past a slot that we have not merged. Otherwise that slot could arrive late and resurrect a deleted key.
+   * Returns the slot up to which this node may drop tombstones. `collectable` is the limit set by the leader. We also
+   * stop before the first unmerged slot, because its decree could arrive late and resurrect a deleted key.
    */
   floorOf(marks: Marks, collectable: number): number
   /**
@@ -52,10 +52,11 @@ export interface Rules {
    */
   isBelowFloor(after: number, floor: number): boolean
   /**
-   * Whether a node can finish syncing from a full snapshot, or must start over.
+   * Whether a node can finish syncing from a full snapshot of slot `upTo`.
    *
-   * A key may be deleted after the node has copied it, so the node still needs the tombstones after the snapshot's
-   * slot, `upTo`. The sources may have dropped theirs up to slot `floor`.
+   * Keys can be deleted during the copy, and the node relies on tombstones to learn about those deletions later. But
+   * its peers may have dropped tombstones up to slot `floor`. If `floor` is past `upTo`, the node could miss a deletion
+   * and must start over.
    */
   mayEnd(upTo: number, floor: number): boolean
   /**
@@ -65,14 +66,14 @@ export interface Rules {
   isQuorum(config: Config, has: (id: NodeId) => boolean): boolean
   /**
    * Whether a node has durably merged enough slots for a membership change in `slot`. This must hold for a majority of
-   * the new members. Otherwise a series of changes could leave a majority whose nodes all miss the same old decree.
+   * the new members. Otherwise, after several changes, an old decree could be missing from a majority of the nodes.
    */
   hasEnough(complete: number, slot: number): boolean
   /** Whether one decree may both add and remove a member. Always false: replacing a member takes two decrees. */
   replacesAtOnce(): boolean
   /**
-   * Whether a removed member may shut down. It must stay until the new configuration has chosen a slot, because an
-   * election before then may need its promise.
+   * Whether a removed member may shut down. Until the new configuration has chosen a slot, an election may still need
+   * that member's promise.
    */
   mayDismiss(config: Config, settledVersion: number): boolean
 }

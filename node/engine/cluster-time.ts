@@ -3,8 +3,8 @@ import type { Distances } from '../distance/index.ts'
 /** A period without a leader counts as an outage if it lasts longer than this many ms. Elections are shorter. */
 const LEADERLESS_MS_MAX = 1_000
 /**
- * If the cluster clock jumps forward by more than this, the machines were probably suspended, which is an outage.
- * Smaller jumps can come from clock corrections or permitted skew.
+ * If the cluster clock jumps forward by more than this, we assume that the machines were suspended and count the gap as
+ * an outage. Smaller jumps can come from clock corrections or permitted skew.
  */
 const CLOCK_JUMP_MS_MAX = 2_000
 /**
@@ -66,8 +66,8 @@ export class ClusterTime {
   }
 
   /**
-   * Skips the grace period that clients normally get to renew their keys after startup, since a new cluster has no
-   * keys. Call this when the node becomes the leader of a new cluster.
+   * Called when this node becomes the leader of a new cluster. Clients normally get a grace period after startup to
+   * renew their keys. A new cluster has no keys, so we skip that period.
    */
   onClusterCreated(): void {
     this.#sinceMs = Number.NEGATIVE_INFINITY
@@ -87,7 +87,7 @@ export class ClusterTime {
    */
   onPong(servedMs: number, askedAtMs: number): void {
     const nowMs = this.#nowMs()
-    // The uptime in a late response may predate an outage, so ignore it.
+    // Ignore a late response, because there may have been an outage since the peer sent it.
     const isLate = nowMs - askedAtMs > LEADERLESS_MS_MAX
     if (servedMs === 0 || isLate || nowMs - this.#lastAvailableAtMs > LEADERLESS_MS_MAX) return
     if (nowMs - this.#jumpedAtMs < JUMP_DETECTION_MS) return

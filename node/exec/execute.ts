@@ -78,8 +78,8 @@ function withReadable(respond: Respond, { readable = [] }: Guard): Respond {
 }
 
 /**
- * Returns the failure for a request whose token was rejected. The request may be a retry of one that ran while the
- * token was still valid. Unless the session rules that out, we report the outcome as unknown.
+ * Returns the failure for a request whose token was rejected. An earlier attempt may have run while the token was still
+ * valid. So we report the outcome as unknown, unless the session shows that the request never ran.
  */
 function tokenFailure({ layers }: Term, { session, number, kind }: Request, refusal: Failure): Failure {
   if (kind.type === 'open' || session === '' || isOfKind('reads', session)) return refusal
@@ -315,8 +315,8 @@ function runCall(
   if (caller?.isEtcd) {
     given.costMax = options.etcdCostMax
     given.scanEntriesMax = limits.elementsMax
-    // By default, the interpreter underestimates the encoded size of each write. An etcd request can write so many keys
-    // that it would pass the size check and still not fit into a decree. So supply the real overhead per write.
+    // Pass the real overhead per write, because the interpreter's default estimate is too low. Otherwise an etcd
+    // request with many writes could pass the size check but be too large for a decree.
     given.writeLimit = { keysMax: options.etcdWritesMax, entryBytes: ENTRY_FIELDS_BYTES }
   }
   if (program.canWrite && layers.owned !== undefined && mayDeferDeletes(context.memberBelow))
@@ -417,7 +417,10 @@ function tooLarge(bytesMax: number): Execution['result'] {
   return failed('limit_exceeded', `the transaction does not fit into a decree (${bytesMax} bytes)`)
 }
 
-/** Adding a huge transaction to the batch takes a while. This is the number of keys between `keepAlive` calls. */
+/**
+ * The number of keys to add to a batch between `keepAlive` calls. A huge transaction takes a while to add, and the node
+ * must not appear dead in the meantime.
+ */
 const KEEP_ALIVE_KEYS = 4_096
 
 /** Retry delay when storage is full. It equals the interval at which free space is measured. */

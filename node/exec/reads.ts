@@ -17,11 +17,12 @@ interface WaitingRead {
  * Holds back the responses to reads and rejected requests until they are safe to send. These responses do not go
  * through Paxos, so we must rule out two dangers:
  *
- * - The read may have seen writes that could still be lost. It waits until they are chosen in this leader's ballot.
- * - Another node may have become the leader. The read waits until a majority acknowledges a heartbeat or proposal that
- *   was sent after the read arrived.
+ * - The read may have seen writes that could still be lost. We wait until those writes are chosen in this leader's
+ *   ballot.
+ * - Another node may have become the leader. We wait until a majority acknowledges a heartbeat or proposal that was
+ *   sent after the read arrived.
  *
- * Within each of the two queues, reads become ready in arrival order. So we only need to check the front.
+ * Reads wait in two queues. Within a queue they become ready in arrival order, so we only check the first read.
  */
 export class WaitingReads {
   /** Reads that must wait for a pending batch (layer) to be chosen. */
@@ -71,8 +72,8 @@ export class WaitingReads {
   }
 
   /**
-   * Called when a majority has acknowledged heartbeat round `round` and still accepts this node as the leader. All
-   * earlier rounds then count as confirmed too.
+   * Called when a majority has acknowledged a heartbeat round and still accepts this node as the leader. This also
+   * confirms all earlier rounds.
    */
   roundConfirmed(round: number): void {
     let first = this.#rounds[0]
@@ -97,8 +98,8 @@ export class WaitingReads {
   }
 
   /**
-   * Whether a waiting read needs a new heartbeat round or proposal to confirm our leadership. Those already in flight
-   * do not count for reads that arrived later.
+   * Whether a waiting read needs a new heartbeat round or proposal to confirm our leadership. A round or proposal
+   * counts only if it started after the read arrived.
    */
   needsConfirmation(flight: Layer | null): boolean {
     return this.size > 0 && this.#arrived > Math.max(this.#confirmed, this.#started, flight?.readsBefore ?? 0)

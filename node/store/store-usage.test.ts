@@ -26,8 +26,8 @@ describeStores('the disk usage of a store', (subject) => {
     await subject.store.write([merge(1, { entries: put('x'.repeat(50_000)) }), marks(1)])
     const full = await subject.store.measure(true)
     expect(full.usedBytes).toBeGreaterThan(5_000_000)
-    // Deleting the entries should free almost all the space. The values have no second copy, because their decree was
-    // too large for the store to retain.
+    // Deleting the entries should free almost all the space. The store normally keeps recent decrees as well, but the
+    // decree that wrote these values was too large to keep.
     await subject.store.write([merge(2, { entries: put(null) }), marks(2, 2)])
     const empty = await subject.store.measure(true)
     expect(empty.usedBytes).toBeLessThan(500_000)

@@ -111,8 +111,8 @@ function isShrinkable(context: unknown): context is Shrinkable {
 }
 
 /**
- * Yields simpler variants of `taken`, the list of random choices that produced a value. It first tries removing runs of
- * choices, longest runs first, and then reducing one choice at a time.
+ * Yields simpler variants of `taken`, the list of random choices that produced a value. First we remove runs of
+ * choices, starting with the longest. Then we make individual choices smaller.
  */
 function* shrinkCandidates(taken: readonly number[]): IterableIterator<readonly number[]> {
   for (let size = taken.length; size >= 1; size = Math.floor(size / 2)) {

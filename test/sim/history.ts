@@ -74,7 +74,7 @@ export class History {
     }
   }
 
-  /** Whether the outcome of the last operation of `process` is known. */
+  /** Whether the process's last operation has a known outcome. */
   isKnown(process: string): boolean {
     return !this.#unknown.has(process)
   }

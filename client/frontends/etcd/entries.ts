@@ -18,8 +18,9 @@ interface StoredEntry {
 export function keyValue(key: string, { value, version, revision, created, owner }: StoredEntry): KeyValue {
   return {
     key: bytesOf(key),
-    // Older Decree versions did not record `created`. If the key was never updated, it equals `revision`. Otherwise we
-    // have to make it up. We use 1, because etcd clients read 0 as "absent" and `revision` as "just created".
+    // Older Decree versions did not record `created`. A key that was never updated must have been created at
+    // `revision`. For any other key, we use 1 as a placeholder. Reporting 0 would make the key look absent to etcd
+    // clients, and reporting `revision` would make it look new.
     createRevision: BigInt(created || (version === 0 ? revision : 1)),
     modRevision: BigInt(revision),
     version: BigInt(version + 1),
@@ -31,8 +32,8 @@ export function keyValue(key: string, { value, version, revision, created, owner
 /**
  * Decodes a result of `entry(key)`. Returns undefined if the key does not exist.
  *
- * If the entry has no value, we look it up in `reads`. Some of our programs fetch the value with a separate `get`,
- * because wrapping it in the entry could exceed the nesting limit.
+ * Wrapping a value in an entry could exceed the nesting limit, so some of our programs fetch the value with a separate
+ * `get`. In that case, the value comes from `reads`.
  */
 export function foundEntry(key: string, entry: WireValue | undefined, reads?: Reads): KeyValue | undefined {
   if (isNull(entry)) return undefined

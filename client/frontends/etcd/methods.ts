@@ -71,8 +71,8 @@ export function methodsOf(place: EtcdEndpoint, hasHistory: boolean): ReadonlyMap
 /**
  * Serves a streaming RPC.
  *
- * An etcd client can ask for its stream to fail if the node loses its leader. Pass `leadership` in that case. Such a
- * failure only rejects the returned promise, so you must still close the RPC to stop its handler.
+ * Pass `leadership` if the etcd client requires a leader. The returned promise then rejects when the node loses its
+ * leader. The handler keeps running, however, until you close the RPC.
  */
 export function converse(
   method: Method,
