@@ -37,7 +37,7 @@ const NOTES = [
 type Workload = keyof typeof STATEMENTS
 type BenchCall = (args: { from: string; to: string; cents: number }) => Promise<CallResult | Result>
 
-/** One way to call a program, and its result in each round. */
+/** One way of calling a program, with one measurement per benchmark round. */
 interface Series {
   readonly name: string
   readonly call: BenchCall

@@ -2,8 +2,8 @@ import type { MemberStatus } from '../../proto/gen/decree/v1/store.ts'
 import type { ServerStatus } from './fetch-status.ts'
 
 /**
- * Contact with a node counts as recent for this long. Nodes poll each other twice a second, so a running node always
- * responds within this interval.
+ * How long contact with a node counts as recent. Nodes poll each other twice a second, so a running node always
+ * responds within this time.
  */
 const RECENT_CONTACT_MS_MAX = 1_000
 

@@ -54,8 +54,8 @@ const RUN_OPTIONS = ['param', 'text', 'repl'] as const
 const PROGRAM_OPTIONS = ['execute', 'file', ...RUN_OPTIONS] as const
 
 /**
- * Runs the `client` command with its arguments. Returns the exit status: 0 for success, 1 if the program aborted or
- * failed. Throws `UsageError` for wrong usage (status 2) and for help (status 0).
+ * Runs the `client` command. Returns the exit status: 0 for success, 1 if the program aborted or failed. Throws
+ * `UsageError` if the arguments are invalid (status 2) or the user asks for help (status 0).
  */
 export async function clientCommand(args: readonly string[], streams: Streams): Promise<number> {
   let exitStatus = 0
@@ -230,7 +230,7 @@ async function run(given: SharedOptions, streams: Streams): Promise<0 | 1> {
       session.execute(program, willWrite, { timeoutMs }),
     )
     stdout.write(`${given.json ? answerJson(answer) : formatAnswer(answer, text, stdout)}\n`)
-    // The JSON output already includes the notes.
+    // Print any warnings about the program. The JSON output already includes them.
     if (!given.json) for (const note of describeNotes(notesIn(answer.value), text)) stderr.write(`${note}\n`)
     return answer.$case === 'committed' ? 0 : 1
   } catch (error) {
@@ -269,8 +269,8 @@ function unknownCommandMessage(word: string, { commands }: Command): string {
 /**
  * Lets users separate server addresses with spaces, by rewriting `--server-ip a:1 b:2` as `--server-ip a:1,b:2`.
  *
- * The list continues only while the arguments contain a dot or a colon, so even a misspelled command ends it. A key
- * like `user:1` would pass for an address, so we rewrite nothing after a command such as `get`.
+ * Each extra address must contain a dot or a colon, so a misspelled command is not mistaken for an address. Keys such
+ * as `user:1` do look like addresses, so we stop rewriting after a command such as `get`.
  */
 function joinServers(args: readonly string[]): readonly string[] {
   const joined: string[] = []

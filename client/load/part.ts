@@ -20,8 +20,8 @@ export interface Item {
 export type Range = readonly [from: number, to: number]
 
 /**
- * The entries that one transaction writes. `range` is the part of the input that they came from. It can be longer than
- * `items`, because rejected entries are left out.
+ * The entries that one transaction writes. `range` is the part of the input that the batch covers. Rejected entries
+ * count towards `range`, but are left out of `items`.
  */
 export interface LoadBatch {
   readonly range: Range

@@ -73,7 +73,7 @@ export class SessionCall implements CallStart {
   sentAtMs = 0
   /** The number of redirects and retries. */
   tries = 0
-  /** Whether the call counts as in flight. See `Window`. */
+  /** Whether the call counts towards the limit on in-flight calls. See `Window`. */
   isAdmitted = false
   /** The streams on which the call is awaiting a response. There is rarely more than one. */
   readonly askedOn: Stream[] = []
@@ -82,7 +82,7 @@ export class SessionCall implements CallStart {
   /** The timer for a retry delay requested by a server. */
   pause: NodeJS.Timeout | undefined
 
-  /** `allowedMs` is the time from now to the deadline. */
+  /** Creates a call whose deadline is `allowedMs` from now. */
   constructor(start: CallStart, allowedMs: number, release?: () => void) {
     this.kind = start.kind
     this.bytes = start.bytes
@@ -128,8 +128,8 @@ export class SessionCall implements CallStart {
 }
 
 /**
- * Returns the outcome to report if the call fails now: `none` if it cannot have had any effect, otherwise `unknown`. If
- * the call only asks what became of an earlier request, that request's outcome remains `unknown`.
+ * Returns the outcome to report if the call fails now: `none` if it cannot have had any effect, otherwise `unknown`. A
+ * failed outcome query always reports `unknown`, because the original request may have taken effect.
  */
 export function outcomeOf(call: SessionCall): Outcome {
   if (call.kind.$case === 'outcome') return 'unknown'
@@ -209,11 +209,11 @@ export function convertFailure(
   code: ErrorCode,
   { message, position, unknown, notes, readable, subject = legacySubject(code, message) }: Failed,
 ): { readonly error: DecreeError; readonly isRecord: boolean } {
-  // Even though this attempt failed, another attempt may have committed. A run-time error in the program rules that
-  // out, because the cluster records the error as the result of all attempts.
+  // This attempt failed, but another attempt may have committed. A run-time error proves that none did, because the
+  // cluster records that error as the request's final result.
   //
-  // A compile error does not. During a rolling upgrade, one leader may commit a program that uses new syntax. The retry
-  // may then reach a leader on the old version, which cannot parse it.
+  // A compile error proves nothing. During a rolling upgrade, an upgraded leader may commit a program that uses new
+  // syntax. The retry may then reach an older leader that cannot parse the program.
   const isRecord =
     !unknown &&
     (call.kind.$case === 'outcome'

@@ -188,7 +188,7 @@ function adviceOnNumbers(left: Value, right: Value): string {
   return '; the operands must be numbers'
 }
 
-/** Concatenating strings has no per-byte cost if the result is sure to be smaller than this. */
+/** The size below which string concatenation has no per-byte cost. Applies to the result's worst-case UTF-8 size. */
 const SMALL_BYTES = 256
 const REFERENCE_BYTES = 10
 /** The maximum length of a string that `adviceToConvert` tries to parse as a number. */

@@ -7,7 +7,7 @@ import type { NamedCall } from './named-call.ts'
 import { Redactor } from './redaction.ts'
 import { type Failure, failed } from './requests.ts'
 
-/** The summary of a module, and the revision at which the module was deployed. */
+/** A module's metadata, and the revision at which the module was deployed. */
 export interface Deployment extends StoredModule {
   readonly revision: number
 }

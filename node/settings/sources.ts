@@ -53,9 +53,9 @@ export function collectSettings(
   // A server that keeps its data in PostgreSQL has no peers, so supply defaults for `my-ip` and `node-ips`.
   const store = own.map(({ texts }) => texts('store')?.[0]).find((text) => text !== undefined)
   if (store !== undefined && isPostgresUrl(store)) own = [...own, gatewayDefaults(own)]
-  // Decree can stand in for DKV, another key-value store, so it accepts DKV's environment variables. But they may be
-  // meant for a real DKV on this machine, whose ports and data path we must not take. So ignore them if Decree's own
-  // settings supply both `my-ip` and `node-ips`.
+  // Decree can stand in for DKV, another key-value store, so it accepts DKV's environment variables. We ignore those
+  // variables if Decree's own settings supply both `my-ip` and `node-ips`. Otherwise we might take the ports and data
+  // path of a real DKV server on this machine.
   const isClusterConfigured = REQUIRED_SETTINGS.every((name) => own.some(({ texts }) => texts(name) !== undefined))
   const dkv = isClusterConfigured ? null : readDkvVariables(environment)
   const sources = dkv === null ? own : [...own, { ...dkv.source, rank: 1 }]

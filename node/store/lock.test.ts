@@ -65,8 +65,8 @@ describe('the directory lock', () => {
     })
 
     it('leaks no files or descriptors if it cannot be acquired', async () => {
-      // Create a directory with the name of a lock socket. `lockDirectory` takes it for a stale lock, and fails when it
-      // tries to remove it.
+      // Create a directory that is named like a lock socket. `lockDirectory` mistakes it for a stale lock and fails to
+      // remove it.
       mkdirSync(join(directory, 'held-by-1-x'))
       const open = () => readdirSync('/proc/self/fd').length
       const openBefore = open()

@@ -6,8 +6,8 @@ import { partitionPoint } from '../shared/sorted-keys.ts'
 import type { FrozenRows, RowChange, Snapshot } from './tables.ts'
 
 /**
- * Maximum total size of the chosen decrees in the `journal` table. They let a restarted node bring a slightly lagging
- * member up to date without sending a snapshot. Raising the limit makes every checkpoint write more.
+ * Maximum total size of the chosen decrees in the `journal` table. After a restart, the node uses these decrees to help
+ * lagging members catch up without a snapshot. A higher limit makes every checkpoint write more data.
  */
 const JOURNAL_BYTES_MAX = 2 * 2 ** 20
 
@@ -78,7 +78,7 @@ export class RecentDecrees {
     this.#changed.set(slot, decree)
   }
 
-  /** Drops the chosen decrees up to slot `through`. Skips the slot for which this node last accepted a decree. */
+  /** Drops the chosen decrees for all slots <= `through`, except for the slot of this node's accepted decree. */
   forget(through: number): void {
     for (const slot of this.#chosen.splice(0, this.#position(through + 1))) {
       if (slot === this.#accepted?.slot) this.#chosen.unshift(slot)
@@ -96,8 +96,9 @@ export class RecentDecrees {
   /**
    * Returns the rows that a checkpoint must write.
    *
-   * The accepted decree's row is returned separately, because the node's state record refers to it. Commit those two
-   * together, or a crash could leave them inconsistent. The other rows may be committed earlier.
+   * The accepted decree's row is returned separately, because it must be committed together with the node's state
+   * record. Otherwise a crash could leave the record pointing to the wrong decree. The other rows may be committed
+   * earlier.
    */
   freeze(): FrozenRows & { readonly accepted: RowChange } {
     const changed = this.#changed
@@ -113,8 +114,8 @@ export class RecentDecrees {
   }
 
   /**
-   * Evicts the oldest decrees to keep the table within `JOURNAL_BYTES_MAX`. It does so by editing `changed`, the writes
-   * that the checkpoint is about to make.
+   * Evicts the oldest decrees to keep the table within `JOURNAL_BYTES_MAX`. Modifies the checkpoint's pending writes
+   * (`changed`) in place.
    */
   #evictOldest(changed: Map<number, Decree | null>): void {
     const had = new Set(this.#storedSizes.keys())

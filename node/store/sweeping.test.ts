@@ -32,7 +32,7 @@ it('sweeping many obsolete tombstones does not delay writes', async () => {
   await store.write([merge(1, { entries: many('gone', 40_000, null) }), marks(1)])
   await hashState(store)
   await store.write([merge(2, { entries: many('k', 10_000, 1) }), marks(2)])
-  // These writes make slot 1's tombstones obsolete, so they compete with the sweep that removes them.
+  // The next write makes slot 1's tombstones obsolete. Keep writing while the sweep removes them.
   const turns: number[] = []
   for (let slot = 3; slot < 100; slot += 1) turns.push(await turnsOf(store, slot))
   expect(Math.max(...turns)).toBeLessThan(20)

@@ -80,8 +80,8 @@ it('a node that reads a damaged entry exits, and refuses to restart with the sam
       const [address = ''] = cluster.addresses
       const data = cluster.dataDirectory(address)
       await db.put('a', 'A')
-      // We can damage `a` only once it is in the data file. The node applies writes lazily, so a second write makes it
-      // apply the first. `statusOf` then forces a checkpoint by asking for the state hash.
+      // Get `a` into the data file so that we can damage it. Writes are applied lazily, so write `b` to make the node
+      // apply `a`. `statusOf` then forces a checkpoint by asking for the state hash.
       await db.put('b', 'B')
       await statusOf(address)
       await cluster.kill(address)

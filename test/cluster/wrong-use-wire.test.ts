@@ -192,8 +192,8 @@ describe('three nodes that receive malformed traffic', () => {
   })
 
   /**
-   * A node logs each error once per sender. These tests count as two senders, because some of their streams identify
-   * the sender in a hello message and the rest are anonymous.
+   * The number of senders that a node sees in these tests: one that identifies itself in a hello message, and one that
+   * is anonymous. A node logs each error once per sender.
    */
   const SENDERS = 2
 

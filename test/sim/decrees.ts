@@ -77,7 +77,7 @@ export class Decrees {
   #revision = 0
   #timeMs = 0
 
-  /** `saw` records test coverage. It is called whenever a decree exercises one of the cases in `Event`. */
+  /** The `saw` callback records test coverage. It is called whenever a decree exercises one of the cases in `Event`. */
   constructor(bounds: DecreeBounds, saw: (what: Event) => void) {
     this.#bounds = bounds
     this.#witness = saw
@@ -121,17 +121,16 @@ export class Decrees {
   /**
    * Call this when a node forwards a request.
    *
-   * A follower may attach its promised ballot (`backing`) to a read, and the leader can count that as confirmation that
-   * it still leads. This confirmation dates from the moment of forwarding. So the read only has to see the revisions
-   * that clients had received by then. See rule E in docs/internals/protocol.md.
+   * A follower can vouch for the leader by attaching its promised ballot (`backing`) to a read. Such a read only has to
+   * see the revisions that clients had received before it was forwarded. See rule E in docs/internals/protocol.md.
    */
   forwarded(request: Request): void {
     if (request.backing !== undefined) this.#answeredWhenForwarded.set(request, this.#answeredRevision)
   }
 
   /**
-   * Call this when a follower finds a forwarded request's result in a chosen decree and answers the client itself.
-   * Later reads must see that revision.
+   * Call this when a follower answers a forwarded request itself, using the result from a chosen decree. Later reads
+   * must see the revision in `response`.
    */
   answeredByFollower(response: Response): void {
     if (response.type === 'committed') this.#answeredRevision = Math.max(this.#answeredRevision, response.revision)
@@ -193,8 +192,8 @@ export class Decrees {
   }
 
   /**
-   * Some workloads store the result of `now()`. Checks that each stored time lies between the timestamps of the
-   * previous decree and this one.
+   * Checks the `now()` values that workloads store. Each value must lie between the previous decree's timestamp and
+   * this decree's.
    */
   #checkClock(slot: number, { timeMs, entries }: Patch): void {
     for (const [key, { value }] of entries) {
@@ -238,8 +237,8 @@ export class Decrees {
   }
 
   /**
-   * Checks that nothing writes to an owner key while it is being deleted. The deletion can span several decrees if the
-   * key owns many others.
+   * Checks that nothing writes to an owner key while it is being deleted. Deleting an owner with many attached keys can
+   * take several decrees.
    */
   #checkOwnerDeletion(slot: number, { timeMs, entries }: Patch): void {
     for (const [key, { value, expiresMs }] of entries) {
@@ -286,8 +285,8 @@ export class Decrees {
         if (this.#results.has(request)) fail(`request ${request} was executed twice, the second time in slot ${slot}`)
         this.#results.set(request, decodeResult(result))
       }
-      // The client has finished with every request below `acked`. If we never saw a result for one, the client gave up
-      // on it, and it may or may not have run.
+      // The client is no longer waiting for requests numbered below `acked`. Those without a recorded result were
+      // abandoned, and may or may not have run.
       for (let number = this.#acked.get(session) ?? 1; number < acked; number += 1) {
         if (!this.#results.has(`${session}/${number}`)) this.#indeterminate.add(`${session}/${number}`)
       }

@@ -81,7 +81,7 @@ export async function* readEtcd(
   }
 }
 
-/** Feeds a chunk of the file to the JSON splitter `pieces`. Returns the JSON values that end in this chunk. */
+/** Feeds a chunk of the file to the JSON splitter. Returns the JSON values that end in this chunk. */
 function push(pieces: JsonPieces, text: string, name: string): readonly JsonPiece[] {
   const complete = pieces.push(text)
   const { length, line } = pieces.open

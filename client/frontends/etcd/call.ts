@@ -15,13 +15,13 @@ export interface EtcdCall {
   readonly signal: AbortSignal
   readonly sessions: SessionPool
   /**
-   * Reserves memory from the budget shared by a connection's concurrent calls. Throws an `EtcdError` if the budget is
-   * exceeded.
+   * Reserves memory for this call. All calls on a connection share one memory budget. Throws an `EtcdError` if the
+   * budget is exceeded.
    */
   readonly reserve?: ((bytes: number) => void) | undefined
   /**
-   * On PostgreSQL, a read may see writes that are newer than the revision it reports. Set this to make such a read
-   * fail.
+   * If true, a read fails unless its data exactly matches the revision that it reports. This matters on PostgreSQL,
+   * where a read may also see newer writes.
    */
   readonly needsExactState?: boolean
 }
@@ -55,11 +55,11 @@ type MethodHandler<Method> = Method extends {
   : never
 
 /**
- * Runs a program. With `reads`, the result includes the values that the program read. Rejects with a `DecreeError` or
- * an `EtcdError`.
+ * Runs a program. If `reads` is true, the result includes the values that the program read. Rejects with a
+ * `DecreeError` or an `EtcdError`.
  *
- * `managesLeases` lets the program write and scan lease keys regardless of the access token. Never set it for a program
- * that writes a client-supplied key, or the client could tamper with leases.
+ * `managesLeases` lets the program write and scan lease keys regardless of the access token. Never set this option for
+ * a program that writes a client-supplied key, or the client could tamper with leases.
  */
 export async function run(
   call: EtcdCall,
@@ -71,8 +71,8 @@ export async function run(
   const program = { ...encodeProgram(text, parameters, !reads), managesLeases: managesLeases || undefined }
   const isWrite = mayWrite(text)
   const answer = await withSession(call, ({ session }) => session.execute(program, isWrite, { timeoutMs, signal }))
-  // The connection may have exceeded its memory budget while the program ran. `reserve(0)` throws if so. Check only
-  // reads, because it is too late to reject a write.
+  // `reserve(0)` throws if the connection went over its memory budget while the program ran. Skip this check for a
+  // write, which may already have committed.
   if (!isWrite) call.reserve?.(0)
   if (call.needsExactState && !stateOf(answer).isExact) throw compacted()
   if (answer.$case === 'committed') noteRevision(call.sessions, answer.value.revision)

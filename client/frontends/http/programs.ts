@@ -34,8 +34,8 @@ export function addProgramRoutes(app: Api, sessions: SessionPool): void {
   }
   app.post('/v1/run', { schema, config: { valueDepth: 2 } }, async (request, reply) => {
     const { program: text, parameters = {}, reads = true } = request.body
-    // `name` identifies the program when we match a retry to its original request. A request with a different `reads`
-    // option is not a retry, so it needs a different name.
+    // A retry must have the same `name` as the original request. Include the `reads` option in the name, so that a
+    // retry cannot change that option.
     const name = reads ? text : `without reads: ${text}`
     const answer = await runCall(sessions, request, reply, { name, text, parameters, reads, isOfClient: true })
     return reply.type('application/json').send(answerJson(reads ? answer : withoutReads(answer)))
