@@ -95,15 +95,15 @@ const DEFAULTS = {
 }
 const QUICK = { warmUp: 1, seconds: 3, rounds: 1 }
 /**
- * Defaults for `--overload`. The 256 callers only measure peak throughput. The overload phase uses far more, so it
- * needs two load processes.
+ * Defaults for `--overload`. The benchmark first measures peak throughput with 256 callers. It then overloads the
+ * cluster with far more callers, which takes two load processes.
  */
 const OVERLOAD = { callers: [256], loadProcesses: 2, seconds: 20 }
 const WATCH = { callers: [256], compare: ['etcd'] as const }
 const HTTP = { callers: [1, 64] }
 /**
- * Defaults for the idle benchmark. The run covers two full rotations of the leadership. It must also be long because
- * Linux measures CPU time only in steps of 10 ms.
+ * Defaults for the idle benchmark. The run lasts for two full rotations of the leadership. A long run also improves
+ * accuracy, because Linux measures CPU time in steps of 10 ms.
  */
 const IDLE = { seconds: 30, compare: ['etcd'] as const }
 const DOCUMENTS = { callers: [64], keys: 500, rows: 50, compare: ['strings', 'etcd'] as const }

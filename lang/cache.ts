@@ -146,8 +146,8 @@ export class ProgramCache {
   /**
    * Creates a program by filling in a compiled shape with literal values.
    *
-   * Most program texts are sent only once and are not worth caching. We cache a text only if it is a module, or if it
-   * repeats the previous text of the same shape.
+   * Most program texts are sent only once and are not worth caching. So we wait until a shape is used with the same
+   * text twice in a row. Modules are cached on first use.
    */
   #bind(text: string, known: CachedShape, { literals }: Scanned): Program {
     const program = new BoundProgram(text, known.key, known.shape, literals)
@@ -174,8 +174,9 @@ interface CachedShape {
 /** A cached compile error. It does not depend on literal values, so it applies to every program with the same shape. */
 type CachedError = Pick<TokenError, 'code' | 'message' | 'at'>
 
-// Parsing blocks the event loop, and followers suspect a leader that is silent for 150 ms. The limits below keep a
-// `prepare` call to about 50 ms. They allow for a cold parser, which is several times slower than a warm one.
+// Parsing blocks the event loop, and after 150 ms of silence, followers suspect that the leader has failed. The limits
+// below keep a `prepare` call to about 50 ms. They allow for a cold parser, which is several times slower than a warm
+// one.
 
 /**
  * A program with at most this many tokens is cheap to parse on the current thread, even if it turns out to be invalid.
@@ -183,8 +184,8 @@ type CachedError = Pick<TokenError, 'code' | 'message' | 'at'>
  */
 const SMALL_TOKENS_MAX = 50
 /**
- * The token budget for parsing a larger program on the current thread. If the program exceeds the budget or has a
- * syntax error, another thread takes over. Repeated statements use little of the budget (see
+ * The token budget for programs longer than `SMALL_TOKENS_MAX`. We try to parse them on the current thread, but switch
+ * to another thread if we exceed the budget or find a syntax error. Repeated statements use little of the budget (see
  * `COPIED_PER_PARSED_TOKEN`).
  */
 const INLINE_PARSED_TOKENS_MAX = 150
@@ -204,13 +205,13 @@ const SHAPES_SHARE = 0.75
 const TEXTS_SHARE = 0.2
 
 /**
- * Limits the memory used by `CachedShape.lastText`. Large literals can make a text far longer than its shape. We keep
- * the text only if it fits in twice the shape's length plus this many code units.
+ * Limits the length of `CachedShape.lastText`, because large literals can make a text far longer than its shape. The
+ * limit is `2 * key.length + LAST_TEXT_UNITS` code units.
  */
 const LAST_TEXT_UNITS = 512
 
 /**
- * A cached shape is estimated to use `SHAPE_BYTES`, plus `SHAPE_BYTES_PER_UNIT` for each code unit of its key. The
+ * The estimated memory usage of a cached shape: a fixed overhead, plus an amount per code unit of the cache key. The
  * estimate includes the compiled closures and `lastText`. Both numbers come from measuring programs in different coding
  * styles, and err on the high side.
  */

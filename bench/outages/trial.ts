@@ -16,7 +16,7 @@ const RESUME_MS_MAX = 60_000
 
 /** The outages measured in one phase of a trial. */
 export interface PhaseOutages extends Outages {
-  /** The longest gap between responses for the caller that can fail over between nodes. */
+  /** The longest gap between responses, as seen by a caller that knows all nodes and can fail over. */
   readonly libraryMs: number
   /**
    * The longest gap between responses from an echo server. The fault does not affect that server, so a long gap means

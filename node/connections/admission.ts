@@ -8,8 +8,8 @@ import { LIMITS } from '../shared/limits.ts'
 const REJECTION_GRACE_MS = 1_000
 
 /**
- * After reporting that it is full, the node must free more than this fraction of its connections before it can report
- * again.
+ * Suppresses repeated reports that the node is full. Reporting is re-enabled once more than this fraction of the
+ * connection slots is free.
  */
 const REARM_FREE_FRACTION = 0.1
 

@@ -10,7 +10,10 @@ const CONFIG: Config = {
 const MARKS = { complete: 10, from: 11, applied: 10, floor: 0 }
 const LEADER = { counter: 1, node: 'b' }
 
-/** A test node that is up to date through slot 10. `tick` returns why it cannot serve watchers, or null if it can. */
+/**
+ * A test node that is up to date through slot 10. `tick` returns null if the node can serve watchers, and otherwise the
+ * reason why not.
+ */
 class Node {
   readonly #core = new Core('a', {
     config: CONFIG,

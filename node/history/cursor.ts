@@ -4,7 +4,7 @@ import type { Change, HistoryWindow } from './window.ts'
 export interface Cursor {
   /** The cursor has passed all changes up to and including this revision. */
   readonly revision: number
-  /** If the cursor stopped partway through a transaction, the number of its changes already visited. Otherwise 0. */
+  /** How many changes the cursor has visited in the current transaction; 0 if it is between transactions. */
   readonly skipped: number
 }
 

@@ -14,8 +14,8 @@ import { RANGE_BYTES } from './statements.ts'
  */
 const ARRAYS_BYTES_MAX = 4 * 1024 * 1024
 /**
- * The bytes that we count for each array element, on top of any binary data. A number and its separator take up to 20
- * bytes as text. We count half of that, because `ARRAYS_BYTES_MAX` already allows for sizes to double.
+ * The estimated size of an array element, excluding any binary data. A number and its separator take up to 20 bytes as
+ * text. We count only half, because `ARRAYS_BYTES_MAX` already assumes that text encoding doubles the size.
  */
 const ELEMENT_OVERHEAD_BYTES = 10
 

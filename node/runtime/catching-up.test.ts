@@ -186,8 +186,8 @@ test('a lagging member converges despite dropped tombstones, late decrees and cr
 test('a deleted key stays deleted if an earlier decree arrives after its tombstone may be dropped', async () => {
   const member = new Member(C)
   await member.start()
-  // The member was offline for so long that the leader stopped waiting for it. So the heartbeat allows dropping
-  // tombstones up to slot 2, although the member has not even seen slot 1.
+  // Simulate a member that was offline for so long that the leader no longer keeps tombstones for it. The heartbeat
+  // allows dropping tombstones up to slot 2, although the member has not even seen slot 1.
   await member.receive(A, { type: 'heartbeat', ballot: { counter: 1, node: A }, chosen: 2, round: 1, collectable: 2 })
   await member.receive(A, { type: 'chosen', slot: 2, decree: decree(2, { entries: { a: null } }, CONFIG) })
   expect(member.store.view.get('a')).toBeUndefined()

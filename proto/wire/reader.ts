@@ -100,7 +100,7 @@ export class WireReader extends BinaryReader {
     return value
   }
 
-  /** Reads a string. For all but short strings, this override is twice as fast as the inherited method. */
+  /** Reads a string. This override is twice as fast as the inherited method, except on short strings. */
   override string(strict?: boolean): string {
     const { source, pos } = this
     if (strict === true || (source[pos] ?? 0) <= SHORT_BYTES_MAX) return super.string(strict)

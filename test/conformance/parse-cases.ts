@@ -68,8 +68,8 @@ class Draft {
   readonly #untouched = new Set<string>()
   #outcome: Outcome | undefined
   /**
-   * How many reads and writes the case must list, given its outcome. For example, `commits` requires at least one, and
-   * `does nothing` allows none.
+   * How many reads and writes the case must list. For example, a case with the outcome `commits` must list at least
+   * one, and a case with the outcome `does nothing` must list none.
    */
   #effects: 'none' | 'some' | 'any' = 'any'
   #section: Kind = 'before'
@@ -213,8 +213,8 @@ class Draft {
   }
 
   /**
-   * Checks that the initial entries use revisions 1, 2, 3 and so on, without gaps. Setting up a case advances the
-   * revision only by writing these entries.
+   * Checks that the initial entries use revisions 1, 2, 3 and so on, without gaps. The test setup cannot skip a
+   * revision, because it writes nothing but these entries.
    */
   #checkRevisions(): void {
     const found = new Set([...this.#before.values()].map(({ revision }) => revision))

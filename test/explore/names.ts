@@ -27,7 +27,10 @@ export function indexOf(id: NodeId): number {
   return IDS.indexOf(id)
 }
 
-/** A permutation of the nodes' names: node `index` gets the name that normally belongs to node `renaming[index]`. */
+/**
+ * A permutation of the node names A, B and C, given as indexes. For example, `[1, 2, 0]` renames A to B, B to C, and C
+ * to A.
+ */
 export type Renaming = readonly number[]
 
 /** All permutations of the three node names. The first is the identity. */
@@ -115,8 +118,8 @@ export const RENAMED: readonly Names[] = RENAMINGS.map((renaming) => new Names(r
 export const NAMES = RENAMED[0] as Names
 
 /**
- * Creates a decree body. For example, `1A/2` is the decree first proposed in ballot 1A for slot 2. With `deletes`, the
- * body is `1A/2-1`, which also deletes the key that slot 1 wrote.
+ * Creates a decree body such as `1A/2`, meaning "first proposed in ballot 1A for slot 2". If `deletes` is set, the
+ * decree also deletes the key written by the previous slot, and the body becomes `1A/2-1`.
  */
 export function bodyOf(ballot: Ballot, slot: number, deletes: boolean): Uint8Array {
   return new TextEncoder().encode(`${NAMES.ballot(ballot)}/${slot}${deletes && slot > 1 ? `-${slot - 1}` : ''}`)

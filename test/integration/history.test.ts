@@ -70,7 +70,7 @@ it('access tokens restrict historical reads, counts and previous values', async 
   await admin.put('shop/a', 2)
 
   expect([await db.get('shop/a', { at }), await db.count('shop/', { at })]).toEqual([1, 1])
-  // Access tokens are stored as internal records. Not even an administrator's count includes them.
+  // Access tokens are stored as internal records, which `count` ignores even for an administrator.
   expect([await admin.count(''), await admin.count('', { at })]).toEqual([3, 3])
   expect(await db.count('shop/', { after: 'a' })).toBe(1)
   expect((await db.scan('shop/', { at, reverse: true, after: 'shop/a' }).next()).done).toBe(true)

@@ -73,8 +73,8 @@ test('reads and watches follow a database that moves to another server', async (
       if (seen.has('new')) return
     }
   })()
-  // The watch must survive the move even if its revision is far ahead of every stored entry. Revisions derive from
-  // transaction ids, so we get it there by running many empty transactions.
+  // Before switching servers, push the watch's revision far ahead of every stored entry. The watch must survive the
+  // switch even then. Revisions derive from transaction ids, so empty transactions are enough to advance them.
   const { revision } = await db.put('old', true)
   await waitFor('the watch', () => seen.has('old'))
   server.query('DO $$ BEGIN FOR n IN 1..2000 LOOP PERFORM pg_current_xact_id(); COMMIT; END LOOP; END $$')

@@ -19,8 +19,8 @@ export async function startEtcdCluster(
   optionsFor: (hosts: readonly string[]) => Promise<readonly string[]> = async () => [],
 ): Promise<EtcdCluster> {
   const own = await freeAddresses(3)
-  // All nodes must serve the etcd API on the same port. When a client asks for the member list, a node assumes that the
-  // other members use the same port as it does.
+  // All nodes must serve the etcd API on the same port, because a node reports its own port for every member in the
+  // member list.
   const addresses = own.map((address) => `${hostOf(address)}:2379`)
   const options = await optionsFor(own.map(hostOf))
   const nodes = new ProcessCluster(own, (address) => {

@@ -1,5 +1,5 @@
 /**
- * Whether to run the short versions of the tests. Every code change must pass these. `npm run test:all` runs the
+ * Whether to run the short versions of the tests, which every code change must pass. `npm run test:all` runs the
  * full-length versions instead.
  */
 export const IS_SHORT = process.env.MODE === 'quick' || process.env.MODE === 'slow'

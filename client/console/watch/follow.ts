@@ -2,8 +2,9 @@ import { follow } from '../api/follow.ts'
 import { read } from '../api/read.ts'
 
 /**
- * After this many ms without an event, e.g. while the page is hidden, a watch reconnects at the current revision.
- * Resuming from so far back could make the node resend every entry. Applies only to a watch with an `onGap` callback.
+ * How long a watch can go without events (e.g. while the page is hidden) and still resume where it left off. After
+ * that, resuming could make the node resend every entry, so the watch skips to the current revision instead. Applies
+ * only to a watch with an `onGap` callback.
  */
 const SILENCE_MS_MAX = 60_000
 

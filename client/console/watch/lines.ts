@@ -11,8 +11,8 @@ export type Line = { readonly number: number; readonly at: Date } & (
 )
 
 /**
- * Returns the list with a batch's changes prepended, keeping the newest `LINES_MAX` lines. Adds a heading if the batch
- * is a full reload, combines several transactions, or is too long to show.
+ * Adds a batch of changes to the top of the list, and returns the newest `LINES_MAX` lines. The batch gets a heading if
+ * it is a full reload, combines several transactions, or is too long to show.
  */
 export function withBatch(lines: readonly Line[], batch: Batch, at: Date): readonly Line[] {
   const known = valuesIn(lines)

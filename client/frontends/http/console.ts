@@ -23,8 +23,8 @@ const HEADERS = {
 }
 
 /**
- * Builds the content security policy: the page may contact only this node, and cannot turn strings into scripts.
- * `nonce` is a random value that authorizes the styles that the editor injects at run time.
+ * Builds the content security policy: the page may contact only this node, and cannot turn strings into scripts. The
+ * random `nonce` allows the editor to inject its styles at run time.
  */
 const policyOf = (nonce: string) =>
   [

@@ -49,8 +49,8 @@ export function openEtcd(text: string, patienceMs: number): DataSource {
     read: async function* (): AsyncGenerator<BackupPiece> {
       const { header } = await client.request(KVDefinition, KVDefinition.methods.range, { ...DEFAULTS, key: ZERO })
       const revision = header?.revision ?? 0n
-      // Leases can come and go without changing etcd's revision. When we read the source again to verify the copy, they
-      // would show up as mismatches. So reuse the leases from the first read.
+      // The source is read a second time to verify the copy. By then, leases may have come and gone without changing
+      // etcd's revision. Reuse the leases from the first read to avoid false mismatches.
       if (inspection?.state.revision !== Number(revision)) inspection = await inspectRevision(client, revision)
       yield { state: inspection.state, entries: [] }
       const pages = toSortableEntries(pagesOf(client, revision))
@@ -88,8 +88,8 @@ async function inspectRevision(client: EtcdClient, revision: bigint) {
     for (const lease of await Promise.all(asked)) leases.push(leaseEntry(lease, Date.now()))
   }
   const state: BackupState = {
-    // An interrupted copy may resume only if the source is unchanged. etcd's revision does not reflect changes to
-    // leases, so add the leases to the cluster id.
+    // An interrupted copy may resume only if the source is unchanged, but etcd's revision does not reflect changes to
+    // leases. Include the leases in the cluster id, so that a different set of leases looks like a different source.
     cluster: [header?.clusterId, ...leases.map(({ key }) => key)].join(),
     slot: 0,
     revision: Number(revision),
