@@ -24,7 +24,10 @@ interface NamedProgram extends DecodedText {
 
 type FormatResult = (NamedProgram & { readonly formatted: string }) | (NamedProgram & { readonly error: DecreeError })
 
-/** Prints an explanation of the program. Returns exit status 0 if the program compiles, and 1 otherwise. */
+/**
+ * Analyses a program without running it, and prints the report. Returns exit status 0 if the program compiles, and 1
+ * otherwise.
+ */
 export async function explainCommand(text: string, json: boolean, output: Output): Promise<0 | 1> {
   try {
     const explanation = await explain(text)

@@ -1,9 +1,9 @@
 import { signal } from '@preact/signals'
 import { type Action, useAction } from './ui/action.ts'
 
-// Preserves unsaved input when a form is unmounted, for example because the user clicks elsewhere or presses the back
-// button. The input may contain secrets, so it is kept only in memory. Closing the page would lose it, so the browser
-// asks for confirmation first.
+// Preserves unsaved input when a form is unmounted, e.g. when the user presses the back button. The input may contain
+// secrets, so it is kept only in memory. If any input is unsaved, the browser asks for confirmation before closing the
+// page.
 
 interface UnsavedForm<Fields> {
   /** The field values before the user's edits. */

@@ -11,7 +11,7 @@ function textsOf(page: string, ending: string): readonly string[] {
   return files.filter((file) => file.endsWith(ending)).map((file) => readFileSync(join(HERE, page, file), 'utf8'))
 }
 
-/** The classes that a page styles globally. */
+/** Returns the global class names that are defined in a page's CSS files. */
 function styledBy(page: string): readonly string[] {
   return textsOf(page, '.css').flatMap((css) =>
     Array.from(css.matchAll(/^ *\.([\w-]+)\S*(?: \{|,)$/gm), ([, name = '']) => name),

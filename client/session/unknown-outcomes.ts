@@ -89,7 +89,7 @@ export class UnknownOutcomes {
  */
 const QUERYABLE_CODES: ReadonlySet<ErrorCode> = new Set(['timeout', 'cancelled', 'internal', 'protocol_error'])
 
-/** Whether the call failed with an unknown outcome that can be queried from the cluster. */
+/** Whether the client should ask the cluster if this failed call took effect. */
 export function needsOutcomeQuery({ kind, session }: SessionCall, { code, outcome }: DecreeError): boolean {
   const canAsk = QUERYABLE_CODES.has(code) || isCompileError(code)
   return outcome === 'unknown' && canAsk && kind.$case === 'program' && session !== undefined

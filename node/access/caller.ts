@@ -69,8 +69,8 @@ export interface Gatekeeper {
    */
   holderOf(caller: Caller): Holder | null
   /**
-   * The current leader, or null if this node has no contact with a leader. Without that contact, the node's copy of the
-   * tokens may be stale.
+   * The current leader. Null means that this node is not in contact with a leader, so its copy of the tokens may be
+   * stale.
    */
   readonly leader: object | null
 }

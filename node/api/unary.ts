@@ -16,10 +16,8 @@ export function limitRequestSize<M, D extends { readonly requestDeserialize: (me
 }
 
 /**
- * Decodes the request of a unary call and passes it to `act`. A large request first waits in the `intake` queue.
- *
- * `read` does the decoding, given a reader and the offset at which the request ends. If `read` throws an Error, the
- * call fails with INVALID_ARGUMENT and the error's text.
+ * Decodes a unary call's request with `read`, and passes the result to `act`. A large request first waits in the
+ * `intake` queue. If `read` throws, the call fails with INVALID_ARGUMENT and the error's message.
  */
 export function receiveMessage<M, T>(
   message: Buffer,

@@ -26,14 +26,14 @@ export class AccessControl {
   }
 
   /**
-   * Call this before closing the store. Calls in progress still need access checks, so from now on we use the cached
-   * rules.
+   * Makes all later access checks use the cached tokens. Call this before closing the store, because requests in
+   * progress still need to be checked.
    */
   freeze(): void {
     this.#wasSecured ??= this.#view.isSecured
   }
 
-  /** Records the hash of another node's admin secret. `localAdmin` is empty if that node has no admin secret. */
+  /** Records the hash of a peer's admin secret. Pass an empty string if the peer has no admin secret. */
   recordPeerSecret(node: NodeId, localAdmin: string): void {
     if (localAdmin === '') this.#localAdmins.delete(node)
     else this.#localAdmins.set(node, localAdmin)

@@ -92,8 +92,9 @@ export class LeaderStream {
   }
 
   /**
-   * Sends a request. `backing` shows that this node still follows the leader, so the leader may be able to serve a read
-   * without exchanging heartbeats first. Throws an Error if the request cannot be encoded.
+   * Sends a request. Throws an Error if the request cannot be encoded.
+   *
+   * `backing` carries this node's promised ballot, which can save the leader a round of heartbeats before a read.
    */
   send(passed: RequestToForward, backing: Backing | null): PendingRequest {
     this.#lastId += 1

@@ -3,8 +3,8 @@ import type { Patch } from '../../node/store/index.ts'
 import { Failure } from './failure.ts'
 
 /**
- * The key prefix for the access control workload. Each write stores the hash of its access token as the value, so that
- * the checker knows who made it.
+ * The key prefix for the access control workload. Each value is the hash of the writer's access token, so the checker
+ * can identify the writer.
  */
 export const TENANT_PREFIX = 'tenant/'
 

@@ -42,7 +42,10 @@ export interface MachineOptions {
   readonly watches: Partial<WatchOptions>
   readonly retention: Partial<RetentionOptions>
   readonly history: HistoryBounds
-  /** The probability that a process keeps a revision history. A fraction simulates a rolling upgrade. */
+  /**
+   * The probability that a process keeps a revision history. A value between 0 and 1 simulates a rolling upgrade, in
+   * which only some nodes keep one.
+   */
   readonly historyShare: number
   readonly store: RecorderOptions & SegmentLogOptions
   /** The encoded size of a snapshot chunk. */
@@ -54,8 +57,8 @@ export interface MachineOptions {
   /** How long parsing a large program typically takes, in ms. The actual time is random, and can be much longer. */
   readonly parseMs: number
   /**
-   * The node times its own work with a simulated clock, which advances by this many ms on every reading. A large value
-   * makes work appear slow, so the node spreads the work over many event loop turns.
+   * How much time appears to pass between clock readings when the node times its own work, in ms. A large value makes
+   * the work look slow, so the node spreads it over many event loop turns.
    */
   readonly workStepMs: number
   /** The delay between event loop turns, in ms. Messages can arrive during this delay. */
@@ -201,7 +204,8 @@ export class Machine {
     // data in the operating system's cache.
     if (!this.#isRunning && kind === 'kill') return
     if (!this.disk.isDeleted) return this.#crash(kind)
-    // After `deleteFiles`, a crash loses all of the node's data. Allow that only if a majority would still have theirs.
+    // After `deleteFiles`, a crash loses all of this node's data. Crash only if a majority of the nodes would still
+    // have their data.
     if (this.#world.mayLoseDisk(this)) this.wipe()
   }
 
@@ -316,8 +320,8 @@ export class Machine {
   }
 
   /**
-   * Called when the store has recovered from `deleteFiles` by saving its data to new files. `writes` were still pending
-   * when the save began, and the save has made them durable.
+   * Called when the store has recovered from `deleteFiles` by saving its data to new files. `writes` lists the writes
+   * that were pending when the save began. They are now durable.
    */
   #onFilesRewritten(writes: readonly Writes[]): void {
     const { truth, witness } = this.#world
@@ -721,8 +725,8 @@ export class Machine {
   }
 
   /**
-   * Returns the value of `--node-ips`. The initial members may all have been replaced by now, so a new or joining node
-   * gets the addresses of the current ones.
+   * Returns the value of `--node-ips`. A new or joining node gets the current members' addresses, because the initial
+   * members may all have been replaced.
    */
   #addresses(isNew: boolean): readonly string[] {
     const { addresses, truth } = this.#world
@@ -734,8 +738,8 @@ export class Machine {
     const { body } = message
     if (body.type === 'heartbeat' && this.#heartbeats.has(message)) this.#world.witness.record('heartbeat repeated')
     if (body.type === 'heartbeat') this.#heartbeats.add(message)
-    // Keys get a grace period after an outage, so our checker must agree with the nodes on when the cluster was up.
-    // Followers count a heartbeat as uptime even if the leader dies right afterwards. Do the same here.
+    // Count a heartbeat as uptime, as followers do, even if the leader dies right afterwards. Key expiry is delayed
+    // after an outage, so the checker and the nodes must agree on when the cluster was up.
     if (body.type === 'heartbeat' && body.chosen > 0) {
       this.#world.truth.decrees.uptime.recordLeader(this.#world.schedule.now)
     }
@@ -763,7 +767,7 @@ export class Machine {
     if (generation === this.#generation) this.#act(run)
   }
 
-  /** Like `#ifAlive`, but also accepts the old process that `takeOver` left running. */
+  /** Calls `run` if `generation` identifies either the current process or the old one that `takeOver` left running. */
   #ifRunning(generation: number, run: () => void): void {
     if (generation === this.#shadow?.life) run()
     else this.#ifAlive(generation, run)

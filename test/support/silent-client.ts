@@ -8,7 +8,7 @@ export class SilentClient {
   readonly #session: number
   #number = 1
 
-  /** `address` must be the leader's address. */
+  /** Opens a session on the node at `address`, which must be the leader. */
   static open(address: string): Promise<SilentClient> {
     const client = new StoreClient(address, credentials.createInsecure())
     const call = client.session()

@@ -39,7 +39,7 @@ describe('a data file', () => {
     return { tables: await openLmdbTables(directory, (bytes, failure) => heard.push({ bytes, failure })), heard }
   }
 
-  /** Writes rows, then deletes all but every hundredth. */
+  /** Writes many rows, then deletes 99% of them. */
   async function fillAndEmpty(): Promise<void> {
     const { tables } = await reopen()
     const all = Array.from({ length: ROWS }, (_, n) => n)
@@ -57,7 +57,8 @@ describe('a data file', () => {
   }
 
   /**
-   * Reads a value as text. lmdb returns an oversized buffer and overrides its `length`, so we trim it with `subarray`.
+   * Reads a value as text. `subarray` is needed because lmdb returns a buffer that is larger than its `length` property
+   * claims.
    */
   function textOf(tables: LmdbTables, of: Buffer): string {
     const bytes = tables.get('entries', of)

@@ -97,8 +97,8 @@ export class TestNode {
   }
 
   /**
-   * Makes a decree available without merging it. After a snapshot, watches wait for the decree of the snapshot's last
-   * slot, because they need its revision.
+   * Simulates the node learning a decree, but does not merge the decree into the store. After a snapshot, watches
+   * cannot start until the node learns the last slot's decree, which contains the current revision.
    */
   learn({ slot, body }: { readonly slot: number; readonly body: Uint8Array }): void {
     this.#bodies.set(slot, body)
@@ -129,7 +129,7 @@ export class TestNode {
 
 const HEADER: DecreeHeader = { config: { cluster: 'c', version: 1, members: [] }, collectable: 0, count: 1 }
 
-/** A node can address one batch to several watches. This function gives each of those watches a separate copy. */
+/** Expands each batch that is addressed to several watches into one batch per watch. */
 function expandSharedBatches({ batches, revision }: WatchResponse): WatchResponse {
   const each = batches.flatMap(({ watch, also, ...batch }) => {
     return [watch, ...also].map((id) => ({ ...batch, watch: id, also: [] }))

@@ -65,9 +65,7 @@ export interface WatchSample {
   readonly changes: number
   readonly batches: number
   readonly mergedBatches: number
-  /**
-   * Records when each new revision had reached every watch, as a flat list of (revision, `clockMs` timestamp) pairs.
-   */
+  /** When each revision reached the slowest watch, as a flat list of (revision, `clockMs` timestamp) pairs. */
   readonly arrivals: Float64Array
   /** All watches have received everything up to this revision. */
   readonly revision: number
@@ -117,7 +115,8 @@ export class Load {
     const { index, of } = this.#processIndex
     let next = index * KEYS_PER_BATCH
     await closedLoop(BATCH_CONCURRENCY, async () => {
-      // Check the deadline before advancing `next`, because all of our keys below `next` are reported as written.
+      // Check the deadline before advancing `next`. Otherwise the return value would count a batch that was never
+      // written.
       if (next >= to || performance.now() >= deadlineMs) return false
       const first = next
       next += of * KEYS_PER_BATCH
@@ -234,8 +233,8 @@ export class Load {
   #recordSuccess(operation: Operation, number: number, answer: Answer): void {
     const { revision, read = UNREAD, second = UNREAD } = answer
     const transaction = this.#uniqueId(++this.#lastTransaction)
-    // The consistency check orders each key's operations by revision. If the system reports no revisions, we use our
-    // own counter instead. That works because such systems are tested with one caller per key.
+    // The consistency check orders each key's operations by revision. Some databases report no revisions, so we fall
+    // back on our own counter. That works because we test those databases with one caller per key.
     const at = revision ?? transaction
     switch (operation.type) {
       case 'read':
