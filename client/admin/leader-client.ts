@@ -82,8 +82,8 @@ export class AdminRejection extends DecreeError {
 }
 
 /**
- * Fields common to all admin responses: the current leader and, if the request was not executed, the reason and whether
- * a retry may help.
+ * Fields common to all admin responses. `leader` is the current leader. If the request was rejected, `why` is the
+ * reason and `temporary` indicates whether a retry may help.
  */
 type Response = Pick<ChangeMembersResponse, 'leader' | 'why' | 'temporary'>
 
@@ -154,10 +154,10 @@ export class LeaderClient {
         const [refusal] = servers.flatMap((server) =>
           !server.reached && server.isUnauthenticated ? [`${server.address}: ${server.why}`] : [],
         )
-        // We may have found no leader only because it rejected our token. Report that as `not_allowed`.
+        // A leader that rejects our token looks unreachable. Report that case as `not_allowed`.
         //
-        // This can happen even if the followers respond and report a healthy cluster (`standstill` is null). When
-        // tokens are first enabled, the leader enforces them before the followers do.
+        // The followers may still respond and report a healthy cluster (`standstill` is null), because the leader is
+        // the first node to enforce newly enabled tokens.
         const isLocked = standstill === 'no-access' || standstill === null
         const lock = isLocked ? refusal : undefined
         const code = lock === undefined ? 'unreachable' : 'not_allowed'
@@ -192,8 +192,8 @@ export class LeaderClient {
 }
 
 /**
- * Converts a rejection to a `Failure`, and returns any other response unchanged. A temporary failure reports `outcome`
- * in its error, so pass `unknown` if an earlier attempt may have taken effect.
+ * Converts a rejection to a `Failure`, and returns any other response unchanged. Set `outcome` to `unknown` if an
+ * earlier attempt may have taken effect. It is ignored for permanent rejections.
  */
 export function checkAdminResponse<R extends Response>(response: R, outcome: Outcome = 'none'): R | Failure {
   const { why, temporary } = response

@@ -95,8 +95,8 @@ export class ConflictQueues {
   readonly #tails = new Map<string, Promise<void>>()
 
   /**
-   * Joins the named queue. Await `come` for your turn, and call `end` when you are done. Calling `end` early gives up
-   * your turn, and calling it twice is harmless.
+   * Joins the named queue. The returned `come` promise resolves when it is your turn. Call `end` when you are done, or
+   * earlier to give up your turn. Calling `end` twice is harmless.
    */
   take(name: string) {
     const come = this.#tails.get(name) ?? Promise.resolve()

@@ -22,10 +22,10 @@ export function compileScan(scan: Scan, compile: Compile): Evaluate {
 }
 
 /**
- * Compiles a scan's clauses into a function that returns the key range and how many entries to read (`most`).
+ * Compiles a scan's clauses into a function that returns the key range and the maximum number of entries to read.
  *
- * `most` is normally the scan's `limit`, or null if it has none. A scan with `to ""` must select nothing, but in a
- * `ScanRange`, "" means no upper bound. We get the empty result by setting `most` to 0 instead.
+ * That maximum, `most`, is normally the scan's `limit` (null if there is none). For `to ""` it is 0, because the scan
+ * must select nothing and `ScanRange` would treat "" as unbounded.
  */
 export function compileRange(
   scan: Scan,

@@ -24,7 +24,7 @@ export class ExpressionLayouts {
   readonly #lexemes: Lexemes
   readonly #literals: readonly WrittenLiteral[]
   /**
-   * The highest token index of any expression laid out so far. The formatter searches from here for the `{` that
+   * The highest token index of any expression laid out so far. The formatter uses this index to find the `{` that
    * follows an `if` or `for` header.
    */
   last = -1
@@ -255,8 +255,8 @@ function clausesOf({ from, to, after, isReverse, limit }: Scan): readonly (reado
  * keyword.
  */
 function capturesNextClause(operand: Expression, next: string): boolean {
-  // `expires` can be a variable or an operator. In `from expires to x`, the parser would take it for the operator and
-  // `to` for its key. Before `after`, `limit` or `ttl`, it is always a variable.
+  // A variable named `expires` can be mistaken for the operator: `from expires to x` would be read as `from (expires
+  // to) x`. This cannot happen if the next word is `after`, `limit` or `ttl`.
   if (operand.type === 'variable') return operand.name === 'expires' && !clauseWords.has(next)
   return operand.type === 'scan' && (operand.limit === null || capturesNextClause(operand.limit, next))
 }

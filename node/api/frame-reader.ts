@@ -43,11 +43,10 @@ export class FrameReader {
   #next = 0
 
   /**
-   * The leader queues requests by session name. If the frame has no session, its requests are queued under the name in
-   * `lane`.
+   * Locates the requests in `frame` without validating them. Throws an Error if the frame is malformed or has more than
+   * `clientFrameRequestsMax` requests.
    *
-   * Throws an Error if the frame is malformed or has more than `clientFrameRequestsMax` requests. Individual requests
-   * are not validated until they are decoded.
+   * The leader queues requests by session name. If the frame has no session, `lane` is used as that name.
    */
   constructor(frame: Buffer, lane: string, caller: Caller | undefined, nowMs: number) {
     const reader = readerOf(frame)
@@ -116,7 +115,8 @@ export class FrameReader {
     const session = this.#session
     const kind = this.#kind(head)
     if (kind.type !== 'open') {
-      // Writes need a session too, but we do not know whether a program writes until it is compiled.
+      // Outcome queries and writes both need a session. We cannot check writes here, because the program has not been
+      // compiled yet.
       if (session === 0 && kind.type === 'outcome') {
         throw protocolViolation(`Request ${head.number} has no session; open one first.`)
       }

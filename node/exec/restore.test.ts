@@ -10,8 +10,8 @@ const KEYS = ['a', 'b', 'c', 'd']
 const REVISION = 50
 const TIME_MS = 1_800_000_000_000
 /**
- * The revision of the first restored chunk. A restore jumps past any revision that the original cluster may have used
- * since the backup. For a brand-new backup, the jump is just the fixed safety margin.
+ * The revision of the first restored chunk. A restore skips ahead, so that clients of the original cluster never see
+ * revisions go backwards. For a fresh backup, it skips exactly `LIMITS.restoreRevisions` revisions.
  */
 const FIRST_REVISION = REVISION + LIMITS.restoreRevisions + 1
 

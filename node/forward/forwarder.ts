@@ -22,8 +22,9 @@ const CLOSE_MS_MAX = 1_000
 export interface ForwardingNode extends Pick<ApiHandler, 'submit' | 'nowMs'> {
   readonly leader: { readonly address: string } | null
   /**
-   * This node's id and promised ballot. Before serving a read, the leader must check that a majority still follows it.
-   * We attach these to each forwarded request, so the leader can count us without asking. See `Engine.backing`.
+   * This node's id and promised ballot, which we attach to each forwarded request. Before serving a read, the leader
+   * must check that a majority still follows it. The ballot lets the leader count this node without another round trip.
+   * See `Engine.backing`.
    */
   readonly backing: Backing | null
   /**
@@ -34,14 +35,14 @@ export interface ForwardingNode extends Pick<ApiHandler, 'submit' | 'nowMs'> {
 }
 
 /**
- * Lets clients use any node, by forwarding their requests to the leader and relaying the responses. These clients may
- * be unable to reach the leader, so we never redirect them.
+ * Lets clients use any node, by forwarding their requests to the leader and relaying the responses. We never redirect a
+ * client to the leader, because the client may be unable to reach it.
  *
- * If a response is lost, we ask the client to retry. That is safe even through another node: a request keeps its
- * session and sequence number, so it is executed only once.
+ * If a response is lost, we ask the client to retry. It can safely retry on any node: the request keeps its session and
+ * sequence number, so it is executed only once.
  *
- * If this node sees the result in a chosen decree first, it responds without waiting for the leader. That is the usual
- * case in a multi-region deployment.
+ * The result may arrive in a chosen decree before the leader replies, as it usually does in a multi-region deployment.
+ * In that case we answer the client immediately.
  */
 export class Forwarder implements RequestForwarder {
   readonly forwardsRequests: boolean
@@ -199,8 +200,8 @@ export class Forwarder implements RequestForwarder {
 }
 
 /**
- * Returns a redirect that names no leader, which makes the client retry. Set `proposed` if the request may have been
- * executed.
+ * Builds a response that makes the client retry: a redirect without a leader address. Set `proposed` if the request may
+ * have been executed.
  */
 function retryResponse(proposed: boolean): Response {
   return { type: 'redirect', leader: null, proposed }

@@ -56,8 +56,8 @@ export function modulesTask(request: ModuleRequest, caller: Caller | undefined, 
  */
 export function restoreTask(piece: RestoreChunk | null, respond: Respond): Task {
   return {
-    // Always prefetch the backup's access tokens. Otherwise reading them would restart the task, which is unsafe
-    // because the restore has already modified the batch by then.
+    // A task is restarted if it reads a key that was not prefetched. A restore reads the backup's access tokens after
+    // modifying the batch, when a restart is no longer safe. So always prefetch the tokens.
     keys: [...(piece === null ? [] : keysIn(piece)), RESTORED_ACCESS_KEY],
     restores: true,
     change: (term) => {

@@ -12,7 +12,7 @@ export type LocalRows = Readonly<Record<Table, Pick<MergedTable<{ readonly slot:
 
 /** An entry or a session that differs between two nodes. */
 export interface UnequalRow {
-  /** The row's position in a snapshot, as a cursor. */
+  /** A snapshot cursor that identifies the row's table and key. */
   readonly at: string
   /** The slot that wrote this node's row. 0 if the row is missing or deleted, and null if it is unreadable. */
   readonly own: number | null
@@ -33,8 +33,8 @@ export interface ComparisonResult {
 }
 
 /**
- * The maximum number of local rows to compare against one chunk. If the other node is nearly empty, a single chunk from
- * it can span our entire store.
+ * The maximum number of local rows to compare against one chunk. Without this limit, a single chunk from a nearly empty
+ * node could make us scan our entire store.
  */
 export const COMPARED_ROWS_MAX = 2_000
 
@@ -64,7 +64,8 @@ export function compareRows(
 }
 
 /**
- * Appends the rows that differ to `found`. Returns the number of local rows compared and the last local key compared.
+ * Compares one table with the chunk, and adds any mismatched rows to `found`. Returns how many local rows were
+ * compared, and the key of the last one.
  */
 function compareTable(
   table: Table,

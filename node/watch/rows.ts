@@ -12,7 +12,10 @@ export interface WatchedRows {
   readonly hasMarkedOwner: boolean
 }
 
-/** Watches measure their work in rows. To account for large rows, reading this many bytes counts as one more row. */
+/**
+ * The number of bytes that count as one extra row of work. Watches budget their work in rows, so this makes large rows
+ * cost more.
+ */
 export const ROW_BYTES = 1_024
 
 /**

@@ -52,7 +52,7 @@ export class Alarm {
 
   constructor(run: () => void) {
     this.#run = () => {
-      // The only timer has just fired. Forget it, so that `clear` skips a needless `clearTimeout` call.
+      // Without fake timers, it must be the real timer that fired. Forget it to save `clear` a `clearTimeout` call.
       if (this.#faked === null) this.#timer = undefined
       this.clear()
       run()

@@ -30,9 +30,9 @@ export async function startFreshNode(): Promise<FreshNode> {
     throw new Error(why, { cause: error })
   }
   const server = new Server(SERVER_OPTIONS)
-  // Listen first, so that the node can advertise its real address. A placeholder would look like a second node, and the
-  // client would retry slow requests there. With a retry unanswered, the client would have to report even a definite
-  // failure as `unknown`.
+  // Listen first, so that the node can advertise its real address. The client would mistake a placeholder address for a
+  // second node, and retry slow requests there. Those retries would never be answered, so even a definite failure would
+  // be reported as `unknown`.
   const address = await listen(server)
   const store = await openMemoryStore()
   const { peers } = await connectPeers(createMemoryNetwork(), address)

@@ -142,7 +142,7 @@ const COMMANDS: readonly Command[] = [
     },
   ],
 
-  // Events that the host sends to a core.
+  // Commands that send an event directly to a node's Paxos state machine.
   [/^propose ([A-Z]) ([\w-]+)$/, (world, name, decree) => propose(world, name, decree)],
   [/^propose ([A-Z]) ([\w-]+) votes to all$/, (world, name, decree) => propose(world, name, decree, true)],
   [/^confirm ([A-Z])$/, (world, name) => world.step(runningNodeOf(world, name), { type: 'confirm' })],

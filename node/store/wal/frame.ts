@@ -142,7 +142,7 @@ export class Framing {
   /** Searches the segment from offset `at`, and returns whether it finds a valid frame numbered above `sequence`. */
   hasLaterFrame(segment: Uint8Array, at: number, sequence: number): boolean {
     const bytes = asBuffer(segment)
-    // Every startup searches the segment's unused tail, up to 16 MiB, so use the native `indexOf` for speed.
+    // Use the native `indexOf` for speed. This search runs on every startup, and covers up to 16 MiB of unused space.
     const next = (from: number): number => bytes.indexOf(FRAME_MAGIC_BYTES, from)
     for (let from = next(at); from !== -1; from = next(from + 1)) {
       if (from % ALIGNMENT !== 0) continue

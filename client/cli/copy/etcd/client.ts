@@ -37,8 +37,8 @@ export class EtcdClient {
   #token = ''
 
   /**
-   * `patienceMs` is how long to keep retrying a failed request. However, if no etcd member has responded yet, the
-   * client tries each member only once.
+   * The client retries a failed request for up to `patienceMs`. Until it has received its first response, it tries each
+   * etcd member only once.
    */
   constructor(url: EtcdUrl, patienceMs: number) {
     this.#url = url
