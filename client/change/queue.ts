@@ -24,7 +24,7 @@ const CHECK = 'if revision $key != $revision { abort null; } '
 const COMMIT = `${CHECK}put $key $value;`
 const COMMITS_KEEPING_EXPIRY = expiryPreservingPuts('$key', '$value').map((put) => CHECK + put)
 /**
- * Starts the program for a batch that deletes the key and then recreates it. A `put` of the final value is not enough,
+ * A program fragment for a batch that deletes the key and then recreates it. We cannot just `put` the final value,
  * because the deletion must also remove any keys that this key owns.
  */
 const CHECK_AND_DELETE = `${CHECK}delete $key; `
@@ -83,8 +83,8 @@ export class Changes {
     const known = this.#queues.get(key)
     if (known !== undefined) return known.add(next, options)
     const queue = new ChangeQueue(this.#ask, encodeValue(key, '$key'), () => {
-      // A slow callback can restart a queue that we have already removed from the map. The key may have a new queue by
-      // then, and we must not remove that one.
+      // A slow callback may finish after its queue was removed, so this cleanup can run again. Take care not to remove
+      // a newer queue for the same key.
       if (this.#queues.get(key) === queue) this.#queues.delete(key)
     })
     this.#queues.set(key, queue)
@@ -197,7 +197,7 @@ class ChangeQueue {
     if (last === undefined) return state
     const { value } = last
     const isAbsent = isNull(value)
-    // The key did not exist and is to be deleted, so there is nothing to write.
+    // Deleting a key that does not exist requires no write.
     if (isAbsent && state.revision === 0n) return this.#succeed(made, state)
     try {
       const answer = await this.#commit(made, state.revision, value)
@@ -206,8 +206,8 @@ class ChangeQueue {
     } catch (thrown) {
       const error = DecreeError.from(thrown)
       const others = made.slice(0, -1)
-      // Deleting and recreating a key in one transaction exceeds a limit if the key owns many others. The caller did
-      // not ask us to combine the two steps, so retry its call in a later batch.
+      // If a key owns many other keys, deleting and recreating it in one transaction exceeds a limit. Our batching
+      // caused that failure, so retry the last call in a later batch.
       if (error.code === 'limit_exceeded' && recreates(made, state.revision)) this.#enqueue(last.call)
       else last.call.reject(error)
       // The server may have rejected the value itself, e.g. as too large. That value came from the last call, so retry
@@ -225,8 +225,8 @@ class ChangeQueue {
     const given = { key: this.#key, revision: encodeValue(seen, 'revision'), value }
     const write = (text: string) => request(programOf(text, given))
     if (ttl === null) return write(`${start}put $key $value;`)
-    // An undefined TTL means "keep the current expiry". We can ignore `start` here, because the TTL is never undefined
-    // after a delete.
+    // An undefined TTL means "keep the current expiry". A recreated key has no expiry to keep, so this case never needs
+    // `CHECK_AND_DELETE`.
     if (ttl === undefined) return writePreservingExpiry(COMMITS_KEEPING_EXPIRY, COMMIT, write)
     return requireTtlSupport(
       request(programOf(`${start}put $key $value ttl $ttl;`, { ...given, ttl: encodeValue(ttl, 'ttl') })),
@@ -270,8 +270,8 @@ class ChangeQueue {
 /**
  * Runs the callbacks in order, passing each one the previous callback's result.
  *
- * A callback may await another change to the same key, so waiting for it could deadlock. We therefore end the batch if
- * a callback is slow. Its time limit doubles after each write conflict.
+ * A callback may await another change to the same key, so waiting indefinitely could deadlock. We therefore end the
+ * batch if a callback is slow. After each write conflict, the callback gets twice as much time.
  *
  * We also end the batch after a large value. If the server rejects that value, only the call that produced it fails.
  */
@@ -302,7 +302,7 @@ async function computeValue(call: PendingChange, before: WireValue): Promise<Com
   }
 }
 
-/** Whether the batch deletes an existing key and then applies at least one more change to that key. */
+/** Whether the batch deletes an existing key and then changes it again. */
 function recreates(made: readonly ComputedValue[], revision: bigint): boolean {
   return revision > 0n && made.slice(0, -1).some(({ value }) => isNull(value))
 }

@@ -114,7 +114,7 @@ test.each([undefined, 600_000])(
   'deleting an owner in a batch of changes deletes its keys (ttlMs %s)',
   async (ttlMs) => {
     await fill()
-    // The first change keeps the client busy, so the deletion and the final write end up in the same batch.
+    // The second and third changes queue up behind the first, so they end up in the same batch.
     await Promise.all([db.change('o', () => 1), db.change('o', () => null), db.change('o', () => 2, { ttlMs })])
     expect(await db.getMany(['o', 'a', 'b'])).toEqual(new Map([['o', 2]]))
   },

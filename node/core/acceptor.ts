@@ -53,12 +53,12 @@ export function onAccept(step: Step, from: NodeId, message: Body<'accept'>): voi
   const before = state.accepted
   const isRepetition = before !== null && before.slot === slot && compareBallots(before.ballot, ballot) === 0
   if (!isRepetition) {
-    // We are about to overwrite our last accepted decree, so merge it first if we know that it was chosen (rules A3 and
-    // A4).
+    // The new decree will overwrite `before`, the last decree that we accepted. If we know that `before` was chosen, we
+    // must merge it first (rules A3 and A4).
     //
-    // The new decree was first proposed in ballot `origin`, and all earlier slots were decided by then. From that
-    // ballot on, any proposal for an earlier slot carries the chosen decree. So ours was chosen if we accepted it in
-    // `origin` or later.
+    // The new decree was first proposed in ballot `origin`, when all earlier slots were already decided. From that
+    // ballot on, any proposal for an earlier slot carries the chosen decree. So `before` was chosen if we accepted it
+    // in ballot `origin` or later.
     const ownIsChosen = before !== null && before.slot < slot && rules.isChosenOne(before, origin)
     const holdsPrevious =
       slot === 1 || rules.isMerged(state.marks, slot - 1) || (ownIsChosen && before.slot === slot - 1)
@@ -79,7 +79,8 @@ export function onAccept(step: Step, from: NodeId, message: Body<'accept'>): voi
     }
   }
   const vote = { type: 'voted', ballot, slot } as const
-  // A repeated request means that the leader missed the vote, so resend the vote to the leader only.
+  // Do not broadcast the same vote twice. A repeated request means that the leader missed our vote, so we reply only to
+  // the leader.
   if (message.votesToAll && !isRepetition) {
     for (const { id } of decree.header.config.members) step.sendWhenDurable(id, vote)
   } else step.sendWhenDurable(from, vote)

@@ -92,8 +92,8 @@ describe('collectingDelay', () => {
   it('reports an outdated member in preference to a lagging one', () => {
     const state = leading({ [C]: { complete: 200, lag: 300 } }, { collectable: 0, collectors: new Set([C]) })
     expect(delay(state)).toMatchObject({ member: B, why: 'outdated', slots: 0 })
-    // The cluster drops no tombstones until every member's software supports that. So once `collectable` is above 0, B
-    // must have been upgraded, and C gets the blame.
+    // A nonzero `collectable` means that the cluster has begun to drop tombstones, which an outdated member would have
+    // prevented. So member B no longer counts as outdated, and the lagging member C is reported instead.
     expect(delay({ ...state, collectable: 1 })).toMatchObject({ member: C, why: 'behind' })
   })
 

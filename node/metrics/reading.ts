@@ -6,7 +6,7 @@ import type { LoadStatus, NodeStatus } from '../api/index.ts'
 export interface ReadableNode {
   status(wantsHash: boolean): Promise<NodeStatus>
   load?(): LoadStatus
-  /** How many slots the on-disk state is behind the latest slot known to be chosen. */
+  /** The number of slots between the on-disk state and the latest slot known to be chosen. */
   readonly lagSlots: number
   /** The addresses of the nodes that must respond before this node can form or join a cluster. */
   readonly awaited?: readonly string[]
@@ -48,7 +48,7 @@ async function readDisk(directory: string) {
   const sizes = await Promise.all(names.map((name) => sizeOf(join(directory, name))))
   const { bavail, blocks, bsize } = await statfs(directory)
   return {
-    /** Size of the write-ahead log, including its spare files. */
+    /** Size of the write-ahead log, including old files that are kept for reuse. */
     journalBytes: sizes.reduce((sum, size) => sum + size, 0),
     /** Free disk space, excluding any blocks reserved for root. */
     freeBytes: bavail * bsize,

@@ -38,8 +38,8 @@ export function explore(
 }
 
 /**
- * Generates random ids for programs. A program may build keys from these ids, so a retry gets the same ids again.
- * Otherwise each retry would need keys that we have not fetched.
+ * Generates random ids for a program, and repeats the same ids when the program is retried. A program may build keys
+ * from its ids. With fresh ids, every retry would need keys that we have not fetched.
  */
 export class RepeatableIds {
   readonly #ids = new WeakMap<object, string[]>()

@@ -105,7 +105,7 @@ export function* scanLive<T>(
   open: (range: ScanRange) => Iterable<Keyed<T | undefined>>,
 ): IterableIterator<Keyed<T>> {
   const skip = (key: string): string => (isReverse ? gaps.skipBack(key) : gaps.skip(key))
-  // The scan has seen only deleted keys since this point.
+  // The position at which the current run of deleted keys began.
   let empty = isReverse ? endOfScan(prefix, end) : maxKey(prefix, first)
   const add = (key: string, dead: number): void => {
     if (dead === 0) return

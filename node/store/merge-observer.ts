@@ -13,6 +13,9 @@ export interface MergeObserver {
   replacing(key: string, entry: PatchEntry | undefined): void
   /** Called when all pending patches have been merged. */
   settled(): void
-  /** Deactivates the observer. Called when a snapshot changes entries, since the observer would miss those changes. */
+  /**
+   * Deactivates the observer. Called when entries are loaded from a snapshot, because those changes bypass the
+   * observer.
+   */
   close(): void
 }

@@ -12,8 +12,8 @@ const FAULTS: readonly (readonly [pattern: RegExp, what: string])[] = [
 ]
 
 /**
- * Returns the path unchanged, or throws an Error with a one-sentence message if it looks like a mistake. For example,
- * `~/data` should have been expanded by a shell. If we accepted it, we would silently create a directory named `~`.
+ * Validates a path and returns it unchanged. Throws an Error with a one-sentence message if the path looks like a
+ * mistake. For example, an unexpanded `~/data` would silently create a directory named `~`.
  */
 export function parsePath(text: string): string {
   const fault = FAULTS.find(([pattern]) => pattern.test(text))

@@ -19,16 +19,16 @@ export const MODULE_LIMITS = {
 } as const
 
 /**
- * The prefix for calling a stored program in read-only mode, as in `readonly call bank.balance`. We do not use a
- * protobuf field, because an older node would drop it when forwarding the request. The call would then no longer be
- * read-only.
+ * The prefix for calling a stored program in read-only mode, as in `readonly call bank.balance`. A protobuf field would
+ * be unsafe: an older node would forward the request without the field, and the program could then write.
  */
 export const READ_ONLY_PREFIX = 'readonly '
 
 /**
  * The prefix for calling a stored program that may write, as in `write call bank.transfer`.
  *
- * A client library that predates stored programs would mistake a bare `call` for a read. It would retry the call as a
- * new request, and the program could write twice. The server therefore requires a prefix in client sessions.
+ * A client library that predates stored programs would mistake a bare `call` for a read. The library would retry the
+ * call as a new request, and the program could write twice. The server therefore rejects a bare `call` in a client
+ * session.
  */
 export const WRITE_PREFIX = 'write '

@@ -72,16 +72,16 @@ it('a deleted key stays deleted on a node that wins an election and fetches rows
   course.do('C', { type: 'stand' })
   course.persist('C')
   course.settle('C>B prepare')
-  // Slot 2 is chosen, and A drops the tombstone for key 1. Now only a full snapshot from A can show C that the key is
-  // gone. C receives the first of the snapshot's two chunks.
+  // Slot 2 is chosen, and A drops the tombstone for key 1. C now needs a full snapshot from A to learn of the deletion.
+  // C receives the first of the snapshot's two chunks.
   course.settle('B>A voted 1A slot 2')
   course.do('A', { type: 'tick' })
   course.persist('A')
   course.do('A', { type: 'collect' })
   course.settle('C>A syncRequest', 'A>C syncChunk', 'C>A syncRequest', 'A>C syncChunk')
   expect(course.local('C').core.state.sync).toMatchObject({ whole: true, cursor: '1' })
-  // C wins the election and fetches missing data from B. Slot 2 deleted key 1, but B has not merged that slot yet, so B
-  // still sends the key.
+  // C wins the election and fetches missing data from B. B has not merged the deletion in slot 2 yet, so it still sends
+  // key 1.
   course.settle('B>C promise', 'C>B syncRequest', 'B>C syncChunk')
   expect(course.local('C').disk.rows.get(1)?.body).toBe('1A/1')
   // A leads again, and C receives the rest of the snapshot.

@@ -7,8 +7,8 @@ import { kindOf, type List, type Mapping, mapOf } from './naive-values.ts'
  * Checks `value` against `type`, and throws `type_error` on a mismatch. Returns the value, with ints converted wherever
  * the type expects a float.
  *
- * `at` is the index of the token at which to report an error. It is null if `value` is an argument sent by the client.
- * Records in such an argument must not contain unknown fields.
+ * `at` is the token index for error reporting. Pass null for an argument that the client sent. In that case, unknown
+ * record fields are rejected too.
  */
 export function asType(value: Value, type: Type, at: number | null): Value {
   if (type.kind === 'any') return value

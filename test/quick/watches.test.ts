@@ -27,7 +27,7 @@ interface WatchState {
   isNew: boolean
   /** The unsent changes of the current batch, or null between batches. */
   rest: Change[] | null
-  /** The revision that the watch will have reached once the current batch is sent. */
+  /** The value that `revision` takes once the current batch has been sent. */
   next: number
   marks: { readonly merged: boolean; readonly reset: boolean }
 }
@@ -111,8 +111,8 @@ class Server {
   }
 
   /**
-   * Reports that the watches are up to date, provided that this is true. The report does not apply to a watch that is
-   * midway through a batch or has not received one yet.
+   * Sends a progress report if all watches are up to date. Ignores watches that are midway through a batch or still
+   * waiting for their first batch, because the report does not apply to them.
    */
   #progress(): void {
     for (const sent of this.#sent.values()) {

@@ -22,8 +22,8 @@ export interface DiskUser {
   /** Called when bytes are written to the log. Returns a callback, which the disk calls once the write is durable. */
   wrote(bytes: Uint8Array): () => void
   /**
-   * If the data files are deleted under a running process, it writes them again. This is called when that starts. The
-   * disk calls the returned function once the new files are written.
+   * Called when a running process starts to recreate its deleted data files. Returns a callback, which the disk calls
+   * once the new files are written.
    */
   saving(): () => void
 }
@@ -61,7 +61,7 @@ export class SimFiles {
   readonly #files = new Map<number, Uint8Array>()
   /** The writes that are in the operating system's cache. They are visible to reads, but are not on the disk yet. */
   #writes: Write[] = []
-  /** Removed files, which a power cut may bring back. */
+  /** Removed files. A removal may not be durable yet, so a power cut can bring the file back. */
   readonly #removed = new Map<number, Uint8Array>()
   #isClosed = false
 
@@ -169,8 +169,8 @@ export class SimFiles {
   }
 
   /**
-   * Reports the writes that have reached the disk. We compare the actual bytes, because a write may have failed and a
-   * later one may have stored the same data.
+   * Reports the writes that have reached the disk. Even a failed write counts if a later write stored the same bytes,
+   * so we check the file's contents.
    */
   #notifyDurable(writes: readonly Write[]): void {
     for (const { segment, offset, bytes, landed } of writes) {

@@ -21,9 +21,9 @@ export function isForwardable(
 }
 
 /**
- * Forwards a request to the node at `leader`, as a server started with `--forward` does. The chosen decree contains the
- * result too, so the node answers from the decree or the leader's response, whichever arrives first. If messages are
- * lost, it may never answer.
+ * Forwards a request to `leader`, simulating a server started with `--forward`. The forwarding node learns the result
+ * from the leader's response or from the chosen decree, whichever arrives first. If messages are lost, the client may
+ * never get an answer.
  *
  * `act` runs a function in the forwarding node's process, unless that process has died.
  */
@@ -64,7 +64,7 @@ export function forwardRequest(
   }
   const backed = { ...request, backing: engine.backing ?? undefined }
   truth.decrees.forwarded(backed)
-  // The final `false` passed to `submit` stops the receiver from forwarding the request again.
+  // The receiver must not forward the request again, so we pass `false` to `receiver.submit` below.
   network.send(name, receiver.name, () => {
     let isSynchronous = true
     const respond = (response: Response): void => {

@@ -36,8 +36,8 @@ export class NodeCommands {
     if (this.#cluster.isRunning(server)) return `${name} is already running`
     const { address } = server
     const access = { servers: this.#servers.map((each) => each.address), credentials: PLAIN_CREDENTIALS }
-    // A restarted in-memory node has lost its data and its id, so it must join the cluster as a replacement for the old
-    // member. Ctrl-C is ignored until that membership change is complete.
+    // An in-memory node loses its data and its id when it restarts. It must therefore rejoin the cluster as a new
+    // member, replacing its old id. Ctrl-C is ignored until that membership change is complete.
     const isNew = server.dataDirectory === null
     const deadlineMs = performance.now() + START_MS_MAX
     this.#cluster.start(server, this.#servers)

@@ -24,8 +24,8 @@ export function askForToken(): void {
 }
 
 /**
- * Tries to replace a token that the node has rejected. Prompts the user, unless they have already entered another token
- * or declined to do so. Resolves with true if another token is available.
+ * Asks the user for a new token after the node has rejected one. Skips the prompt if the token has already been
+ * replaced or the user declined earlier. Resolves with true if a new token is available.
  */
 export function replaceRejectedToken(refused: string): Promise<boolean> {
   if (token.value !== refused) return Promise.resolve(true)

@@ -12,7 +12,7 @@ export interface Example {
 /** Matches a heading, or a code block that contains a named program. */
 const PART = /^## (.+)$|^```decree (\S+)\n([\s\S]*?)^```$/gm
 
-/** Matches a program's first line if that line is a comment listing parameter values. */
+/** Matches a comment with parameter values on a program's first line, such as `// $key = "visits"`. */
 const PARAMETERS = /^\/\/ (\$.+)\n/
 
 /** Extracts the named programs from the text of docs/recipes.md. */

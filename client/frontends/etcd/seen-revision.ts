@@ -1,8 +1,9 @@
 import type { SessionPool } from '../shared/session-pool.ts'
 
-// After writing through an etcd member, a client sees its write even in that member's serializable (local) reads. A
-// Decree node, however, may relay the leader's response before applying the write itself. So we track the highest
-// revision reported to any client, and make serializable reads wait for it.
+// Tracks the highest revision reported to any client, so that serializable (local) reads can wait for that revision.
+//
+// In etcd, a client that writes through a member can immediately read the write back from that member. A Decree node
+// may relay the leader's response before it applies the write locally, so a local read could otherwise miss the write.
 
 const seen = new WeakMap<SessionPool, number>()
 

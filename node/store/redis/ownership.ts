@@ -6,18 +6,18 @@ import { type Instance, keyCount, pairsOf } from './instance.ts'
 import { HEAD, KEYS, MARK_DAMAGED, REDIS_FORMAT, REPLACED, RESUME_OWNERSHIP, TAKE_OWNERSHIP } from './scripts.ts'
 
 /**
- * A healthy node polls Redis regularly. If a node's connection has been idle for this many seconds, another process may
- * therefore presume that the node is dead and take over the store.
+ * How many seconds a node's connection may be idle before another process can take over the store. A healthy node polls
+ * Redis regularly, so an idle node is presumed dead.
  *
- * The old node may in fact be only frozen or disconnected. Even then it cannot return stale data, because it stops
+ * The idle node may in fact be only frozen or disconnected. Even then it cannot return stale data, because it stops
  * serving reads after a shorter timeout (`HELD_MS_MAX` in `writer.ts`).
  */
 const IDLE_S_MAX = 20
 /** How long a starting node waits for another node's connection to close, in ms. */
 const DISCONNECT_WAIT_MS_MAX = 1_000
 /**
- * After taking over the data, a node waits up to this many ms for the previous owner to disconnect. The previous owner
- * detects the takeover at its next periodic check and shuts down.
+ * How long the store's new owner waits for the previous owner to disconnect, in ms. The previous owner detects the
+ * takeover at its next periodic check and shuts down.
  */
 const TAKEOVER_WAIT_MS_MAX = 5_000
 const REPLICA_MESSAGE = 'It comes from a replica, which may lack writes that were confirmed.'
@@ -55,7 +55,8 @@ export async function takeOver(connection: Connection, instance: Instance): Prom
 }
 
 /**
- * Resumes using the data after this node has reconnected to Redis. Rejects with a StoreError if the data is unusable.
+ * Resumes ownership of the data after this node has reconnected to Redis. Rejects with a StoreError if the data is
+ * unusable.
  */
 export async function resumeOwnership(connection: Connection, instance: Instance): Promise<void> {
   await throwIfUnusable(connection, await headOf(connection), instance)
@@ -63,8 +64,8 @@ export async function resumeOwnership(connection: Connection, instance: Instance
 }
 
 /**
- * Marks the data as unusable if Redis was restarted with its append-only file disabled. Redis then loads its last
- * snapshot, so recent writes may be lost for good, even if the file is enabled again.
+ * Marks the data as unusable if Redis was restarted with `appendonly` off. In that mode, Redis loads its last snapshot,
+ * which may be missing recent writes. Turning `appendonly` back on does not recover them.
  */
 export async function invalidateIfStale(connection: Connection, { info, settings }: Instance): Promise<void> {
   if (settings.get('appendonly') === 'yes' || info.get('role') !== 'master') return

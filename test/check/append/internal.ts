@@ -4,8 +4,8 @@ import { show } from '../json.ts'
 import { type Element, elementsOf } from './lists.ts'
 
 /**
- * What an operation knows about a list. `base` is the result of its last read, if any. `own` holds the elements that it
- * has appended since.
+ * What an operation knows about a list. `base` is the list as the operation last read it. `own` holds the elements that
+ * the operation has appended since then.
  */
 interface Known {
   readonly base: readonly Element[] | undefined

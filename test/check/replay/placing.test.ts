@@ -60,8 +60,8 @@ function story(random: Random): HistoryBuilder {
     const { told, after, wrote } = run(text, state)
     if (random.chance(0.4)) {
       events.begin(process, { program: text }).info(process)
-      // A program with an unknown outcome may or may not have committed. We also skip a revision now and then, because
-      // opening a session uses one up in a real cluster.
+      // A program with an unknown outcome may or may not have committed. If it did not, we sometimes advance the
+      // revision anyway, as a real cluster does when a client opens a session.
       if (random.chance(0.5) && wrote) {
         state = after
         revision += 1
@@ -123,8 +123,8 @@ test('the search for positions of unknown-outcome programs agrees with brute for
     const { operations } = story(new Random(seed)).history()
     const expected = agrees(operations)
     const { valid, findings, counted } = judgeReplay(operations)
-    // A corrupted value can look like a violation of real-time order. Ignore those findings, because the brute-force
-    // search does not check that order.
+    // Ignore violations of real-time order. A corrupted value can look like such a violation, but the brute-force
+    // search does not check for them.
     const replayed = findings.find(({ anomaly }) => anomaly !== 'revision-order')?.anomaly
     expect({ seed, valid: replayed === undefined, undecided: valid === 'unknown' }).toEqual({
       seed,
