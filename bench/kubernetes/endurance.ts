@@ -188,7 +188,7 @@ async function runMinute(
   )
 
   const fault = faults[(number - 1) % faults.length] ?? 'none'
-  // Never kill the first node. A restart would reset its memory usage, and so hide any gradual growth.
+  // Never kill the first node, so that one node runs long enough to reveal gradual memory growth.
   const index = fault === 'kill' ? 1 + (Math.floor((number - 1) / faults.length) % 2) : number % addresses.length
   const replicas = 1 + (number % 5)
   await cluster.client().send('PATCH', `${DEPLOYMENTS}/web`, { spec: { replicas } })

@@ -18,7 +18,7 @@ export interface LockStore {
   watch(prefix: string, options: WatchOptions): AsyncIterable<WatchBatch>
 }
 
-/** The key and value that an election candidate publishes once it becomes the leader. */
+/** What an election candidate publishes once it becomes the leader. */
 interface Candidacy {
   /** The key under which the value is published. */
   readonly leader: string
@@ -247,8 +247,8 @@ async function enqueue(
     if (result.status === 'committed') place.revision = result.revision
   }
 
-  // For a plain lock, joining the queue counts as the first renewal. An election candidate needs a real one right away,
-  // because its renewal program (`LEAD`) is also what announces the winner.
+  // For a plain lock, joining the queue counts as the first renewal. An election candidate must still renew right away,
+  // because only a renewal (the `LEAD` program) can announce it as the leader.
   if (candidacy === undefined) renewed(takenAtMs, ahead, result)
   return place
 }
@@ -280,8 +280,8 @@ async function leaveIfEnqueued(store: LockStore, error: unknown): Promise<void> 
 }
 
 /**
- * Awaits a request to leave the queue. Retryable errors and a closed connection are harmless, because the queue entry
- * expires anyway.
+ * Waits for `leaving`, which deletes our queue entry. Ignores retryable errors and a closed connection, because the
+ * entry will expire anyway.
  */
 async function ignoreTransientErrors(leaving: Promise<unknown>): Promise<void> {
   try {

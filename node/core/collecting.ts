@@ -21,8 +21,9 @@ export function updateCollectable(step: Step, phase: Leading): number {
   for (const [id, follower] of phase.followers) {
     const since = awaySince(state, options, id, follower)
     if (since !== null) state.absentSince.set(id, since)
-    // Older versions assume that tombstones are never dropped, and would miss deletions when catching up. So drop none
-    // until every member is known to be new enough. Once dropping has begun, there is no need to check again.
+    // Older versions assume that tombstones are never dropped, and would miss deletions when catching up. So keep all
+    // tombstones until we know that every member has been upgraded. Once dropping has begun, there is no need to check
+    // again.
     if (state.collectable === 0 && !state.collectors.has(id)) {
       collectable = 0
       continue
@@ -36,7 +37,7 @@ export function updateCollectable(step: Step, phase: Leading): number {
 }
 
 /**
- * Keeps tombstone removal going on an idle node.
+ * Lets an idle node continue to drop tombstones.
  *
  * A node may drop tombstones only up to a slot called its floor. It normally raises the floor when it persists its
  * progress. An idle node makes no progress, so it raises the floor on a timer instead.
@@ -64,8 +65,8 @@ export interface CollectingDelay {
 }
 
 /**
- * A lagging member delays the removal of tombstones. Returns the member that is furthest behind, or null if no member
- * causes a delay or this node is not the leader.
+ * Returns the member that holds back tombstone removal the most. Returns null if no member does, or if this node is not
+ * the leader.
  */
 export function collectingDelay(state: Readonly<State>, options: CoreOptions): CollectingDelay | null {
   if (state.phase.type !== 'leading') return null

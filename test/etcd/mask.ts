@@ -24,8 +24,8 @@ const MASKS: readonly (readonly [RegExp, string])[] = [
 const REVISION_OF_KEY = /(['"]?(?:create|mod)_?revision['"]? ?: ?['"]?)(\d+)/gi
 
 /**
- * Normalizes output so that etcd's can be compared with Decree's. Lease ids become LEASE1, LEASE2, ... in order of
- * appearance. Key revisions become R1, R2, ... from oldest to newest.
+ * Normalizes output from etcd and Decree for comparison. Lease ids become LEASE1, LEASE2, ... in order of appearance.
+ * Key revisions become R1, R2, ... from oldest to newest.
  */
 export function mask(output: string): string {
   const revisions = [...new Set([...output.matchAll(REVISION_OF_KEY)].map((match) => Number(match[2])))]

@@ -43,8 +43,9 @@ const MUTANT_BOUNDS: Readonly<Record<string, Partial<Bounds>>> = {
 }
 
 /**
- * This mutant loses data only after two membership changes in a row, e.g. from five members to four to three. The
- * explorer is limited to three nodes and one change, so we leave this mutant to the random walk test.
+ * The one mutant that the explorer cannot catch. Its bug loses data only after two membership changes in a row, e.g.
+ * from five members to four to three. The explorer is limited to three nodes and one change, so the random walk test
+ * covers this mutant instead.
  */
 const UNDETECTABLE_MUTANT = 'members changed without a complete majority'
 

@@ -12,8 +12,9 @@ import { render } from './spelling.ts'
 const KINDS: readonly Kind[] = ['null', 'bool', 'int', 'float', 'string', 'bytes', 'list', 'map']
 
 /**
- * Adds a parameter with a random value to the program, and returns a reference to it. If a function expects strings in
- * a particular format, pass valid examples in `texts`. They are used half of the time.
+ * Adds a parameter with a random value, and returns an expression that refers to the parameter. `texts` lists valid
+ * example strings for a built-in function that expects a particular format. Half of the time, the value is one of those
+ * examples.
  */
 type Parameter = (kind: Kind, texts?: readonly string[]) => Expression
 

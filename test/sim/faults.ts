@@ -71,9 +71,9 @@ function bothWays(a: Machine, b: Machine): [string, string][] {
 /**
  * Crashes the leader while a member is catching up after a long downtime.
  *
- * The member must then finish catching up from the surviving followers, and we make that as hard as possible. We cut
- * them off before the crash, so they miss decrees that the member has voted for. They have also dropped old tombstones
- * that the member still needs.
+ * The member must then catch up from the surviving followers, and we make that as hard as possible. The survivors are
+ * cut off before the crash, so they miss decrees that the member has voted for. The survivors have also dropped old
+ * tombstones that the member still needs.
  */
 export const LEADER_CRASH_DURING_CATCH_UP: Fault = {
   name: 'leader lost to a returned member',
@@ -87,8 +87,8 @@ export const LEADER_CRASH_DURING_CATCH_UP: Fault = {
       const leader = machines.find(({ leads, isPaused }) => leads && !isPaused)
       if (leader === undefined) return
       const running = machines.filter((machine) => machine.isRunning && machine !== leader && machine !== returned)
-      // The nodes in `lost` will crash: the leader, plus enough followers to be one vote short of a majority. Cut them
-      // off from the other followers, so that the missing vote must come from the returning member.
+      // `lost` is the group of nodes that will crash. It includes the leader and is one node short of a majority. We
+      // cut the group off from the other followers, so that the leader needs the returning member's vote.
       const lost = [leader, ...running.splice(0, Math.ceil((running.length + 2) / 2) - 2)]
       for (const late of running) {
         late.pause()
@@ -293,9 +293,9 @@ export const FAULTS: readonly Fault[] = [
     },
   },
   {
-    // Tries to provoke a stale read. We pause the leader until it has been replaced, and let client reads reach it
-    // before it hears of its successor. With five nodes, we also pause one follower, which then still acknowledges the
-    // old leader.
+    // Tries to provoke a stale read. We pause the leader until another node has taken over. When the old leader
+    // resumes, client reads arrive before any news of the election. With five nodes, we also pause one follower, so
+    // that it still acknowledges the old leader.
     name: 'leader hears late',
     strike: (world, random) => {
       const leader = world.machines.find(({ leads, isPaused }) => leads && !isPaused)
@@ -369,8 +369,8 @@ export const FAULTS: readonly Fault[] = [
     },
   },
   {
-    // Runs two processes as the same node. The new process takes over the disk, and the old one keeps running without
-    // it. Each can reach half of the other nodes.
+    // Runs two processes as the same node. The new process takes over the disk, but the old process keeps running. Each
+    // process can reach half of the other nodes.
     name: 'disk taken over',
     strike: (world, random) => {
       const { machines, network, schedule } = world

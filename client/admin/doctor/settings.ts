@@ -83,8 +83,8 @@ export const volatileNodes: Rule = (view) => {
 }
 
 /**
- * Reports nodes that would refuse to restart because their `--node-ips` names no other current member. A partly
- * outdated list is fine, because each node stores the full membership with its data.
+ * Reports nodes that would refuse to restart because their `--node-ips` list contains none of the other members. A
+ * partly outdated list is fine, because each node stores the full membership with its data.
  */
 export const outdatedNodeIps: Rule = (view) => {
   const members = addressesOf(view)

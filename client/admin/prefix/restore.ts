@@ -17,7 +17,7 @@ export interface PrefixDifferences {
    * separately, in `owned`.
    */
   readonly missing: number
-  /** Entries whose values, expiry times or owners differ from those in the backup. */
+  /** The number of entries whose value, expiry time or owner differs from the backup. */
   readonly different: number
   /** The number of entries that exist in the cluster but not in the backup. */
   readonly added: number
@@ -49,8 +49,8 @@ export interface PrefixMode {
   /** Also replace entries that are different, and delete those that the backup does not have. */
   readonly exact?: boolean | undefined
   /**
-   * Guards against an `exact` restore from the wrong backup. Called before entries are replaced or deleted, if the
-   * backup comes from another cluster or has no entries under the prefix. Return true to proceed.
+   * Asks whether an `exact` restore may replace or delete entries although the backup looks wrong. Return true to
+   * proceed. A backup looks wrong if it comes from another cluster or has no entries under the prefix.
    *
    * By default, the restore accepts a backup from another cluster, but rejects one with no entries under the prefix.
    */
@@ -88,8 +88,8 @@ export async function restorePrefixFrom(
 }
 
 /**
- * An exact restore from the wrong backup would destroy data. So if the backup looks wrong and entries are at risk, we
- * throw unless the caller approves (see `PrefixMode.confirm`).
+ * Guards against an exact restore from the wrong backup, which would destroy data. Throws if the backup looks wrong and
+ * entries are at risk, unless the caller approves (see `PrefixMode.confirm`).
  */
 async function confirmSuspiciousBackup(
   programs: BulkRunner,
@@ -178,14 +178,14 @@ export async function restorePrefix(
   for await (const { difference, write } of needsSecondPass ? compare() : []) {
     if (difference === null || write.owner === '') continue
     found[difference] += 1
-    // In a dry run, the owner may be missing only because the first pass wrote nothing. So skip the owner check if a
-    // real run would have restored the owner.
+    // A dry run does not restore owners, so `ownedPuts` would wrongly report them as missing. Skip the entry if a real
+    // run would have restored its owner.
     if (check && write.owner.startsWith(prefix) && !expired.has(write.owner)) continue
     if (difference === 'missing' || (exact && !check)) await ownedPuts.add(write)
   }
   await ownedPuts.flush()
 
-  // Earlier, we skipped deleting keys that still owned other keys. They may own nothing by now, so try again.
+  // Retry the deletions that were blocked because the key owned other keys. The key may own nothing by now.
   for (const write of undeleted.splice(0)) await deletions.add(write)
   await deletions.flush()
   return { ...found, missing: found.missing - found.owned, kept: found.kept + undeleted.length }

@@ -15,17 +15,17 @@ export function spansFrom(prefix: string, bound: Buffer): readonly Span[] {
   /** The span boundaries. Even indexes hold start keys, and odd indexes hold end keys. */
   const edges: string[] = []
 
-  /** Starts or stops including keys at `key`. Successive calls must pass stored keys in ascending order. */
+  /**
+   * Opens a span at `key` if `isIncluded` is true, and otherwise closes the current span there. Successive calls must
+   * pass stored keys in ascending order.
+   */
   const mark = (key: string, isIncluded: boolean): void => {
     if (isIncluded === (edges.length % 2 === 1) || !fitsKey(key)) return
     if (edges.at(-1) === key) edges.pop()
     else edges.push(key)
   }
 
-  /**
-   * Marks the spans among the keys that start with `head`. Such a key is included if the bytes after `head` sort at or
-   * after `rest`.
-   */
+  /** Adds spans for the keys that start with `head` and that etcd would sort at or after `head + rest`. */
   const visit = (head: string, rest: Buffer): void => {
     if (!fitsKey(head)) return
     const byte = rest[0]
@@ -41,13 +41,14 @@ export function spansFrom(prefix: string, bound: Buffer): readonly Span[] {
     }
 
     mark(head + escapeOf(0), false)
-    // Apart from NUL, only the bytes 0x80 to 0xFF are ever escaped. They are all greater than an ASCII `byte`, so
-    // include them all.
+    // If `byte` is ASCII, every escaped byte except NUL is greater (0x80 to 0xFF). So include every key that continues
+    // with such an escape.
     if (byte > 0 && byte < 0x80) return mark(head + escapeOf(0x80), true)
-    // A key may also contain `byte` as an escape, so visit those keys too.
+    // Also visit the keys in which `byte` is stored as an escape.
     //
-    // If `rest` starts with a valid character, that character alone decides the order. Take "éx" (C3 A9 78): a key with
-    // an escaped C3 cannot continue with A9, because the pair would have been stored as "é". So we can drop the "x".
+    // If `rest` starts with a valid character, we can ignore everything after that character. Suppose that `rest` is
+    // "éx" (C3 A9 78). An escaped C3 is never followed by A9, because that pair is stored as "é". So these keys already
+    // differ from `rest` at the second byte, and the "x" cannot affect the order.
     visit(head + escapeOf(byte), rest.subarray(1, length || rest.length))
     if (byte < 0xff) mark(head + escapeOf(byte + 1), true)
   }

@@ -8,8 +8,8 @@ import { LEASE_KEY_PREFIX } from './keys.ts'
 // operation that ran: the number of matching keys, followed by a list of `[key, entry]` pairs.
 
 /**
- * The values that the programs pass to `abort`. A failed read at a specific revision passes the operation's index
- * instead.
+ * The reasons that the programs pass to `abort`. There is one more case: if a read at a specific revision fails, the
+ * program aborts with the index of that operation.
  */
 export const ABORTS = { key: 'key', lease: 'lease', rights: 'rights', large: 'large' } as const
 
@@ -17,11 +17,11 @@ export const ABORTS = { key: 'key', lease: 'lease', rights: 'rights', large: 'la
 const SCAN = 'scan (s[0]) from (s[1]) to (s[2])'
 
 /**
- * A program fragment that sets `v` to the compared property of entry `e`. `e` is empty for a missing key.
+ * A program fragment that sets `v` to the property of entry `e` that is being compared. `e` is empty for a missing key.
  *
  * etcd compares values as bytes, but a Decree value can have any type. Detecting the type requires `text()`, which
- * fails on large values, so we skip that step by default. A value such as a number or a map then raises a type error,
- * and the caller retries with `$comparesAnyType` set.
+ * fails on large values, so the first attempt skips the detection. If the value turns out to be a number or a map, for
+ * example, the program raises a type error. The caller then retries with `$comparesAnyType` set.
  */
 const PROPERTY = `
   if c.property == "revision" { v = e.revision ?? 0; }
@@ -76,11 +76,11 @@ for condition in $conditions {
 const INLINE = 'found += [[k, entry(k)]];'
 
 /**
- * Like `INLINE`, but for deeply nested values. Wrapping such a value in our result lists would exceed the nesting
- * limit. So we leave it out and `get` the key, which delivers the value in the response's `reads` field.
+ * Like `INLINE`, but for deeply nested values, which would exceed the nesting limit inside our result lists. This
+ * fragment calls `get` instead, so the value arrives separately in the response's `reads` field.
  *
- * Keys that this transaction has overwritten stay inline, because `reads` would hold their old values. That is safe,
- * because etcd clients never write nested values.
+ * If this transaction has overwritten the key, `reads` would hold the old value, so the new value stays inline. That is
+ * safe, because etcd clients never write nested values.
  */
 const BY_READS = 'e = entry(k); if !contains(replaced, k) { get k; e.value = null; } found += [[k, e]];'
 

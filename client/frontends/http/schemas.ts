@@ -1,4 +1,5 @@
-// Schemas shared by several routes, for the API description. Request schemas are also used for validation.
+// Schemas that several routes share. They appear in the API description, and the request schemas also validate
+// requests.
 
 /** The schema for any Decree value, in the same JSON format as the CLI's `--json` output. */
 export const VALUE = {

@@ -81,7 +81,7 @@ describe('a call to another HTTP/2 implementation', () => {
   it('carries headers that span several frames and contain every character', async () => {
     const token = 't'.repeat(40_000)
     const characters = Array.from({ length: 256 }, (_, code) => code).filter((code) => code > 32 && code !== 127)
-    // Pad the header with `e`, which has a short Huffman code, so that the server chooses to Huffman-encode it.
+    // We want the server to Huffman-encode this header, so we pad it with `e`, which has a short Huffman code.
     const text = `${String.fromCharCode(...characters)}${'e'.repeat(2_000)}`
     const server = serving((stream, { authorization }) => stream.respond({ text, got: authorization }))
     const { seen } = call(await connectTo(server, credentialsFor({ tls: null, token })))

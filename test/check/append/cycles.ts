@@ -29,8 +29,8 @@ export function cyclesOf(graph: Graph): readonly Cycle[] {
 }
 
 /**
- * The cycle types to search for, most severe anomaly first. `mask` selects the kinds of edge to follow. We first try
- * every type without real-time edges, and add those only if we find no cycle.
+ * The cycle types to search for, most severe anomaly first. `mask` selects the kinds of edge to follow. If none of the
+ * searches finds a cycle, we repeat them with real-time edges included.
  */
 const LEVELS: readonly { readonly mask: number; readonly readsOverwritten: 'none' | 'one' | 'any' }[] = [
   { mask: WW, readsOverwritten: 'none' },
@@ -124,8 +124,8 @@ class Search {
     let current = [from]
     while (current.length > 0) {
       const following: number[] = []
-      // Helper nodes do not count toward the path length. So their successors are at the same distance, and we append
-      // them to `current` while iterating over it.
+      // `current` can grow during this loop. A helper node adds nothing to the path length, so its successors belong to
+      // the current level of the search.
       for (const node of current) {
         this.visits += 1
         for (let edge = first[node] ?? 0; edge < (first[node + 1] ?? 0); edge += 1) {

@@ -62,8 +62,8 @@ for (const value of ['first', 'second']) {
 }
 
 heading('Software transactional memory')
-// Write `from` and `to` in one transaction, so that they get the same revision. Otherwise `stm()` would see a false
-// conflict: it refuses to write a key that is newer than the oldest key it has read.
+// `stm()` reports a conflict when it writes a key that is newer than the oldest key it has read. To avoid a false
+// conflict, give `from` and `to` the same revision by writing them in one transaction.
 const fill = (from: number) =>
   client.if('none', 'Create', '==', 0).then(client.put('from').value(from), client.put('to').value(0)).commit()
 await fill(10)
