@@ -156,7 +156,7 @@ export class Stage {
   async #startComparison(name: Peer): Promise<readonly Contestant[]> {
     switch (name) {
       case 'etcd': {
-        // The `etcd-clients` comparison includes this setup, so do not start it twice.
+        // The `etcd-clients` comparison already includes plain etcd, so do not start it twice.
         const light = this.#options.compare.includes('etcd-clients') ? null : await this.etcd()
         return light === null ? [] : [light]
       }
@@ -323,7 +323,7 @@ export class Stage {
 
   async #withCleanup<T>(starting: Promise<T>, end: (started: T) => Promise<void>): Promise<T> {
     const ending = starting.then((started) => () => end(started))
-    // If startup fails, both promises reject. The caller handles only `starting`, so silence the other one.
+    // If startup fails, the caller gets the error from `starting`. Prevent an unhandled rejection of `ending`.
     ending.catch(() => undefined)
     this.#cleanups.push(ending)
     return starting

@@ -23,8 +23,8 @@ const SAMPLE_INTERVAL_MS = 250
 const RESTORE_MS_MAX = 30 * 60_000
 
 /**
- * A soak test is measured in periods, with one report row each. A period lasts a tenth of the test, but no longer than
- * this.
+ * The maximum length of a measurement period in a soak test. A period normally lasts a tenth of the test, and gets one
+ * row in the report.
  */
 const SOAK_PERIOD_SECONDS_MAX = 60
 const PERIODS = 10
@@ -43,8 +43,8 @@ const OVERLOAD_FACTOR = 20
 /** Under overload, throughput must stay at or above this fraction of its peak. */
 const GOODPUT_MIN = 0.8
 /**
- * Returns how much a node's peak memory usage may grow in the second half of the overload phase, if the peak in the
- * first half was `bytes`.
+ * Returns how much a node's peak memory usage may grow in the second half of the overload phase. `bytes` is the peak in
+ * the first half.
  */
 const overloadGrowth = (bytes: number) => Math.max(bytes * 0.15, 48 * 1024 ** 2)
 
@@ -277,10 +277,7 @@ async function startLoad(
   await callers.look()
 }
 
-/**
- * Measures throughput, latency and memory usage until `work` completes. Also appends the array of individual call
- * latencies to `all`.
- */
+/** Measures throughput, latency and memory usage until `work` completes. Also appends the raw latencies to `all`. */
 async function observe(
   { system, callers }: DecreeContestant,
   name: string,
@@ -326,8 +323,8 @@ async function verify({ callers }: DecreeContestant, say: ReportProgress): Promi
 }
 
 /**
- * Builds a table with one row per period. Each row normally starts with the elapsed time. If `names` is given, each row
- * starts with its name instead, and the memory columns are omitted.
+ * Builds a table with one row per period, labelled with the elapsed time. If `names` is given, it supplies the labels
+ * instead, and the memory columns are omitted.
  */
 function periodsTable(periods: readonly Period[], names?: readonly string[]): Table {
   const nodes = periods[0]?.resident.map((_, n) => `node ${n + 1} MiB`) ?? []

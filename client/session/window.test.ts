@@ -28,8 +28,8 @@ function simulateOverload(window: Window): void {
 }
 
 /**
- * Creates a `Window` that overload has shrunk to only a few calls in flight. It expects each response to take
- * `answerMs`.
+ * Creates a `Window` and simulates overload until it allows only a few calls in flight. The window's estimated response
+ * time is `answerMs`.
  */
 function createThrottledWindow(answerMs: number): Window {
   const window = new Window()

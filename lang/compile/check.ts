@@ -31,7 +31,7 @@ export interface LiteralPlace {
   readonly at: number
 }
 
-/** A map literal's key that is known at compile time: a string literal or an unquoted name. */
+/** A constant key in a map literal: either a string literal or an unquoted name. */
 export type MapKey = LiteralPlace | { readonly word: string; readonly at: number }
 
 /** A store access whose key or scan prefix is given directly as a literal or a parameter. */
@@ -83,15 +83,15 @@ export interface Facts {
    */
   readonly computedKeys: ReadonlySet<KeyUse['right']>
   /**
-   * The keys of each map that must still be checked for duplicates. Quoted keys, as in `{"a": 1, "b": 2}`, are
-   * literals, and this analysis does not see the values of literals. `bind` runs the check when it fills them in.
+   * The keys of map literals, one list per map. `bind` checks each list for duplicates later. We cannot check here,
+   * because a quoted key such as `"a"` is a literal, and its value is not known yet.
    */
   readonly mapKeys: readonly (readonly MapKey[])[]
   /** Whether there is a statement that writes, even in a branch that never runs. */
   readonly canWrite: boolean
   /**
-   * Whether the program has a `delete scan` and so needs the run-time check in `NullJoins`. Without that check, `delete
-   * scan ("user/" + id)` would delete every user if `id` were null.
+   * Whether the program contains a `delete scan`. Such a program must track concatenations with null at run time (see
+   * `NullJoins`). Otherwise `delete scan ("user/" + id)` would delete every user if `id` were null.
    *
    * Always false in a module, where `"user/" + null` is already an error.
    */
@@ -295,8 +295,8 @@ class Checker {
 
   #ttl(ttl: Expression): void {
     this.#facts.usesExpiry = true
-    // The parser reads the `keep` in `ttl keep` as a variable. Do not report it as unassigned: if the program has no
-    // such variable, it is a keyword.
+    // `keep` in `ttl keep` is a keyword, unless the program has a variable with that name. The parser always treats it
+    // as a variable, so skip the check for unassigned variables.
     if (!isKeep(ttl)) this.#expression(ttl)
   }
 

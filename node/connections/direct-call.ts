@@ -18,8 +18,8 @@ export class DirectCall extends EventEmitter {
   /** True once the final status has been sent or can no longer be sent. */
   hasEnded = false
   /**
-   * Runs when the handler accepts the call by sending response headers. For a node-to-node method, the server then
-   * marks the connection as coming from a peer.
+   * Called when the handler accepts the call by sending response headers. For node-to-node calls, the server uses this
+   * hook to mark the connection as a peer connection.
    */
   onAccepted: () => void = () => {}
   readonly #socket: Socket

@@ -58,8 +58,8 @@ class Leader {
         [C, complete.C],
       ] as const) {
         if (slot === undefined) continue
-        // Report `applied: 0` so that the leader stays in charge. If we reported a slot that it has not proposed yet,
-        // it would assume that there is a newer leader and step down.
+        // Always report `applied: 0`. If we reported a slot that the leader has not proposed yet, the leader would
+        // assume that it had been replaced and would step down.
         this.receive(id, {
           type: 'heartbeatAck',
           ballot,

@@ -84,7 +84,7 @@ describe('node readiness', () => {
   it('requires a reachable majority', () => {
     expect(why({})).toBeNull()
     expect(why({ peers: [peer(PEER, 5_000), peer(OTHER, null)] })).toBe('No majority is reachable: 1 of 3 members.')
-    // Half of the members is not a majority.
+    // One member out of two is not a majority.
     expect(why({ members: MEMBERS.slice(0, 2), peers: [peer(PEER, null)] })).toMatch(/1 of 2/)
     expect(why({ members: MEMBERS.slice(0, 1), peers: [] })).toBeNull()
   })

@@ -220,16 +220,16 @@ export class Ledger {
   }
 
   /**
-   * Deleted rows and tombstones slow down scans until a checkpoint removes them from disk. The store adds this number
-   * to `changes`, so that the checkpoint happens sooner.
+   * How badly a checkpoint is needed to clear out deleted rows and tombstones, which slow down scans. The store adds
+   * this number to `changes` when it decides whether a checkpoint is due.
    */
   get urgency(): number {
     return this.#entries.urgency + this.#sessions.urgency
   }
 
   /**
-   * Starts a checkpoint by capturing the current state. `log` is the point from which recovery will replay the log.
-   * Only one checkpoint can be in progress, so call `thaw` once it has been written.
+   * Starts a checkpoint by capturing the current state. `log` is the position at which recovery will start its replay.
+   * Call `thaw` after writing the checkpoint, because only one can be in progress at a time.
    */
   freeze(log: StoreLog): Checkpoint {
     this.mergePending()
@@ -343,8 +343,8 @@ export class Ledger {
   /**
    * Forces watchers to reload the full state if this write is part of restoring a backup.
    *
-   * Restored entries keep their old revisions, so a watcher would skip them as already seen. We pretend that all
-   * tombstones up to `revision` have been dropped, because a watch cannot resume from before that point.
+   * Restored entries keep their old revisions, so a watcher would skip them as already seen. A watcher must reload if
+   * it needs tombstones that have been dropped. We therefore pretend to have dropped all tombstones up to `revision`.
    */
   #detectRestore({ revision, sessions }: Pick<Patch | Chunk, 'revision' | 'sessions'>): void {
     for (const [id] of sessions) if (isOfKind('restore', id)) this.#collected.raiseTo(revision)

@@ -32,7 +32,7 @@ export class NodeIdentity {
   #serverOptions: SecureContextOptions
   /** The last error from reloading the TLS files, so that we do not log it twice. */
   #lastError = ''
-  /** Called when the files have changed. */
+  /** Called after a reload finds that the TLS files have changed. */
   onChanged: () => void = () => {}
   #lastWarningMs = Number.NEGATIVE_INFINITY
   readonly #timer: NodeJS.Timeout
@@ -74,8 +74,8 @@ export class NodeIdentity {
   }
 
   /**
-   * Reloads the TLS files. If they are unusable, the previous certificate stays in use. This happens, for example, when
-   * the certificate file has been replaced but the key file has not.
+   * Reloads the TLS files. Keeps the previous certificate if the files are unusable, e.g. because the certificate file
+   * has been replaced but the key file has not.
    */
   reload(): void {
     this.#warnIfExpiring()

@@ -11,7 +11,7 @@ export function expand(text: string): string {
 
 /**
  * Parses the value at the start of `text`. Returns the value and the remaining text. The placeholder `@n` stands for
- * the int `revisions[n]`. If that element does not exist, it stands for n itself. Throws an Error on invalid input.
+ * the int `revisions[n] ?? n`. Throws an Error on invalid input.
  */
 export function readValue(text: string, revisions: readonly number[] = []): readonly [value: Value, rest: string] {
   const reader = new Reader(text, revisions)
@@ -26,7 +26,10 @@ export function parseValue(text: string, revisions: readonly number[] = []): Val
   return value
 }
 
-/** Formats a value in the notation of the case files, in which values of different types never look alike. */
+/**
+ * Formats a value as it is written in the test case files. Values of different types never look alike, e.g. `1` is an
+ * int and `1.0` is a float.
+ */
 export function formatValue(value: Value): string {
   if (value === null || typeof value === 'boolean' || typeof value === 'bigint') return String(value)
   if (typeof value === 'number') {

@@ -2,7 +2,7 @@ import type { Random } from '../support/random.ts'
 import { CallSequencer } from './call-sequencer.ts'
 import type { ObservedResult, Workload, WorkloadCall } from './workload.ts'
 
-/** Calls operate on this many of the most recently created keys. */
+/** The number of keys in use at a time. Calls operate only on the newest keys. */
 const RECENT = 6
 
 /** What callers have observed about an expiring key. `seenAt` and `goneAt` are logical times from `CallSequencer`. */
@@ -48,7 +48,7 @@ export function leasesWorkload(hasOwned = true): Workload {
     lease.seenAt = Math.min(lease.seenAt, moments.now)
   }
   const missed = (lease: Lease, nowMs: number, begunAt: number): void => {
-    // If nobody had seen the key when this call began, it may be missing simply because it had not been created yet.
+    // The key may not have been created yet, because no caller had seen it when this call began.
     if (begunAt < lease.seenAt) return
     if (nowMs < lease.expiresMs) throw new Error(`${lease.key} was gone ${lease.expiresMs - nowMs} ms too early`)
     lease.goneAt = Math.min(lease.goneAt, moments.now)

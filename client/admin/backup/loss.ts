@@ -46,9 +46,9 @@ export class LossDetector {
    * Returns the backups in `outdated` that are safe to delete. `times` lists all backups. Both arguments are sorted
    * newest first.
    *
-   * We keep the backups on both sides of a suspected data loss. Suppose that successive backups have 1,000, 10 and 900
-   * entries. Only the first has the lost data. If we deleted the second, the next check would see no sharp drop and
-   * would delete the first too.
+   * We keep the last backup before a suspected data loss, because it contains the lost data. We also keep the next
+   * backup as evidence of the loss. Suppose that successive backups have 1,000, 10 and 900 entries. Without the second
+   * backup, a later check would see no sharp drop and would delete the first.
    */
   async safeToDelete(times: readonly number[], outdated: readonly number[]): Promise<readonly number[]> {
     const due = new Set(outdated)
@@ -82,8 +82,8 @@ export class LossDetector {
   }
 
   /**
-   * Returns a backup's cluster ID and entry count, or undefined if the file cannot be read. The error may be transient,
-   * so we keep an unreadable backup. But we never rely on it to replace an older one.
+   * Returns a backup's cluster ID and entry count, or undefined if the file cannot be read. We keep an unreadable
+   * backup, because the error may be transient. However, an unreadable backup never supersedes an older one.
    */
   async #summaryOf(ms: number): Promise<Summary | undefined> {
     if (this.#summaries.has(ms)) return this.#summaries.get(ms)

@@ -135,8 +135,8 @@ class Builder {
         return { type: 'write', value: this.#number(op[2]) }
       case 'cas': {
         const [from, to] = op[2]
-        // `op[3]` records whether the compare-and-set succeeded, and may be omitted if it did. If the client never saw
-        // the result, we cannot know.
+        // `op[3]` records whether the compare-and-set succeeded, and defaults to true. The result is unknown if the
+        // client never received it.
         const took = sees ? (op[3] ?? true) : undefined
         return { type: 'swap', from: this.#number(from), to: this.#number(to), took }
       }

@@ -71,7 +71,7 @@ export class HistoryBuilder {
   }
 }
 
-/** Describes an operation on lists or registers. Each read in `ops` includes the value that it returns. */
+/** Describes an operation on lists or registers. Each read in `ops` includes its result. */
 export function does(...ops: readonly MicroOperation[]): OperationSpec {
   return { ops }
 }

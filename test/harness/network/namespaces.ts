@@ -9,7 +9,7 @@ export interface Namespace {
   /** Name of the namespace. */
   readonly name: string
   readonly ip: string
-  /** The name of the hub's network interface for the link to this namespace. */
+  /** The name of the hub's network interface that connects to this namespace. */
   readonly wire: string
 }
 
