@@ -8,12 +8,12 @@ import { type Puts, type Range, RETURN_EXPIRED } from './part.ts'
 const OPEN = 'if !exists $at { put $at []; } return get $at;'
 
 /**
- * Builds the program that writes one batch of a bulk load. The key `$at` lists the ranges of the input that have been
- * loaded, e.g. `[[0, 500], [700, 800]]`, and the program adds this batch's range. To keep the list short, it collapses
- * everything before index `$below` into one range.
+ * Builds the program that writes one batch of a bulk load. The key `$at` lists the input ranges loaded so far, e.g.
+ * `[[0, 500], [700, 800]]`. The program adds this batch's range. To keep the list short, it also collapses everything
+ * before index `$below` into one range.
  *
- * After a load is resumed, a delayed batch from the interrupted run may still commit. To avoid writing those entries
- * twice, the program aborts if its batch overlaps a listed range, and returns the list.
+ * After a load is resumed, a delayed batch from the interrupted run may still commit. Those entries must not be written
+ * twice. So if a batch overlaps a listed range, the program aborts and returns the list.
  */
 const write = ({ text, usesTtl }: Puts) => `
 done = get $at;
@@ -27,8 +27,8 @@ ${usesTtl ? RETURN_EXPIRED : ''}
 `
 
 /**
- * Opens the entry that tracks a bulk load's progress. The entry lists the index ranges of the input that have been
- * stored. It is created empty, unless an interrupted load has left one behind.
+ * Opens the entry that records which input ranges a bulk load has stored. A new load creates the entry, and a resumed
+ * load reuses the existing one.
  */
 export async function openProgress(request: Request, key: string) {
   const at = encodeValue(key, 'progressKey')

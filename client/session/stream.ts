@@ -20,14 +20,14 @@ export interface Outgoing {
 /** The callbacks through which a stream reports to its owner. */
 export interface StreamOwner {
   /**
-   * Returns the acknowledgement to send with each frame. The client is done with every request in `session` that has a
-   * lower sequence number.
+   * Returns the sequence number to acknowledge in each frame. The client is done with all of the session's requests
+   * below that number.
    */
   acked(session: number): number
-  /** The server has accepted the stream, so it is a Decree node of a compatible version. */
+  /** Called when the server accepts the stream. This proves that the server is a compatible Decree node. */
   onAccepted(stream: Stream): void
   answered(stream: Stream, response: Response): void
-  /** The server has announced the members of its cluster. */
+  /** Called when the server announces the members of its cluster. */
   onMembers(stream: Stream, members: Membership): void
   /**
    * Called when the stream has closed. Pending requests will get no response, and the next `send` opens a new stream.
@@ -155,8 +155,8 @@ export class Stream {
   }
 
   #write(): void {
-    // The queue is empty if the stream closed after this write was scheduled. And while one request is testing a
-    // proxy's size limit, the others must wait (see `#isSizeLimited`).
+    // The stream may have closed since this write was scheduled, leaving nothing to send. We also send nothing while a
+    // request is testing a proxy's size limit (see `#isSizeLimited`).
     if (this.#waiting.length === 0 || this.#soleRequest !== undefined) return
     const fresh = this.#line === undefined
     const line = this.#line ?? this.#open()
@@ -166,8 +166,8 @@ export class Stream {
       this.#waiting = waiting.splice(1)
       this.#soleRequest = waiting[0]?.request.number
     }
-    // The liveness check allows extra time for uploading large requests. Only programs can be large. Ignore `bytes` for
-    // the rest, because a query for a call's outcome still carries the size of the original call.
+    // The liveness check allows extra time for large uploads. Count only the size of programs, because all other
+    // requests are small. An outcome query can look large, but only because it inherits `bytes` from the original call.
     for (const { request, bytes } of waiting) this.#liveness?.sent(request.kind?.$case === 'program' ? bytes : 0)
     const passOn = performance.now() < this.#forwardUntilMs
     splitIntoFrames(waiting).forEach((frame, index) => {
@@ -247,8 +247,8 @@ export class Stream {
 }
 
 /**
- * Splits requests into frames. All requests of a frame have the same session. A frame has at most `frameBytesMax`
- * bytes, unless a single request is larger.
+ * Splits requests into frames. All requests in a frame belong to the same session. A frame holds at most
+ * `frameBytesMax` bytes, unless a single request is larger.
  */
 function splitIntoFrames(waiting: readonly Outgoing[]): readonly (readonly Outgoing[])[] {
   const cut: Outgoing[][] = []

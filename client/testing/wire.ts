@@ -2,7 +2,7 @@ import type { Value } from '../../lang/index.ts'
 import { Value as ValueTree } from '../../proto/gen/decree/v1/value.ts'
 import type { WireValue } from '../../proto/wire/wire-value.ts'
 
-/** Decodes a value with the generated protobuf codec, which tests use as a reference for the hand-written ones. */
+/** Decodes a value with the generated protobuf codec. Tests compare the hand-written codecs against this one. */
 export function kindOf(wire: WireValue | undefined): ValueTree['kind'] {
   return wire && ValueTree.decode(wire).kind
 }

@@ -9,7 +9,7 @@ export type Delivery = (nowMs: number) => number
  */
 const TURN_MS_MAX = 5
 const TURN_BYTES_MAX = 256 * 1024
-/** Receiving this many bytes earns a fresh delivery budget within the same turn (see `Pacer.arrived`). */
+/** Within a turn, the delivery budget is reset each time this many bytes arrive (see `Pacer.arrived`). */
 const RENEWAL_BYTES = 64 * 1024
 
 interface Turn {

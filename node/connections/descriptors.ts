@@ -6,8 +6,8 @@ import { LIMITS } from '../shared/limits.ts'
  */
 export function clientsMax(nodes: number, descriptors: number): number {
   const own = reservedDescriptors(nodes)
-  // Even if the file limit is very low, give clients a quarter of the descriptors. The node rarely needs all of its
-  // reserved descriptors at the same time.
+  // Clients get at least a quarter of the descriptors, even if that cuts into the node's reserve. The node rarely needs
+  // its whole reserve.
   return Math.max(Math.floor(descriptors / 4), descriptors - own)
 }
 

@@ -102,8 +102,8 @@ function pickSuccessor(step: Step, phase: Leading, wanted: NodeId | undefined): 
     // Tolerate a higher vote latency if the successor was explicitly requested. Otherwise, a leader that is far from
     // all other members could never hand off, because they would all look slow.
     const ticksMax = wanted === undefined ? options.suspectTicksMin : options.suspectTicksMax
-    // Ignore stale latency measurements. An idle cluster has no votes to measure, so a member that was slow once would
-    // otherwise be considered slow forever.
+    // Ignore stale latency measurements. Members do not vote while the cluster is idle, so one slow vote could
+    // otherwise disqualify a member forever.
     const isSlow = follower.voteTicks > ticksMax && !isLongAgo(step, follower.timedAt)
     if (!isLive || isSlow || follower.lag > LAG_SLOTS_MAX) continue
     if (!hasJustReturned(step, follower)) return id

@@ -30,8 +30,8 @@ export interface RowKind<T> {
 type TableDisk = Pick<Tables, 'place' | 'get' | 'scan' | 'scanBack' | 'count'>
 
 /**
- * A table that is built by merging the chosen decrees. The store has one for entries and one for sessions. Changes stay
- * in memory until a checkpoint writes them to disk, and reads see both.
+ * A table that is built by merging the chosen decrees. The store has one for entries and one for sessions. Changes are
+ * visible to reads immediately, but stay in memory until a checkpoint writes them to disk.
  *
  * A deleted row leaves a tombstone, so that merging an older write cannot bring the row back. The tombstone is kept
  * until no member needs it (see `collect`).
@@ -52,8 +52,8 @@ export class MergedTable<T extends { readonly slot: number }> {
   living: number
   #floor: number
   /**
-   * The tables on disk contain every change up to this slot, and perhaps some later ones. Crash recovery replays the
-   * decrees after this slot. Their tombstones must not be swept yet, or a replayed write could revive a deleted row.
+   * The tables on disk contain every change up to this slot, and perhaps some later ones. Tombstones from later slots
+   * must stay on disk. Otherwise, crash recovery could revive a deleted row when it replays those slots.
    */
   storedThrough: number
   /** The value that `storedThrough` will have once the running checkpoint completes. */
@@ -189,7 +189,8 @@ export class MergedTable<T extends { readonly slot: number }> {
   }
 
   /**
-   * Walks the keys on disk for an integrity check. Starts after the key `after`, or at the beginning if that is empty.
+   * Walks the keys on disk for an integrity check. Only keys greater than `after` are visited, so pass an empty string
+   * to visit them all.
    *
    * Yields each key's latest encoded row, which may be an update or a tombstone that is still in memory. Yields null
    * for a damaged row instead of throwing.
@@ -223,12 +224,13 @@ export class MergedTable<T extends { readonly slot: number }> {
   }
 
   /**
-   * Deletes our rows that no longer exist in another node's full snapshot. `rows` is the snapshot's content for the
+   * Deletes the local rows that are missing from another node's full snapshot. `rows` is the snapshot's content for the
    * given key range.
    *
-   * Just merging the snapshot's tombstones is not enough, because their slots can be too low to win over our rows. The
-   * sender may have dropped a newer tombstone for the key. Or the tombstone may come from this method, which reuses the
-   * deleted row's slot. So we treat a tombstone like a missing row.
+   * A key also counts as missing if the snapshot has only a tombstone for it. A normal merge would ignore that
+   * tombstone unless it is newer than our row. It may be older, because the sender may have dropped the key's latest
+   * tombstone. It may also have the same slot, because the tombstones that this method creates keep the deleted row's
+   * slot.
    */
   dropAbsent({ behind: after, through, upTo }: KeyRange, rows: readonly Keyed<T>[]): void {
     const slots = new Map(rows.flatMap(([key, row]) => (this.#kind.isDead(row) ? [] : [[key, row.slot]])))
@@ -265,8 +267,8 @@ export class MergedTable<T extends { readonly slot: number }> {
 
   *#changesOf(rows: Frozen<T>['inOrder'], floor: number): FrozenRows['changes'] {
     const { table, encode, isDead } = this.#kind
-    // Use the floor from the start of the checkpoint. `#floor` may have advanced since, but a crash could move it back.
-    // We would then be missing tombstones above the floor.
+    // Tombstones up to slot `floor` can be dropped. `#floor` may have advanced since the checkpoint began, but we must
+    // not use the newer value. A crash could roll it back, and we would need the dropped tombstones again.
     const sweepable = Math.min(floor, this.storedThrough)
     for (const { key, value, isStored } of rows) {
       const isLiving = !isDead(value)
@@ -295,14 +297,14 @@ export class MergedTable<T extends { readonly slot: number }> {
 }
 
 /**
- * The weight of an obsolete tombstone in `urgency`. With the default settings, 10,000 of them trigger a checkpoint,
- * which is the only way to remove them from disk.
+ * How much each obsolete tombstone adds to `urgency`. Only a checkpoint can remove tombstones from disk. With the
+ * default settings, 10,000 obsolete tombstones trigger a checkpoint.
  */
 const SWEEP_WEIGHT = 10
 
 /**
- * The weight in `urgency` of a deleted row that is still on disk. With the default settings, 10,000 of them trigger a
- * checkpoint. Removing that many takes about 20 ms, and a single scan wastes about as long skipping them.
+ * How much a deleted row adds to `urgency` while the row is still on disk. With the default settings, 10,000 such rows
+ * trigger a checkpoint. At that point, skipping them in a single scan costs as much as removing them: about 20 ms.
  */
 const DELETED_ROW_WEIGHT = 9
 

@@ -80,7 +80,7 @@ export interface Answer {
   readonly revision: number | undefined
 }
 
-/** The input is not a valid history. The message is a sentence that names the line. */
+/** Thrown when the input is not a valid history. The message includes the line number. */
 export class HistoryError extends Error {
   override readonly name = 'HistoryError'
 }

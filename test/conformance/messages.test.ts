@@ -60,8 +60,8 @@ const CODES: Record<Exclude<LanguageErrorCode, 'not_allowed'>, true> = {
 }
 
 /**
- * These limits need no `limit_exceeded` example. `keyBytesMax` has its own error code, and the rest apply only to
- * modules.
+ * The limits that the example programs do not have to cover. `keyBytesMax` has its own error code instead of
+ * `limit_exceeded`. The other limits apply only to modules.
  */
 const EXEMPT_LIMITS: Partial<Record<Limit, true>> = {
   keyBytesMax: true,

@@ -20,7 +20,7 @@ export class RowWriters {
   constructor(urls: readonly string[]) {
     this.#pools = urls.map((url) => new Pool({ connectionString: url, connectionTimeoutMillis: 2_000 }))
     this.#loops = this.#pools.flatMap((pool, server) => {
-      // Ignore connection errors here, because the next query also reports the lost connection.
+      // Ignore connection errors here. If the connection is lost, the next query will report it.
       pool.on('error', () => undefined)
       return [
         this.#repeat(() => this.#checkTimeline(pool, server)),
@@ -47,8 +47,9 @@ export class RowWriters {
     if (timeline === null) return
     const newest = this.#newest
     if (timeline > newest.timeline) this.#newest = { server, timeline }
-    // PostgreSQL starts a new timeline at each promotion, so a primary on an older timeline means split brain. Compare
-    // with the timeline from before our query, because a promotion during the query proves nothing.
+    // PostgreSQL starts a new timeline at each promotion, so a primary on an older timeline means split brain. However,
+    // a legitimate failover may happen while our query is in flight. To avoid a false alarm, compare with the timeline
+    // that we knew before the query.
     else if (timeline < before.timeline || (timeline === newest.timeline && server !== newest.server)) {
       this.rivals.push(`${server} on timeline ${timeline}, after ${newest.server} on ${newest.timeline}`)
     }

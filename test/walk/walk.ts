@@ -115,8 +115,8 @@ export class Walk {
     /** Probability that a decree deletes a key. */
     deletes: number
     /**
-     * The probability of making a follower drop its tombstones early. The leader's heartbeat says which tombstones may
-     * go, and we alter it to allow all of them. The protocol must stay safe regardless.
+     * The probability that we tamper with a heartbeat, so that the follower drops all of its tombstones early. The
+     * protocol must stay safe even then.
      */
     eager: number
     /** The probability that a membership change is requested. */
@@ -466,8 +466,8 @@ export class Walk {
   }
 
   /**
-   * Cancels any pending membership change, as an operator would. The leader waits for a majority of the new
-   * configuration to respond. If too many of those nodes are gone, it would wait forever.
+   * Cancels any pending membership change, as an operator would. A change needs responses from a majority of the new
+   * configuration, so it can never finish if too many of those nodes are gone.
    */
   #cancelChange(): void {
     for (const node of this.#nodes) {

@@ -95,7 +95,8 @@ export async function callProgram(
     if (text === undefined) throw error
     return callProgram(session, name, new Map(args).set(parameter, { value: text }), options).catch(
       (second: unknown) => {
-        // If the string is rejected too, report the original error. The user did not ask us to send a string.
+        // If the parameter does not accept a string either, report the first error, which describes what the user
+        // typed.
         throw mistypedParameter(second) === parameter ? error : second
       },
     )

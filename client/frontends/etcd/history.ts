@@ -21,7 +21,7 @@ export interface RangeState {
   readonly count: bigint
   /** The store's current revision at the start of the read. */
   readonly current: number
-  /** Whether any entry has a lease that the access token may not read. */
+  /** Whether any entry has a lease that the access token has no permission to read. */
   readonly hasHiddenLeases: boolean
 }
 
@@ -115,8 +115,9 @@ export class History {
       const lastRead = page.entries.at(-1)?.key
       if (!page.more || lastRead === undefined) continue
       let rest = subtract(spans, [isReverse ? [lastRead, END] : ['', afterKey(lastRead)]])
-      // Keys arrive in Decree's order, but the page must follow etcd's (see byte-order.ts). For example, "a\0" arrives
-      // after "ab" but belongs before it. So even if the page is full, keep reading wherever such a key could still be.
+      // Decree and etcd sort some keys differently (see byte-order.ts). For example, Decree returns "a\0" after "ab",
+      // but etcd sorts it first. So a full page may still be missing keys. Keep reading the spans that etcd would
+      // return before the page's last key.
       const last = entries[limit - 1]?.key
       if (last !== undefined)
         rest = subtract(rest, spansOf(isReverse ? rangeOf(ZERO, successorOf(last)) : rangeOf(last, ZERO)))

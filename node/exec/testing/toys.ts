@@ -16,7 +16,7 @@ import type { Programs } from '../compiler.ts'
  * A toy language with a short statement for each possible program outcome. Statements are separated by `;`, and `$name`
  * is a parameter.
  *
- * - `get k`, `put k v`, `put k v ttl`, `put k v owner`, `delete k` and `append k v` access keys.
+ * - The basic reads and writes are `get k`, `put k v`, `put k v ttl`, `put k v owner`, `delete k` and `append k v`.
  * - `put k version` and `put k revision` store the version or revision that the key had before the put.
  * - `return v` sets the return value without ending the program. `abort v` aborts the program.
  * - `fail` raises a run-time error, and `bug` throws an unexpected exception. `syntax` does not compile.

@@ -5,7 +5,10 @@ import { State } from './state.ts'
 
 /** A difference between the replay and the recorded history. The replay stops at the first difference. */
 export interface Mismatch {
-  /** Where the mismatching program ran: in `Sequence.groups[at]`, or just before it if the outcome is unknown. */
+  /**
+   * The index of the program's group in `Sequence.groups`. A program with an unknown outcome belongs to no group, so it
+   * uses the index of the next group.
+   */
   readonly at: number
   readonly entry: Entry
   /**
@@ -16,8 +19,8 @@ export interface Mismatch {
   /** A description of the difference, phrased to complete a sentence about the program, such as "writes nothing". */
   readonly difference: string
   /**
-   * What another program wrote at `entry`'s own revision. These writes hide all older values of their keys, so an
-   * earlier write to those keys cannot explain the mismatch.
+   * The writes made by another program in `entry`'s group. `entry` sees these values, so older writes to the same keys
+   * cannot explain the mismatch.
    */
   readonly groupWrites: ReadonlyMap<string, Written>
   /** Another program that definitely wrote at the same revision as `entry`, if there is one. */
@@ -60,8 +63,8 @@ export class Sequence {
   }
 
   /**
-   * Inserts a program with an unknown outcome just before group `at`. Other programs may already have been inserted
-   * there, and `before` is how many of them run first.
+   * Inserts a program with an unknown outcome just before group `at`. `before` is the program's position among those
+   * already inserted there.
    */
   place(entry: Entry, at: number, before: number): void {
     this.#placed[at]?.splice(before, 0, entry)
@@ -74,8 +77,8 @@ export class Sequence {
   }
 
   /**
-   * Runs the replay and returns the first mismatch, if any. A repeated call resumes the replay, going back only as far
-   * as the order has changed.
+   * Runs the replay and returns the first mismatch, if any. Later calls skip the initial groups that have already
+   * passed and have not changed.
    */
   run(): Mismatch | undefined {
     this.state.rollBackTo(this.#savepoints[this.#next] ?? 0)
@@ -88,8 +91,8 @@ export class Sequence {
   }
 
   /**
-   * Picks revisions for the programs inserted before group `at`. For example, three programs get 7, 8 and 9 if `last`
-   * is 9. Returns undefined if one of these revisions is taken, or is too early for its program.
+   * Assigns consecutive revisions, ending at `last`, to the programs inserted before group `at`. Returns undefined if a
+   * revision is already taken, or if a program started too late to commit at its assigned revision.
    */
   revisions(at: number, last: number): readonly number[] | undefined {
     const placed = this.#placed[at] ?? []
@@ -118,8 +121,8 @@ export class Sequence {
       this.state.revision = (revisions[index] ?? 1) - 1
       const writes = writesOf(entry, this.state)
       this.runs += 1
-      // We guessed that this program committed a write, but here it writes nothing. Report a mismatch. The guess may
-      // still work out if the caller inserts another program ahead of this one.
+      // We inserted this program on the assumption that it wrote something, so writing nothing is a mismatch. The
+      // caller may be able to fix the mismatch by inserting another program before this one.
       if (writes.size === 0) return mismatchOf(at, entry, { keys: null, difference: WRITES_NOTHING })
       this.state.apply(writes, revisions[index] ?? 0)
     }
@@ -155,8 +158,8 @@ export class Sequence {
   /**
    * Whether `entry` could have been a reader of `revision` rather than its writer.
    *
-   * The history cannot distinguish the two, because both report the same revision. A program that branches on revision
-   * numbers may fit either role. To find out, pretend that another program wrote `revision`, and rerun this one.
+   * Readers and the writer report the same revision, and a program that branches on revision numbers may fit either
+   * role. So we rerun `entry` as if another program had written `revision`.
    */
   #readsAt(revision: number, entry: Entry): boolean {
     if (!entry.reach.asksRevision) return false
@@ -166,7 +169,10 @@ export class Sequence {
     return again.type === 'same' && again.writes.size === 0
   }
 
-  /** Finds the programs that could be the next writer. Such a program must write and match its reported result. */
+  /**
+   * Finds the programs that could be the next writer. When replayed, a candidate must reproduce its reported result and
+   * write at least one key.
+   */
   #candidates(entries: readonly Entry[]): readonly Candidate[] {
     return entries.flatMap((entry) => {
       const again = this.#rerun(entry)
