@@ -2,7 +2,7 @@ import type { EngineHost } from './engine/engine.ts'
 import { after, EVENT_LOOP, type EventLoop, restMs } from './shared/event-loop.ts'
 import { type Store, StoreError } from './store/index.ts'
 
-/** The node that an engine's storage belongs to. */
+/** What the engine's storage needs from its node. */
 export interface StorageOwner {
   isStopping(): boolean
   /** Reports a fatal error. */

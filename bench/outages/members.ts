@@ -28,7 +28,7 @@ import { tableOf } from '../report.ts'
 import { startControl } from './callers.ts'
 import { ms } from './report.ts'
 
-/** The longest that the cluster may go without answering any call, in ms. */
+/** How long the cluster may go without answering any call, in ms. */
 export const PAUSE_MS_MAX = 250
 /** The cluster grows to `GROWN_SIZE` members and then shrinks to `SHRUNK_SIZE`. */
 const GROWN_SIZE = 5
@@ -178,8 +178,8 @@ class MembershipScenario {
   }
 
   /**
-   * Waits until all removed nodes have exited. Throws an Error if any other node exited or an exit status is
-   * unexpected.
+   * Waits until all removed nodes have exited. Throws an Error if one of them has the wrong exit status, or if any
+   * other node has exited.
    */
   async checkExits(): Promise<void> {
     const expected = this.#removed.map((address) => `${address} exited unexpectedly: exit status 2`)

@@ -71,9 +71,10 @@ export function entryProgressReporter(progress: Progress, done: string): OnEntri
 }
 
 /**
- * Asks the user to confirm an action on a terminal. The prompt starts with `warning`, which must consist of complete
- * sentences. It ends with `act` as a question: `remove it` becomes `Remove it? [y/N]`. Throws a DecreeError if the user
- * declines or cannot be prompted.
+ * Asks the user to confirm an action on a terminal. Throws a DecreeError if the user declines or cannot be prompted.
+ *
+ * @param warning One or more complete sentences to show before the question.
+ * @param act The action to confirm. For example, `remove it` is shown as `Remove it? [y/N]`.
  */
 export async function confirm(
   warning: string,

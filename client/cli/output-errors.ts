@@ -1,12 +1,10 @@
 import { systemReason } from '../admin/words.ts'
 
 /**
- * Makes the process exit when a write to standard output fails.
+ * Makes the process exit when a write to standard output fails. Failed writes to standard error are ignored.
  *
- * A closed pipe is normal, as in `… | head -1`, so we exit silently. A command can treat that as a failure by setting
- * `process.exitCode` before it writes. For any other error, we print a message and exit with status 1.
- *
- * Failed writes to standard error are ignored.
+ * For most errors, we print a message and exit with status 1. A closed pipe is normal, as in `… | head -1`, so we exit
+ * silently. To treat a closed pipe as a failure, a command can set `process.exitCode` before it writes.
  */
 export function exitOnOutputError(): void {
   process.stdout.on('error', (error: NodeJS.ErrnoException) => {

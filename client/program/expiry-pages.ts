@@ -21,8 +21,8 @@ export async function* expiryPages(
   } catch (error) {
     const isOld = error instanceof DecreeError && ['syntax_error', 'version_mismatch'].includes(error.code)
     if (!isOld || hasBegun) throw error
-    // A cluster that predates expiry rejects our scan with a syntax error. It has no expiry times to lose, so we need
-    // not warn. A partly upgraded cluster reports `version_mismatch`, and may have some.
+    // Warn only if the export could lose expiry times. That can happen on a partly upgraded cluster, which reports
+    // `version_mismatch`. A syntax error means that the cluster is too old to support expiry at all.
     if (error.code === 'version_mismatch') warn(`The export does not include expiry times: ${error.message}.`)
     yield* scanPages(request, prefix, range)
   }

@@ -12,8 +12,8 @@ export interface Write {
 }
 
 /**
- * The buffered writes of a transaction. A later write to the same key replaces a put, but not a delete. The delete
- * still has to run, because it also removes any keys that the deleted key owns.
+ * The buffered writes of a transaction. A put is dropped if the same key is written again. A delete is always kept,
+ * because it also removes any keys that the deleted key owns.
  */
 export class WriteSet {
   readonly #ordered = new Set<Write>()

@@ -60,5 +60,5 @@ export class Output {
 
 const INITIAL_BYTES = 16 * 1024
 const RETAINED_BYTES_MAX = 1024 * 1024
-/** Up to this many bytes, copying in a JavaScript loop is faster than calling native code. */
+/** The largest copy for which a JavaScript loop is faster than a call to native code. */
 const LOOP_BYTES_MAX = 64

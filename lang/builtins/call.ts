@@ -119,7 +119,7 @@ export class BuiltinCall {
 
   /**
    * Builds the error for an argument of the wrong type. `expected` describes the valid types, e.g. `a string or list`.
-   * For a null argument, the message suggests `instead` as a default, as in `a ?? {}`.
+   * `instead` is a default value to suggest if the argument is null, e.g. the `{}` in `a ?? {}`.
    */
   wrongType(parameter: string, expected: string, value: Value, instead?: string): TokenError {
     const advice = value === null && instead !== undefined ? `; write a ?? ${instead} where a may be absent` : ''

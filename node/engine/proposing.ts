@@ -5,7 +5,7 @@ import type { EngineHost } from './host.ts'
 
 /** What `Proposing` needs from the engine. */
 export interface ProposingHost extends Pick<EngineHost, 'nowMs' | 'soon' | 'later'> {
-  /** Returns the consensus core, or null if the node has not joined a cluster yet or has stopped. */
+  /** Returns the consensus core, or null if the node has stopped or has not joined a cluster yet. */
   core(): Core | null
   /** Whether any node in the cluster is serving a watch. */
   isWatched(): boolean
@@ -22,7 +22,7 @@ export class Proposing {
   readonly #timing: Distances['timing']
   readonly #host: ProposingHost
   #isDue = false
-  /** When the delayed proposal is due, on the host's clock. See `#waitsForCallers`. */
+  /** The time until which `#waitsForCallers` has delayed the next batch, on the host's clock. */
   #beginAtMs = 0
 
   constructor(executor: Executor, timing: Distances['timing'], host: ProposingHost) {
@@ -31,10 +31,7 @@ export class Proposing {
     this.#host = host
   }
 
-  /**
-   * Called when requests arrive. Proposes them after the other work of this event loop turn, so that they share a
-   * batch.
-   */
+  /** Called when requests arrive. Defers the proposal, so that requests from the same event loop turn share a batch. */
   proposeSoon(): void {
     if (this.#isDue) return
     this.#isDue = true
@@ -57,8 +54,8 @@ export class Proposing {
     if (this.#executor.isTurnLong) return this.proposeSoon()
     const isNeeded = core.canPropose && core.wantsDecree
     if (isNeeded || (core.canPropose && this.#executor.hasBatch && !this.#waitsForCallers())) {
-      // If followers see all the votes, they learn that a slot is chosen without waiting for the leader. This speeds up
-      // watches. If the members are far apart, it also speeds up forwarded requests.
+      // Broadcasting votes lets followers learn that a slot is chosen without waiting for the leader. This speeds up
+      // watches. It also speeds up forwarded requests when the members are far apart.
       const votesToAll = this.#timing.isOn || this.#host.isWatched()
       const batch = this.#executor.takeBatch(isNeeded, votesToAll)
       if (batch !== null) this.#host.step({ type: 'propose', body: batch.body, count: batch.count, votesToAll })

@@ -8,9 +8,9 @@ export interface ExecutorOptions {
   /** Maximum execution cost of a program. Defaults to the language's built-in limit. */
   readonly costMax: number | undefined
   /**
-   * The cost limit for etcd requests, in place of `costMax`. etcd deletes a whole range or lease atomically, so one
-   * request can be very expensive. The default of 1,500,000 is enough to count and delete `etcdWritesMax` keys with
-   * values of about 3 KB.
+   * Replaces `costMax` for etcd requests. etcd deletes a whole range or lease atomically, so one request can be very
+   * expensive. The default of 1,500,000 is enough to delete `etcdWritesMax` keys with 3 KB values, including the cost
+   * of counting them.
    */
   readonly etcdCostMax: number
   /**
@@ -30,7 +30,7 @@ export interface ExecutorOptions {
   readonly batchRowsMax: number
   /**
    * The target batch size on a low-latency network. Extra round trips are cheap there, so we prefer small batches that
-   * block the event loop only briefly. Otherwise batches grow to `batchBytesMax`. Default 1 MiB.
+   * block the event loop only briefly. On a high-latency network, batches can grow to `batchBytesMax`. Default 1 MiB.
    */
   readonly nearBatchBytes: number
   /**
@@ -40,9 +40,11 @@ export interface ExecutorOptions {
    */
   readonly waitMsMax: number
   /**
-   * Maximum number of requests waiting to be parsed or executed. Further requests fail with `overloaded`. For fairness,
-   * a session may use only half of the space that other sessions leave free. The default of 50,000 is 2.5 times the
-   * limit per stream (`LIMITS.clientRequestsMax`).
+   * Maximum number of requests waiting to be parsed or executed. Further requests fail with `overloaded`. The default
+   * of 50,000 is 2.5 times the limit per stream (`LIMITS.clientRequestsMax`).
+   *
+   * For fairness, a session may use only half of the available space. For example, if other sessions have queued 10,000
+   * requests, it may queue 20,000.
    */
   readonly queueMax: number
   /** Like `queueMax`, but limits the total size of the queued requests' source code and parameters. Default 64 MiB. */
@@ -60,8 +62,8 @@ export interface ExecutorOptions {
    */
   readonly turnMsMax: number
   /**
-   * Some operations, such as expiry, need only a key's metadata. The store still reads the whole value, and `costMax`
-   * does not count that work. This option limits the bytes read this way per event loop turn (see `Heads`). Default 8
+   * Maximum number of bytes that metadata lookups may read per event loop turn (see `Heads`). The store reads a key's
+   * whole value even if only the metadata is needed, e.g. for expiry. `costMax` does not cover that work. Default 8
    * MiB.
    */
   readonly headsBytesMax: number
@@ -94,8 +96,8 @@ export interface ExecutorOptions {
   /** A session is dropped if it has not changed for this long, as measured by decree timestamps. Default one hour. */
   readonly sessionIdleMs: number
   /**
-   * Replaces `sessionIdleMs` for sessions that the node creates implicitly, e.g. to recognize a retry of a single
-   * `Execute` call. Default ten minutes.
+   * Like `sessionIdleMs`, but for sessions that the node creates implicitly, e.g. to recognize a retried `Execute`
+   * call. Default ten minutes.
    */
   readonly oneShotIdleMs: number
   /**
@@ -114,8 +116,8 @@ export interface ExecutorOptions {
    */
   readonly ownedMax: number
   /**
-   * Like `ownedMax`, but for an owner that a program deletes. Unlimited by default. Even so, a deletion that exceeds
-   * the language's own limits is spread over several decrees.
+   * Like `ownedMax`, but applies when a program deletes the owner. Unlimited by default, so the deletion is split
+   * across decrees only if it would exceed another limit, such as `costMax`.
    */
   readonly programOwnedMax: number
   /**

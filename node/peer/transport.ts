@@ -29,7 +29,7 @@ export interface PingMessage extends PeerReport {
    * send it.
    */
   readonly clockMs: number
-  /** Null in a request. A response contains the responder's round-trip times to its own peers. */
+  /** The responder's round-trip times to its own peers. Null in a request. */
   readonly answer: readonly { readonly node: NodeId; readonly ms: number }[] | null
 }
 
@@ -57,7 +57,10 @@ export interface PeerEvents {
  * buffer is full. Messages to the same peer stay in order only within each traffic class (see `frame.ts`).
  */
 export interface PeerTransport {
-  /** Heartbeats and election messages use a dedicated stream, so that they are never queued behind decrees. */
+  /**
+   * Sends a message to a peer. Heartbeats and election messages use a dedicated stream, so that they are never queued
+   * behind decrees.
+   */
   send(address: string, message: PeerMessage): void
   /** Closes the transport. Idempotent. */
   close(): Promise<void>

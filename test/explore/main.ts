@@ -49,7 +49,10 @@ import { MUTANT_STUDIES, STUDIES, type Study } from './studies.ts'
 import { replay } from './trace.ts'
 
 const count = wholeNumber(0, 999_999_999)
-/** Each state packs its event counts into a few bits (see `spent.ts`), so their limits must be small. */
+/**
+ * Parses a bound such as `--crashes`. These bounds must be small, because each state stores the corresponding counters
+ * in just a few bits (see `spent.ts`).
+ */
 const smallCount = wholeNumber(0, 31)
 const collectCount = wholeNumber(0, 15)
 

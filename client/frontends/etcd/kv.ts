@@ -36,14 +36,14 @@ export const keyValues = {
     if (request.rangeEnd.length === 0 && revision === 0 && !request.serializable) return readKey(call, request)
     try {
       const history = new History(call, request.serializable)
-      // The response header must always report the current revision. Reading an old revision does not involve the
-      // leader, so ask the leader separately.
+      // The response header must report the current revision. A read at an old revision never contacts the leader, so
+      // fetch the current revision separately.
       const latest = revision > 0 && !request.serializable ? history.currentRevision() : 0
       const [{ entries, count, current }, confirmed] = await Promise.all([history.read(request, revision), latest])
       return { header: headerAt(Math.max(current, confirmed)), ...buildRangeResponse(request, entries, count) }
     } catch (error) {
-      // The server may keep no history. Or the revision that was current when we began may have been compacted since.
-      // In both cases, retry without the history.
+      // If the server keeps no history, fall back to reading without it. Do the same if we asked for the current
+      // revision, but it was compacted during the read.
       const isCompacted = revision === 0 && error instanceof EtcdError && error.code === status.OUT_OF_RANGE
       if (!isCompacted && !lacksHistory(error)) throw error
       return rangeWithoutHistory(call, request)

@@ -20,8 +20,9 @@ import {
 // request with several mistakes gets the same error. A failed check throws an `EtcdError`.
 
 /**
- * As in etcd, a transaction may have this many comparisons, and this many operations in each of its two branches. A
- * nested transaction shares the limit: if the parent's longest list has 100 items, the nested limit is 28.
+ * As in etcd, this limit applies separately to a transaction's comparisons, its success operations and its failure
+ * operations. A nested transaction gets what is left: if the largest of the parent's three counts is 100, the nested
+ * limit is 28.
  */
 const OPERATIONS_MAX = 128
 /**

@@ -24,11 +24,11 @@ export const DATA_FILE = 'data.mdb'
 export const COPY_DIRECTORY = 'compacted.tmp'
 
 const MIB = 1024 ** 2
-/** Do not compact to save less than this, because the file would grow back within a few commits. */
+/** Compaction must reclaim at least this much space. A smaller saving would be lost again within a few commits. */
 const REUSABLE_BYTES_MIN = 4 * MIB
 /** Files with up to this much data take only a fraction of a second to copy, so we compact them more eagerly. */
 const SMALL_FILE_BYTES_MAX = 128 * MIB
-/** Compaction must leave this much disk space free. With less, the node would reject writes that add data. */
+/** Compaction must leave at least this much disk space free, or the node would reject writes that add data. */
 const FREE_BYTES_MIN = 256 * MIB
 
 /**
