@@ -5,8 +5,8 @@ import { failureOf, type SessionCall } from './call.ts'
 /** On overload, the concurrency limit is reduced to this fraction of the calls currently in flight. */
 const DECREASE_FACTOR = 0.7
 /**
- * How fast the concurrency limit recovers. At a limit of 100, a "window" is 100 responses, and together they raise the
- * limit by about this much.
+ * How much the concurrency limit grows per window. A window is `limit` responses, so a limit of 100 grows to about 116
+ * after 100 responses.
  */
 const INCREASE_PER_WINDOW = 16
 const WINDOWS_UNTIL_RESET = 2
@@ -82,8 +82,8 @@ export class Flow {
 }
 
 /**
- * Whether the call is too close to its deadline to be sent, given the expected response time `answerMs`. If it timed
- * out in flight, the application would not know whether it took effect.
+ * Whether the call is too close to its deadline to be sent, given the expected response time `answerMs`. A timeout
+ * after sending would leave the application with an unknown outcome.
  *
  * Two kinds of call are always worth sending:
  * - A call that may already have been executed. Its outcome is unknown anyway.

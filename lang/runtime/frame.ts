@@ -34,21 +34,22 @@ export class Frame implements CallContext {
   readonly scanEntriesMax: number
   readonly writes = new Map<string, Written>()
   /**
-   * `"tenant/" + id` is just `"tenant/"` if `id` is null, so a `delete scan` of that prefix would wipe out every
-   * tenant. We track strings that were concatenated with null, so that `delete scan` can reject them. Undefined if the
-   * program has no `delete scan`.
+   * Tracks strings that were concatenated with null, so that `delete scan` can reject them. For example, if `id` is
+   * null, `"tenant/" + id` is just `"tenant/"`. Deleting that prefix would wipe out every tenant.
+   *
+   * Undefined if the program has no `delete scan`.
    */
   readonly nullJoins: NullJoins | undefined
   /**
-   * Deleted owners that had too many keys to delete in one transaction. Later transactions delete the remaining keys.
+   * The owners whose cascading delete was too large for this transaction. Later transactions delete the remaining keys.
    * Undefined if this transaction must delete everything itself.
    */
   readonly deferred: Set<string> | undefined
-  /** Counts the keys that cascading deletes have reached so far. */
+  /** The number of owned keys that cascading deletes have visited so far. */
   ownedDeleted = 0
   /**
-   * A loop may pass the same list or map to a call many times. To type-check it only once, each call site remembers the
-   * last value of each argument.
+   * Caches the last type-checked value of each argument at each call site. If a loop keeps passing the same list or
+   * map, we check it only once.
    */
   checkedArguments: Map<object, { readonly value: Value; readonly checked: Value }> | undefined = undefined
   /** The cost so far. */
@@ -228,8 +229,8 @@ export class Frame implements CallContext {
   /**
    * Adds a key to the read set and charges for one `get`.
    *
-   * Some keys are known before the program runs, as in `get "k"` or `get $key`. The language guarantees that these keys
-   * are in the read set even if the `get` is never reached, so they are added after the run.
+   * This is called after the run for each key that is known in advance, as in `get "k"` or `get $key`. The language
+   * guarantees that such keys are in the read set even if the `get` is never reached.
    */
   addToReadSet(key: string): void {
     if (this.#keys.get(key)?.isRead === true) return
@@ -267,8 +268,8 @@ export class Frame implements CallContext {
   }
 
   /**
-   * Throws a TokenError unless the program may write all of `owner`'s keys. One check per owner is enough, because the
-   * program needs write access to any key that it attaches later.
+   * Throws a TokenError unless the program may write all of `owner`'s keys. One check per owner is enough, because keys
+   * that are attached later are checked as they are written.
    */
   #checkOwnedWritable(owner: string, guard: Guard, at: number): void {
     this.#writableOwners ??= new Set()
@@ -323,8 +324,8 @@ export class Frame implements CallContext {
         if (isBeyondMax)
           throw new TokenError('limit_exceeded', `the deleted keys own more than ${this.#ownedMax} keys`, at)
       } else if (isBeyondMax || count > CASCADE_KEYS_PER_OWNER_MAX || this.ownedDeleted > CASCADE_KEYS_TOTAL_MAX) {
-        // The owner has too many keys, so leave the rest to later transactions. We cannot do that if this transaction
-        // created the owner. Such an owner never reaches the store, so all of its keys must be deleted now.
+        // The owner has too many keys. If the owner existed before this transaction, later transactions can delete the
+        // rest. Otherwise the owner never reaches the store, so we must delete all of its keys now.
         if (this.#lookUp(owner).before !== undefined) return void this.deferred.add(owner)
       }
       this.#write(key, null, at, null)
@@ -475,8 +476,8 @@ export class Frame implements CallContext {
 }
 
 /**
- * These apply only when a program is rerun after exceeding a limit (see `RunOptions.ownedMax`). The rerun deletes this
- * many owned keys itself, and leaves the rest to later transactions.
+ * How many owned keys a transaction deletes before it leaves the rest to later transactions. Both values apply only
+ * when a program is rerun after exceeding a limit (see `RunOptions.ownedMax`).
  */
 const CASCADE_KEYS_PER_OWNER_MAX = 100
 const CASCADE_KEYS_TOTAL_MAX = 1_000

@@ -15,12 +15,12 @@ interface Accepted {
  * member's accepted slot never decreases, so that member reports the decree's slot or a later one.
  */
 export class ChosenBound {
-  /** Only responses to pings sent after this time count. */
+  /** We ignore a response unless its ping was sent after this time. */
   #sinceUs = 0
   #version = 0
   readonly #reports = new Map<NodeId, Accepted>()
 
-  /** Starts computing a new bound. Only pings sent from now on count. */
+  /** Starts computing a new bound. Responses to earlier pings are ignored. */
   begin(config: Config, nowMs: number): void {
     this.#sinceUs = Math.ceil(nowMs * 1_000)
     this.#version = config.version
@@ -38,8 +38,8 @@ export class ChosenBound {
    * accepted slot.
    */
   read(config: Config, id: NodeId, slot: number, nowMs: number): number | null {
-    // The members that we ask must overlap the majority that chose the latest decree. After more than one membership
-    // change, they may not. So discard the reports whenever the configuration changes.
+    // Discard the reports whenever the configuration changes. The members that we ask must overlap the majority that
+    // chose the latest decree. After two or more membership changes, that overlap is no longer guaranteed.
     if (config.version !== this.#version) this.begin(config, nowMs)
     const reports = config.members.flatMap((member) => this.#reports.get(member.id) ?? [])
     const isOutdated = reports.some(({ version }) => version > config.version)

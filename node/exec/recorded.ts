@@ -7,8 +7,8 @@ import { lookUp } from './sessions.ts'
 import type { Term } from './term.ts'
 
 /**
- * Keeps a retried request from running twice, by looking up its result in the session. Returns true if a response was
- * sent or queued. The caller must then not execute the request.
+ * Answers a retried request from the results recorded in its session, so that the request does not run twice. Returns
+ * true if a response was sent or queued, in which case the caller must not execute the request.
  */
 export function tryAnswerFromRecord(
   term: Term,
@@ -25,8 +25,8 @@ export function tryAnswerFromRecord(
       answerFromRecord(term, known.result, known.layer, respond, context)
       return true
     }
-    // Rejecting a request based on its session's state is effectively a read. We may have been deposed, or that state
-    // may come from a batch that is never chosen. So the rejection waits for confirmation like any other read.
+    // Our view of the session could be wrong: we may no longer be the leader, or a pending batch may never be chosen.
+    // So we treat these rejections as reads, which are held back until our view is confirmed.
     case 'settled':
       term.reads.add(respond, SETTLED, term.layers.unsettled)
       return true

@@ -15,11 +15,11 @@ type ForwardCall = ServerDuplexStream<Buffer, Buffer>
 const REDIRECT: Response = { type: 'redirect', leader: null, proposed: false }
 
 /**
- * Serves requests forwarded by other nodes. Call this before the server is bound. `handler` must not forward them
- * again, or they could loop.
+ * Serves requests forwarded by other nodes. Call this before the server is bound. To prevent loops, `handler` must not
+ * forward the requests again.
  *
- * A forwarded request can double as its sender's heartbeat acknowledgement, so we must verify who sent it. The sender's
- * certificate must match the address that `addressOfMember` returns for its id. Without TLS, pass null instead.
+ * A forwarded request can also acknowledge a heartbeat, so we must verify who sent it. We look up the sender's address
+ * with `addressOfMember` and check it against the sender's certificate. If TLS is off, pass null for `addressOfMember`.
  *
  * After `close`, new requests are rejected, and each stream closes after its last response.
  */

@@ -8,7 +8,7 @@ import type { LogPlace, LogPosition, LogReading, WriteAheadLog } from './wal/log
 
 /** The environment in which a `Recorder` runs. */
 export interface RecorderHost {
-  /** Calls `run` in a later turn of the event loop, after other waiting work. */
+  /** Calls `run` in a later turn of the event loop, after any work that is already queued. */
   soon(run: () => void): void
   /** Measures how long merging takes. Defaults to the process clock. */
   readonly workClock?: WorkClock | undefined
@@ -28,7 +28,7 @@ export interface RecorderOptions {
   /** A checkpoint also begins after this many changed rows. Default 100,000. */
   readonly checkpointRows: number
   /**
-   * A checkpoint also begins after this many log records, plus 10 for each changed row. Default 2,000.
+   * A checkpoint also begins after this many log records. Each changed row raises the threshold by 10. Default 2,000.
    *
    * This helps when many records change the same few rows. A checkpoint is then cheap, whereas replaying the log at
    * startup would take about 0.05 ms per record.
@@ -58,12 +58,12 @@ export const RECORDER_DEFAULTS: RecorderOptions = {
 const MERGE_MS_MAX = 5
 
 /**
- * We normally postpone a checkpoint until the pending patches are merged. Under heavy load that may never happen, so we
- * start anyway once the unsaved writes reach this multiple of the checkpoint threshold.
+ * Forces a checkpoint once the unsaved writes reach this multiple of the usual threshold. A checkpoint normally waits
+ * until the pending patches are merged, but under heavy load it could wait forever.
  */
 const LOAD_DEFERRED_MAX = 1.25
 
-/** Checkpoints with more rows cost more, so each changed row adds this much to `checkpointRecords`. */
+/** Each changed row raises the `checkpointRecords` threshold by this much, because larger checkpoints cost more. */
 const RECORDS_PER_ROW = 10
 
 interface QueuedWrite {
@@ -265,8 +265,8 @@ export class Recorder {
   }
 
   /**
-   * Whether new writes must wait for the running checkpoint to catch up. When a checkpoint begins, new writes may fill
-   * 25% of the threshold for the next one. That limit rises to 100% as the checkpoint progresses.
+   * Whether new writes must wait for the running checkpoint to catch up. We allow more new writes as the checkpoint
+   * progresses: 25% of the checkpoint threshold at the start, rising to 100% at the end.
    */
   #mustThrottle(): boolean {
     const pass = this.#runningCheckpoint

@@ -93,10 +93,7 @@ export class ClusterPoller {
       .sort((a, b) => (a.server.address < b.server.address ? -1 : 1))
   }
 
-  /**
-   * Removes exited peers from a node's status. The node may have heard from a peer just before the peer exited, which
-   * would make the peer look alive.
-   */
+  /** Removes exited peers from a node's status. Otherwise, a recent message could make an exited peer look alive. */
   #withoutExitedPeers({ server, askedMs }: PolledNode): ServerStatus {
     if (!server.reached) return server
     const peers = server.status.peers.filter(({ address, silentMs = 0 }) => {

@@ -45,7 +45,7 @@ export function subtract(spans: readonly Span[], removed: readonly Span[]): read
     for (let hole = removed[next]; hole !== undefined && compareKeys(hole[0], to) < 0; hole = removed[next]) {
       if (compareKeys(from, hole[0]) < 0) remaining.push([from, hole[0]])
       from = maxKey(from, hole[1])
-      // This hole extends beyond the current span, so keep it for the next span.
+      // The removed range extends beyond this span, so it may also overlap the next span.
       if (compareKeys(hole[1], to) > 0) break
       next += 1
     }

@@ -91,8 +91,9 @@ export class EtcdWatch implements FeedConsumer {
   }
 
   /**
-   * Whether a progress notification may report `revision`. All events up to that revision must have been queued for the
-   * client, and no later revision may have been reported. On success, records `revision` as reported.
+   * Whether a progress notification may report `revision`. If so, records `revision` as reported.
+   *
+   * All events up to that revision must already be queued for the client, and reported revisions must never decrease.
    */
   isAt(revision: number): boolean {
     this.#context.feed.credit(this.#feedId)
@@ -161,9 +162,9 @@ export class EtcdWatch implements FeedConsumer {
   /**
    * Whether a batch may be missing events that the client needs.
    *
-   * A merged batch can lose events, because it keeps only the last change to each key. But suppose that the watch
-   * starts at revision 10 and all the changes are from 10. Anything they overwrote predates the watch, so nothing is
-   * missing. This exception lets a watch start at the oldest readable revision, as in etcd.
+   * A merged batch can lose events, because it keeps only the last change to each key. We still accept the batch if all
+   * of its changes are from the first revision that the client needs. Any lost events are then too old to matter. This
+   * lets a watch start at the oldest readable revision, as in etcd.
    */
   #lacksEvents({ reset, merged, revision }: WatchBatch, changes: readonly KeyChange[]): boolean {
     if (reset && this.after > 0) return true

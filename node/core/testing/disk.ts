@@ -105,11 +105,11 @@ export class Disk {
   }
 
   /**
-   * Returns the next chunk of a snapshot of the changes since slot `after`, along with a new cursor. A chunk covers up
-   * to `count` keys.
+   * Returns the next snapshot chunk and a new cursor. The chunk covers up to `count` keys that have changed since slot
+   * `after`.
    *
-   * Unlike a real chunk, it also carries the bodies of the decrees that wrote those keys. Tests need them to check that
-   * a synced node has merged only chosen decrees.
+   * Unlike a real chunk, it also carries the bodies of the decrees that wrote those keys. Tests use the bodies to check
+   * that a synced node has merged only chosen decrees.
    */
   chunk(after: number, cursor: string, count: number): { chunk: Uint8Array; cursor: string } {
     const behind = Number(cursor)
@@ -134,8 +134,8 @@ export class Disk {
   }
 
   /**
-   * Whether the snapshot being received supersedes a write to `key` in `slot`. Such a write must be skipped. The
-   * snapshot may have omitted the key because it was deleted later, and the write would bring it back.
+   * Whether the incoming snapshot supersedes a write to `key` in `slot`. Such a write must be skipped, or it could
+   * bring back a deleted key that the snapshot omitted.
    */
   #isCoveredBySync(key: number, slot: number): boolean {
     return this.sync !== null && slot <= this.sync.upTo && key <= Number(this.sync.cursor)
