@@ -30,7 +30,7 @@ export const START_MS = 10_000
 export const SILENT: Log = { debug: () => {}, info: () => {}, warn: () => {}, error: () => {} }
 /** The default timeout for a membership change. */
 const CHANGE_TIMEOUT_MS = 10_000
-/** How far one call to `advance` may move the clock: ten years, which is also the maximum TTL of a key. */
+/** How far one call to `advance` may move the clock: 3,650 days, just under the maximum TTL of a key. */
 const ADVANCE_MS_MAX = 315_360_000_000
 
 interface LocalClusterOptions {

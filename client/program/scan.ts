@@ -60,7 +60,7 @@ export interface KeysRange extends Bounds {
 /** Options for a scan. Each page is a separate request, and `timeoutMs` applies per page. */
 export interface ScanOptions extends ScanRange, ReadOptions {}
 
-/** Options for a scan that returns only keys. */
+/** Options for a scan that leaves out the values. */
 export interface KeysOptions extends KeysRange, ReadOptions {}
 
 /** Options for counting entries. The bounds work the same way as in a scan. */

@@ -72,8 +72,8 @@ export function nextTtl(last: Ttl, value: WireValue, ttlMs: Ttl): Ttl {
  * parameter of the program.
  */
 export function expiryPreservingPuts(key: string, value: string): readonly string[] {
-  // An expired key exists until the cluster deletes it, so the remaining TTL can be zero or negative. Use at least 1
-  // ms, so that the key still expires after this write.
+  // An expired key exists until the cluster deletes it, so the remaining TTL can be zero or negative. Use at least
+  // 1 ms, so that the key still expires after this write.
   const kept = `put ${key} ${value} ttl max(1, expires ${key} - now());`
   return [`put ${key} ${value} ttl keep;`, `if expires ${key} == null { put ${key} ${value}; } else { ${kept} }`]
 }

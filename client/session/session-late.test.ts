@@ -78,8 +78,8 @@ test('calls that are too close to their deadlines do not hold up new calls', asy
   const refused = run(3_000)
   await vi.advanceTimersByTimeAsync(50)
   expect(await refused).toMatchObject({ end: 'overloaded none' })
-  // During an overload, the client does not resend a call that has used more than half of its timeout. Send 16 calls to
-  // reach the in-flight limit, hold them past that halfway point, and then redirect them.
+  // Send 16 calls to reach the in-flight limit, hold them for over half of their timeout, and then redirect them. Given
+  // the overload and the slow responses, the client considers it too late to resend them.
   const held: Answer[] = []
   serve = (_, answer) => held.push(answer)
   const late = Array.from({ length: 16 }, () => run(3_000))

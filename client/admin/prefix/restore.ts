@@ -178,8 +178,8 @@ export async function restorePrefix(
   for await (const { difference, write } of needsSecondPass ? compare() : []) {
     if (difference === null || write.owner === '') continue
     found[difference] += 1
-    // A dry run does not restore owners, so `ownedPuts` would wrongly report them as missing. Skip the entry if a real
-    // run would have restored its owner.
+    // A dry run does not restore owners, so `ownedPuts` would wrongly report them as missing. Skip that check if a real
+    // run would have restored the owner.
     if (check && write.owner.startsWith(prefix) && !expired.has(write.owner)) continue
     if (difference === 'missing' || (exact && !check)) await ownedPuts.add(write)
   }

@@ -34,8 +34,8 @@ const READ_LEASE_WITH_KEYS = leaseQuery('owned($lease)')
 const READ_LEASE_PAGE = leaseQuery('owned($lease, $after, $limit)')
 
 /**
- * The page size for listing leases. A page must fit within the ordinary program limits, because older releases apply
- * those limits to etcd requests too.
+ * The page size for listing leases. A page must fit within the ordinary program limits, because the leader may run
+ * an older release that applies those limits to etcd requests too.
  */
 const LEASES_PER_PAGE = 2_000
 const KEYS_PER_PAGE = 16_384
