@@ -27,10 +27,7 @@ import { waitFor } from '../support/wait.ts'
 
 const program = (text: string) => ({ text, parameters: [] })
 
-/**
- * The requests used to probe each gRPC method. If the method can read keys, its requests try to read `secret/key`. The
- * other requests are empty.
- */
+/** The requests used to probe each gRPC method. Where a request can name keys, it tries to read `secret/key`. */
 const PROBES: Readonly<Record<string, readonly Uint8Array[]>> = {
   '/client.KV/execute': [LattiStoreRequest.encode({ id: 1n, timeout: 0n, body: 'get "secret/key";' }).finish()],
   '/decree.v1.Admin/AddToken': [new Uint8Array()],

@@ -134,8 +134,8 @@ class Run {
   /**
    * Counts how often the program has added null to a string, or read a variable that was built that way.
    *
-   * `delete scan` fails if evaluating its operand increases this count. Without that check, `delete scan ("user/" +
-   * id)` would delete every user when `id` is null.
+   * `delete scan` fails if evaluating its operand increases this count. Without that check,
+   * `delete scan ("user/" + id)` would delete every user when `id` is null.
    */
   #nullsAdded = 0
   /** For each variable, whether its value came from an expression such as `"user/" + null`. */

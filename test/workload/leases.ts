@@ -48,7 +48,7 @@ export function leasesWorkload(hasOwned = true): Workload {
     lease.seenAt = Math.min(lease.seenAt, moments.now)
   }
   const missed = (lease: Lease, nowMs: number, begunAt: number): void => {
-    // The key may not have been created yet, because no caller had seen it when this call began.
+    // If no caller had seen the key when this call began, the key may not have been created yet.
     if (begunAt < lease.seenAt) return
     if (nowMs < lease.expiresMs) throw new Error(`${lease.key} was gone ${lease.expiresMs - nowMs} ms too early`)
     lease.goneAt = Math.min(lease.goneAt, moments.now)

@@ -66,8 +66,8 @@ function sourceOf({ origin }: Change): Expression | undefined {
 /**
  * Whether the author probably meant to update a stored value, as in `u = get k; u.n += 1`.
  *
- * We ignore plain assignments (`u.n = 1`), because they often just build a return value. We also ignore updates that
- * accumulate over the iterations of a loop.
+ * We ignore plain assignments (`u.n = 1`), because they often just build a return value. We also ignore an update in a
+ * loop if the `get` is outside that loop.
  */
 function isUpdateOfStoredField(change: Change): boolean {
   const { name, steps, operator, value } = change.assignment

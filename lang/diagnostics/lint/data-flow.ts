@@ -105,8 +105,8 @@ export class DataFlow {
   }
 
   /**
-   * Whether `node` calls another program in the module. Such a program might write its argument to the store, so `x =
-   * f(x)` then counts as a real use of `x`.
+   * Whether `node` calls another program in the module. Such a program might write its argument to the store, so
+   * `x = f(x)` then counts as a real use of `x`.
    */
   #hasEffect(node: TreeNode | null): boolean {
     if (node === null || this.#scope === undefined) return false

@@ -2,7 +2,7 @@ import { ABSENT, type Access, apply, type State } from './steps.ts'
 
 export type SearchResult =
   | { readonly type: 'linearizable' }
-  /** No valid order exists. `stuck` is the access that blocked the attempt that got furthest. */
+  /** No valid order exists. `stuck` is the access that blocked the search at its furthest point. */
   | { readonly type: 'impossible'; readonly stuck: Access; readonly state: State }
   /** The search reached its step limit without a result. */
   | { readonly type: 'exhausted' }

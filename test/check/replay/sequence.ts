@@ -106,7 +106,7 @@ export class Sequence {
     return revisions
   }
 
-  /** Whether there are enough unused revisions for the programs that we inserted at position `at` of the history. */
+  /** Whether each program inserted before group `at` can get an unused revision at which it could have committed. */
   fits(at: number): boolean {
     return this.revisions(at, this.groups[at]?.lastFree ?? 0) !== undefined
   }
