@@ -106,8 +106,8 @@ export interface Accepted {
   /**
    * The ballot in which this decree was first proposed; never above `ballot`.
    *
-   * A new leader uses this to recover the previous slot. That slot was decided before this decree was proposed. So any
-   * decree accepted for that slot with a ballot of at least `origin` must be the chosen one.
+   * The previous slot was decided before this decree was proposed. So any decree accepted for that slot with a ballot
+   * of at least `origin` must be the chosen one. Acceptors and new leaders both rely on this.
    */
   readonly origin: Ballot
   readonly decree: Decree

@@ -10,7 +10,7 @@ export type MemberRequest =
 export type MemberAnswer =
   /** The requested change is already in effect. */
   | { readonly type: 'done' }
-  /** The change was accepted. `config` is the new configuration, or null if the change is already in progress. */
+  /** The change was accepted. `config` starts the change, or is null if the change is already in progress. */
   | { readonly type: 'accepted'; readonly config: Config | null }
   /** The change was rejected. If `isTemporary` is true, the same request may succeed after a short wait. */
   | { readonly type: 'refused'; readonly why: string; readonly isTemporary: boolean }

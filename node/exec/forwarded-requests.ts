@@ -26,8 +26,8 @@ export class ForwardedRequests {
   }
 
   /**
-   * Waits for the request's result to appear in a chosen decree, and then calls `respond`. Reads and oversized results
-   * are not recorded in full, so they never trigger `respond`.
+   * Calls `respond` if this node sees a majority vote for a decree that contains the request's result. Reads and
+   * oversized results are not recorded in full, so they never trigger `respond`.
    *
    * Returns an idempotent function that cancels the wait. Call it when the result is no longer needed.
    */

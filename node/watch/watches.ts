@@ -39,7 +39,7 @@ export interface WatchService {
    */
   accept(call: WatchCall): ServedCall | string
   /**
-   * Adds a watch on `prefix` to `call`. The client receives every change newer than the revision `after`. If `after` is
+   * Adds a watch on `prefix` to `call`. The client receives the changes newer than the revision `after`. If `after` is
    * 0, the watch starts with all existing entries. If it is null, the watch reports only future changes.
    */
   begin(call: ServedCall, id: number, prefix: string, after: number | null, detail?: WatchDetail): void
