@@ -45,7 +45,7 @@ interface LocalClusterOptions {
   readonly log: Log
   /** The addresses of former nodes. New nodes must not use these addresses, because the old data may still exist. */
   readonly used?: readonly string[]
-  /** Checks whether a former node left data at this address. Needed when the `used` list may be incomplete. */
+  /** Whether the storage for this address still holds a former node's data. `used` may not list every former node. */
   readonly isUsed?: (address: string) => Promise<boolean>
 }
 

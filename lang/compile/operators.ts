@@ -64,8 +64,8 @@ export function checkNullConcatenation(left: Value, right: Value, sum: Value, fr
 const READS: ReadonlySet<Expression['type']> = new Set(['exists', 'version', 'revision', 'expires', 'scan'])
 
 /**
- * Implements the `+` in an expression such as `exists "user/" + id`. It behaves like `add`, but its type error suggests
- * putting the key in parentheses. `type` names the operator, here `exists`.
+ * Implements the `+` in an expression such as `exists "user/" + id`. It behaves like `add`, but its error message
+ * suggests putting the key in parentheses. In this example, the `type` argument is `exists`.
  */
 function addToRead(type: string): Operation {
   return (left, right, at, spend) => {

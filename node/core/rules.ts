@@ -60,8 +60,8 @@ export interface Rules {
    */
   mayEnd(upTo: number, floor: number): boolean
   /**
-   * Whether a set of nodes forms a majority of `config` (rules C and D). `has` tests whether a node is in the set.
-   * Non-members do not count.
+   * Whether a set of nodes forms a majority of `config`. `has` tests whether a node is in the set. Non-members do not
+   * count. See rules C and D in docs/internals/protocol.md.
    */
   isQuorum(config: Config, has: (id: NodeId) => boolean): boolean
   /**

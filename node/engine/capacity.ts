@@ -114,8 +114,8 @@ export class Capacity {
 
   tick(): void {
     if (this.#ticks % this.#measureTicks === 0 && !this.#isMeasuring) {
-      // The operator may be deleting data and waiting for the "no longer full" message. The space is only freed at a
-      // checkpoint. So keep forcing checkpoints until we log that message, even below the warning level.
+      // The operator may be deleting data and waiting for the "no longer full" message. Space is only freed at a
+      // checkpoint, so keep forcing checkpoints until we log that message, even if disk usage already looks normal.
       const fill = this.#fill === 'ample' && this.#loggedFill !== 'ample' ? 'nearly full' : this.#fill
       this.#checkUsage(this.#ticks - this.#checkpointedAt >= CHECKPOINT_TICKS[fill])
     }

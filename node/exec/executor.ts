@@ -398,8 +398,8 @@ export class Executor {
     const timeMs = this.#timeMs(term.layers.building.timeMs)
     this.#expiry.findIdle(this.#view, timeMs, this.#options)
     const isRestoring = term.restore !== null && isRestoreInProgress(term.restore)
-    // Clients cannot renew their keys during an outage, so we pause expiry for a while afterwards. But if we have
-    // already started deleting an owner and its keys, it is too late to renew them, so we finish the job.
+    // Clients cannot renew their keys during an outage, so we pause expiry for a while afterwards. The exception is an
+    // owner that we have already started to delete. It can no longer be renewed, so its deletion continues.
     const isRenewing = this.#host.servedMs() < this.#options.renewalMs
     const dueMs = isRenewing ? (term.layers.markedOwners.size > 0 ? MARKED_MS : null) : timeMs
     term.keyExpiry.findExpired(this.#view, isRestoring ? null : dueMs)

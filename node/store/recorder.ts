@@ -276,7 +276,7 @@ export class Recorder {
     return this.#load() > 0.25 + 0.75 * written
   }
 
-  /** How close we are to the next checkpoint: 0 when one has just begun, and 1 at the byte or row threshold. */
+  /** The writes since the last checkpoint began, as a fraction of the amount that triggers a new checkpoint. */
   #load(): number {
     const { checkpointBytes, checkpointRows } = this.#options
     const bytes = this.#recordBytes - this.#bytesBefore

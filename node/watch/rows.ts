@@ -37,7 +37,7 @@ export function readRowHeader(row: Uint8Array) {
   return { slot, revision, isDead, restAt }
 }
 
-/** Encodes the `KeyChange` that sets the key to this row. */
+/** Encodes a stored row as a `KeyChange` message for `key`. */
 export function encodeRowChange(key: string, row: Uint8Array, { restAt }: { readonly restAt: number }): Uint8Array {
   return encodedBy((writer) => writer.uint32(KeyChangeTag.key).string(key).raw(row.subarray(restAt)))
 }

@@ -26,7 +26,7 @@ export interface WatchesHost {
   readonly workClock?: WorkClock | undefined
 }
 
-/** A handle to the watches of one streaming call. */
+/** A streaming call that the server has accepted. Its methods manage the call's watches. */
 export type ServedCall = Pick<WatchStream, 'size' | 'has' | 'remove' | 'deny' | 'refuse' | 'requestProgress'>
 
 /** Serves clients that watch for changes. A client opens a streaming call, which can carry many watches. */

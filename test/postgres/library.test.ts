@@ -398,8 +398,9 @@ describe('with the statements for distributed databases', () => {
     for (let n = 0; n < 10; n += 1) {
       const { revision } = await both[n % 2]!.put(n < 5 ? 'same' : `other ${n}`, n)
       expect(revision).toBeGreaterThan(last)
-      // Revisions are reserved in blocks of 1,024, and the first part of each block must be skipped. An older server
-      // may be using those numbers as session ids (see `DISTRIBUTED_REVISION_OFFSET`).
+      // Servers reserve revisions in blocks of 1,024, and derive session ids from them. An older server may reserve the
+      // same block as we do and use its lower half. To avoid duplicate session ids, our revisions must come from the
+      // upper half. See `DISTRIBUTED_REVISION_OFFSET`.
       expect(revision % 1_024n).toBeGreaterThan(514n)
       last = revision
     }

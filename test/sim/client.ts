@@ -40,8 +40,8 @@ interface PendingCall {
   readonly process: string
   readonly canWrite: boolean
   /**
-   * The session name for a one-shot call, or a placeholder name for a read that needs no session. Null if the call uses
-   * the client's regular session.
+   * Normally null, which means that the call uses the client's session. A one-shot call has its own session, and this
+   * is that session's name. A read without a session uses a placeholder name.
    */
   readonly oneShot: string | null
   readonly givesUp: boolean

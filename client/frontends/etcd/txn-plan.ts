@@ -117,9 +117,9 @@ export function encodeStep({ operation, keys, branch }: Step, returnMode: Return
         lease: lease === 0n ? null : leaseKey(lease),
         keepsValue: ignoreValue,
         keepsLease: ignoreLease,
-        // In `none` mode, we fetch the results from the node's history. A value that is put and then deleted in the
-        // same transaction never appears there. This flag makes the program abort in that case, so that we can retry in
-        // `all` mode.
+        // If the program returns no entries, we read them from the node's history instead. But the history never
+        // contains a value that was put and then deleted in the same transaction. This flag makes the program abort in
+        // that case, so that we can rerun it and have it return the entries.
         mustRemain: returnMode === 'none' && hasDeletes,
       }
     }

@@ -105,7 +105,9 @@ function createOpenStorage(
    */
   let isSaving = false
 
-  /** Whether the data file's path still refers to the file that we have open, so that a restart would find our data. */
+  /**
+   * Whether the data file's path still refers to the file that we have open. If not, a restart would not find our data.
+   */
   const isDataFileInPlace = (): boolean => {
     const found = inodeOf(data)
     if (found === undefined || found === fstatSync(dataFile).ino) return true

@@ -208,7 +208,8 @@ class Linearization {
     for (let place = this.#next[this.#knownCount] ?? 0; place !== this.#knownCount; place = this.#next[place] ?? 0) {
       waiting += 1
       name += `/${place}`
-      // No later access has been applied, so `name` already identifies the state.
+      // We list the pending accesses only up to the last applied one. All accesses after that are pending, so listing
+      // them would add no information.
       if (place + 1 - waiting === appliedCount) break
     }
     if (this.#visited.has(name)) return false
