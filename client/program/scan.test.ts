@@ -153,7 +153,10 @@ test('a scan fetches no more pages after the caller breaks out of the loop', asy
   for (let n = 0; n < 1_001; n++) store.put(`k${n}`, 1n)
   const server = await serve((request) => request.reply(store.execute(request)))
   const entries = (await join(server)).scan('k')
-  for await (const _entry of entries) break
+  for await (const { key } of entries) {
+    expect(key).toBe('k0')
+    break
+  }
   expect(await entries.next()).toMatchObject({ done: true })
   expect(server.programs).toHaveLength(1)
 })

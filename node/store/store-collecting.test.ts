@@ -34,6 +34,8 @@ describeStores('a store', (subject) => {
       await subject.reopen()
       expect(subject.store.view.held).toEqual({ entries: 0, tombstones: 300, sessions: 0, expiredSessions: 300 })
       await subject.store.write([merge(3), marks(3, 2)])
+      expect(keysOf(subject.store)).toEqual([])
+      expect(await hashOf(subject.store)).toBe(before)
       await subject.reopen()
       expect(subject.store.view.held).toEqual({ entries: 0, tombstones: 0, sessions: 0, expiredSessions: 0 })
       expect(keysOf(subject.store)).toEqual([])
