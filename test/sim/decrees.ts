@@ -77,10 +77,10 @@ export class Decrees {
   #revision = 0
   #timeMs = 0
 
-  /** The `saw` callback records test coverage. It is called whenever a decree exercises one of the cases in `Event`. */
-  constructor(bounds: DecreeBounds, saw: (what: Event) => void) {
+  /** The `witness` callback records test coverage. It is called whenever a decree exercises one of the cases in `Event`. */
+  constructor(bounds: DecreeBounds, witness: (what: Event) => void) {
     this.#bounds = bounds
-    this.#witness = saw
+    this.#witness = witness
     this.uptime = new TrueUptime(bounds.renewalMs)
   }
 

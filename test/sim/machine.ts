@@ -372,7 +372,7 @@ export class Machine {
       const check = this.#world.truth.decrees.expectAnswer(this.name, request)
       return shadow.submit(request, (response) => {
         if (mayForward && isForwardable(response)) {
-          const act = (run: () => void): void => this.#ifRunning(shadow.life, run)
+          const act = (run: () => void): void => this.#ifRunning(shadow.generation, run)
           return forwardRequest(
             this.#world,
             this.name,
@@ -649,7 +649,10 @@ export class Machine {
         ...this.#storageOf(store, id),
         send: (to, message) => {
           const receiver = this.#world.machineAt(to)
-          if (this.#shadow !== null && this.#shadow.isConnectedTo(receiver.name) !== (generation === this.#shadow.life))
+          if (
+            this.#shadow !== null &&
+            this.#shadow.isConnectedTo(receiver.name) !== (generation === this.#shadow.generation)
+          )
             return
           if (message.type === 'core') this.#sent(message.message)
           network.send(this.name, receiver.name, () => receiver.receive(this.name, message))
@@ -769,7 +772,7 @@ export class Machine {
 
   /** Calls `run` if `generation` identifies either the current process or the old one that `takeOver` left running. */
   #ifRunning(generation: number, run: () => void): void {
-    if (generation === this.#shadow?.life) run()
+    if (generation === this.#shadow?.generation) run()
     else this.#ifAlive(generation, run)
   }
 

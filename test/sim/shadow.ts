@@ -12,15 +12,15 @@ import type { Schedule } from './schedule.ts'
  */
 export class Shadow {
   /** The generation number that distinguishes this process from others on the same machine. */
-  readonly life: number
+  readonly generation: number
   readonly engine: Engine
   readonly #peers: ReadonlySet<string>
   #isOver = false
 
   /** `peers` names the machines that are still connected to this process rather than to its successor. */
-  constructor(engine: Engine, life: number, peers: ReadonlySet<string>, schedule: Schedule) {
+  constructor(engine: Engine, generation: number, peers: ReadonlySet<string>, schedule: Schedule) {
     this.engine = engine
-    this.life = life
+    this.generation = generation
     this.#peers = peers
     const tick = (): void => {
       if (this.#isOver) return

@@ -32,16 +32,16 @@ export function cyclesOf(graph: Graph): readonly Cycle[] {
  * The cycle types to search for, most severe anomaly first. `mask` selects the kinds of edge to follow. If none of the
  * searches finds a cycle, we repeat them with real-time edges included.
  */
-const LEVELS: readonly { readonly mask: number; readonly readsOverwritten: 'none' | 'one' | 'any' }[] = [
-  { mask: WW, readsOverwritten: 'none' },
-  { mask: WW | WR, readsOverwritten: 'none' },
-  { mask: WW | WR, readsOverwritten: 'one' },
-  { mask: WW | WR | RW, readsOverwritten: 'any' },
+const LEVELS: readonly { readonly mask: number; readonly rwEdges: 'none' | 'one' | 'any' }[] = [
+  { mask: WW, rwEdges: 'none' },
+  { mask: WW | WR, rwEdges: 'none' },
+  { mask: WW | WR, rwEdges: 'one' },
+  { mask: WW | WR | RW, rwEdges: 'any' },
 ]
 
 function mostSevereCycle(graph: Graph, scc: readonly number[], search: Search): Cycle {
   for (const time of [0, REALTIME]) {
-    for (const { mask, readsOverwritten: rwEdges } of LEVELS) {
+    for (const { mask, rwEdges } of LEVELS) {
       const edges =
         rwEdges === 'one'
           ? cycleWithOneRwEdge(graph, scc, mask | time, search)
