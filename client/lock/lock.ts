@@ -57,8 +57,8 @@ export function hold(what: string, ttlMs: number, place: LockPlace): Lock {
     if (leaving !== undefined) return leaving
     clearTimeout(renewal)
     clearTimeout(expiry)
-    // The application must learn that the lock is gone before another client can take it. Calling `leave` first is
-    // still safe, because its request is sent asynchronously, after the abort below.
+    // We must notify the application (`abort`) before we release the lock (`leave`). Although `leave` is called first,
+    // it does not send its request until this function has returned.
     leaving = place.leave(place.leftMs)
     end.abort(reason)
     return leaving

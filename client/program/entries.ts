@@ -70,7 +70,7 @@ export class Entries {
       return withJson({ ...toWriteResult(result), existed: isTrue(result) })
     } catch (error) {
       if (!(error instanceof DecreeError) || error.code !== 'not_allowed' || error.outcome !== 'none') throw error
-      // `DELETE` reads the key to report whether it existed. A write-only token cannot do that, so try a plain delete.
+      // The token may be write-only. Retry with a program that does not check whether the key existed.
       return toWriteResult(await this.#run('delete $key;', { key }, options))
     }
   }

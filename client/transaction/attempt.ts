@@ -270,8 +270,8 @@ function isWithin(key: string, prefix: string, { from, to, after, reverse }: Sca
 }
 
 /**
- * A stored entry found by a scan. `isDeleted` means that the entry is gone because this transaction deleted its owner.
- * The scan must then skip the key, even if the transaction wrote to that key earlier.
+ * An entry that a scan read from the cluster. `isDeleted` is true if this transaction has deleted the entry's owner,
+ * which also deletes the entry. The scan then skips the key, even if there is a buffered write for it.
  */
 interface Found {
   readonly entry: FoundEntry

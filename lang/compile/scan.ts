@@ -51,8 +51,8 @@ export function compileRange(
 const AFTER_OUTSIDE_PREFIX = 'unlike from and to, after takes a whole key, and this key does not begin with the prefix'
 
 /**
- * Evaluates a scan bound to a full key by prepending `prefix`. Returns null if there is no bound. An empty bound stays
- * empty, so that the caller can recognize `to ""`.
+ * Evaluates a scan's `from` or `to` expression, and prepends `prefix` to the result. Returns null if the scan has no
+ * such bound. An empty string is returned unchanged, so that the caller can recognize `to ""`.
  */
 type Bound = (frame: Frame, prefix: string) => string | null
 

@@ -47,8 +47,8 @@ export interface ProgramView {
 }
 
 /**
- * The state of a key after the transaction. A deleted key has a null value and version 0. For a new key at version 0,
- * `created` is omitted because it equals this transaction's revision.
+ * The state of a key after the transaction. A deleted key has a null value and version 0. The `created` field may be
+ * omitted if this transaction created the key.
  */
 export type Written = Omit<ViewEntry, 'revision'>
 

@@ -30,8 +30,7 @@ interface CursorContext {
 
 /**
  * Returns the completions at the cursor. `text` is the text before the cursor, and `following` is the text after it.
- * Candidates include keywords, functions and names, as well as `keys` wherever a key is allowed. In a module, programs
- * declared in `following` are offered too.
+ * The `keys` argument lists the stored keys to suggest when the cursor is at a key.
  */
 export function completionOf(text: string, keys: readonly string[], following = ''): Completion {
   const { from, spans, isKey, isText } = cursorContext(text)

@@ -41,9 +41,9 @@ export interface DelayStatus {
    * version that requires all tombstones to be kept).
    */
   readonly why: string
-  /** Number of slots that the member is missing; null if not yet known. */
+  /** How many slots the member lags behind; null if not yet known. */
   readonly slots: number | null
-  /** When the member became unreachable, in ms since 1970; null if it is not away. */
+  /** When the member became unreachable, in ms since 1970; null if it is reachable. */
   readonly sinceMs: number | null
   /**
    * The maximum time left until the cluster stops keeping tombstones for this member. Null if there is no time limit.
@@ -85,7 +85,7 @@ export interface PeerStatus {
   readonly roundTripMs: number | null
 }
 
-/** A node's process and its resource limits. */
+/** Statistics, resource limits and settings of a node's process. */
 export interface ProcessStatus {
   /** Latency of durable log writes over the last minute; null if the data is kept in memory. */
   readonly syncs: { readonly count: number; readonly medianMs: number; readonly longestMs: number } | null

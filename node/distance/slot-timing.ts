@@ -34,10 +34,8 @@ interface Caller {
   /** Mean deviation from `gapMs`. */
   spreadMs: number
   /**
-   * The caller has acknowledged the responses to all requests numbered below this.
-   *
-   * An acknowledgement can arrive even before the leader responds. If a follower forwarded the request, that follower
-   * can answer as soon as it sees the chosen decree.
+   * The caller has received a response to every request with a lower number. Some of those responses may have come from
+   * a follower, which reads the result from the chosen decree and does not wait for the leader's reply.
    */
   settledBelow: number
 }

@@ -167,8 +167,8 @@ class Batch {
   #seenAtLeast: number | undefined
 
   /**
-   * If `commitsEarly` is set, the transaction fetches its data and commits in one round trip, before the programs run. This
-   * works only for read-only programs that need no further data.
+   * Set `commitsEarly` if the programs are read-only and their keys are known in advance. We can then fetch those keys
+   * and close the database transaction in a single round trip, and run the programs afterwards.
    */
   constructor(connection: Connection, options: BatchOptions, commitsEarly: boolean) {
     this.#connection = connection

@@ -14,8 +14,8 @@ import { RANGE_BYTES } from './statements.ts'
  */
 const ARRAYS_BYTES_MAX = 4 * 1024 * 1024
 /**
- * The estimated size of an array element, excluding any binary data. A number and its separator take up to 20 bytes as
- * text. We count only half, because `ARRAYS_BYTES_MAX` already assumes that text encoding doubles the size.
+ * How much each array element counts towards `ARRAYS_BYTES_MAX`, in addition to any binary data. Text encoding doubles
+ * all sizes, so this allows 20 bytes: enough for a number and a separator.
  */
 const ELEMENT_OVERHEAD_BYTES = 10
 

@@ -21,9 +21,8 @@ const FORMAT = 1
  */
 export const MODULES_FORMAT = 2
 /**
- * The suffix that we append to the store id (`meta.store`) to lock out older servers that are already connected. They
- * check the id in every transaction. Switching to `MODULES_FORMAT` is not enough, because they check the format only
- * when they connect.
+ * Appended to the store's id when the store is upgraded to `MODULES_FORMAT`. This locks out older Decree versions that
+ * are still connected. They check the format only when they connect, but they check the id in every transaction.
  */
 const MODULES_SUFFIX = `, format ${MODULES_FORMAT}`
 
@@ -311,11 +310,10 @@ export function statementsFor(engine: Engine, schema: string, revisions: number)
           FROM ${meta}, pg_snapshot_xmax(pg_current_snapshot()) AS next_id WHERE id = 1`),
     ),
     /**
-     * Returns `floor`, a lower bound on the revisions of this store's unfinished transactions.
-     *
-     * Other applications may run long transactions on the same server, which must not hold back the floor. Decree's
-     * transactions always lock `meta` before they get an id, so we ignore running transactions without that lock. A
-     * transaction that has just finished holds no locks at all, so we conservatively assume that it was ours.
+     * Returns the lowest revision that a running Decree transaction could use. Revisions are derived from PostgreSQL's
+     * transaction ids, so the query looks for the oldest running transaction. It skips transactions that have not
+     * locked the `meta` table. Those belong to other applications, because Decree locks `meta` before it gets an id. If
+     * a transaction ends while the query runs, we cannot see its locks, so we count it as ours to be safe.
      */
     floor: onlyPostgres(
       prepared(`WITH held AS MATERIALIZED (SELECT * FROM pg_locks WHERE granted), foreigners AS (

@@ -36,8 +36,8 @@ export class MemoryTables implements Omit<Tables, 'commit'> {
   }
 
   /**
-   * Returns these tables with an added `commit` method. That method calls `write` to persist the changes, and then
-   * applies them in memory. `write` must call `done` asynchronously.
+   * Wraps these tables so that each commit is persisted by `write` before it is applied in memory. `write` must invoke
+   * its callback asynchronously.
    */
   committedBy(write: (changes: readonly RowChange[], done: () => void) => void): Tables {
     return {

@@ -51,7 +51,7 @@ export function mergedRows(tables: () => Tables, observe: (observer: MergeObserv
       return tables().entries.expiries.hasOwners
     },
     /**
-     * Whether an owner key, such as a lease, is currently being deleted. Deleting an owner and all its keys can take
+     * Whether any owner key, such as a lease, is currently being deleted. Deleting an owner and all its keys can take
      * several transactions.
      */
     get hasMarkedOwner(): boolean {

@@ -76,9 +76,8 @@ export function takeSnapshot(
     hash: () => read(hashRows(rows)),
     /**
      * Yields the encoded entries (`EntryRow`) in chunks, in key order. A chunk takes about 1 ms to read, and may be
-     * empty. Finish using each chunk before returning to the event loop.
-     *
-     * Throws an Error if the store is closed, or if the snapshot contains changes made after `state().slot`.
+     * empty. Finish using each chunk before returning to the event loop. Throws an Error if the store is closed, or if
+     * an unfinished sync has left the snapshot inconsistent.
      */
     *entries(): Iterable<readonly Row[]> {
       // If the node stopped while catching up from a peer, it may hold changes newer than `slot`. We must throw in that

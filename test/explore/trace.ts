@@ -74,10 +74,9 @@ function isPossible({ core, pending }: NodeModel, happening: NodeEvent, sent: Re
 }
 
 /**
- * Converts the explorer's actions to a list of events to replay.
- *
- * The explorer does not record a delivery whose only effect is a reply. If a later step uses that reply, we must add
- * the missing delivery to the list.
+ * Converts the explorer's actions to steps that can be replayed. The explorer does not record the delivery of a message
+ * if the recipient only replies and does not change state. We insert such a delivery wherever a later step needs the
+ * reply.
  */
 function traceStepsOf(worlds: Worlds, actions: readonly Action[]): TraceStep[] {
   const steps: {

@@ -132,10 +132,8 @@ class Run {
   readonly #store: NaiveStore
   readonly #world: BuiltinContext
   /**
-   * Counts how often the program has added null to a string, or read a variable that was built that way.
-   *
-   * `delete scan` fails if evaluating its operand increases this count. Without that check,
-   * `delete scan ("user/" + id)` would delete every user when `id` is null.
+   * Counts uses of strings that were concatenated with null. `delete scan` checks this counter to reject such a string
+   * as its prefix. Otherwise, `delete scan ("user/" + id)` would delete every user when `id` is null.
    */
   #nullsAdded = 0
   /** For each variable, whether its value came from an expression such as `"user/" + null`. */

@@ -119,7 +119,7 @@ it(
         await waitForRejoin(victim)
         await load.progress(50)
 
-        // `--join` also recovers a node whose data is corrupt.
+        // Corrupt the node's data, and check that restarting it with `--join` recovers it.
         await nodes.kill(victim, 'SIGTERM')
         await redis?.command('DEL', 'decree:entries')
         const args = ['--my-ip', victim, '--node-ips', ...nodes.addresses, '--store', redis?.url ?? '']

@@ -119,10 +119,8 @@ export class Decrees {
   }
 
   /**
-   * Call this when a node forwards a request.
-   *
-   * A follower can vouch for the leader by attaching its promised ballot (`backing`) to a read. Such a read only has to
-   * see the revisions that clients had received before it was forwarded. See rule E in docs/internals/protocol.md.
+   * Call this when a node forwards a request. Records the latest revision that any client has seen, so that we can
+   * check later that a forwarded read was not stale. See rule E in docs/internals/protocol.md.
    */
   forwarded(request: Request): void {
     if (request.backing !== undefined) this.#answeredWhenForwarded.set(request, this.#answeredRevision)

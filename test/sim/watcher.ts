@@ -79,7 +79,7 @@ export class Watcher {
     this.#random = random
   }
 
-  /** Pretends that the client was watching another cluster, which was lost and is now being restored from a backup. */
+  /** Simulates a client that started watching before the cluster was lost and restored from a backup. */
   resumeFromLostCluster(revision: number): void {
     this.#isForeign = true
     this.#revision = revision

@@ -12,10 +12,7 @@ import { createWriteBatcher, deleteUnlessOwner, type Write, writeOwned, writeUno
 export interface PrefixDifferences {
   /** The number of backup entries under the prefix. Zero usually means that the prefix or the file is wrong. */
   readonly saved: number
-  /**
-   * The number of backup entries that are missing from the cluster. Entries that cannot be restored are counted
-   * separately, in `owned`.
-   */
+  /** The number of backup entries that are missing from the cluster and can be restored. */
   readonly missing: number
   /** The number of entries whose value, expiry time or owner differs from the backup. */
   readonly different: number

@@ -8,8 +8,8 @@ import { describeListenError } from '../../../proto/util/listen-error.ts'
 import type { ServingLog } from '../shared/options.ts'
 
 /**
- * The error codes from listening on an unavailable address. For example, a container without IPv6 may still list `::1`
- * in its hosts file.
+ * Error codes that mean this machine does not have the requested address. This can happen in a container that has no
+ * IPv6 support but still lists `::1` in its hosts file.
  */
 const UNAVAILABLE_ADDRESS_CODES: ReadonlySet<unknown> = new Set(['EADDRNOTAVAIL', 'EAFNOSUPPORT'])
 
