@@ -21,3 +21,17 @@ test('removes all emptied folders, a few at a time, even if no further changes a
   await vi.runAllTimersAsync()
   expect(tree.rows.value).toEqual([])
 })
+
+test('keeps a folder if a key is created in it during the check for emptiness', async () => {
+  const folder = { type: 'folder', name: 'jobs/' } as const
+  vi.mocked(find).mockResolvedValue({ items: [folder], reads: 1, next: null })
+  const tree = new Tree('', '/', [''])
+  await tree.load()
+
+  vi.mocked(find).mockImplementation(async () => {
+    await tree.update([{ key: 'jobs/2', value: 'new', version: '0', revision: '3' }])
+    return { items: [], reads: 0, next: null }
+  })
+  await tree.update([{ key: 'jobs/1', value: undefined, version: '0', revision: '2' }])
+  expect(tree.rows.value).toMatchObject([{ item: folder }])
+})

@@ -195,10 +195,12 @@ export class Tree {
 
   async #dropIfEmpty(folder: string): Promise<void> {
     const search = { prefix: folder, text: '', separator: '' }
+    const parents = [...this.#levels.values()].map(({ items }) => ({ items, before: items.get(folder) }))
     try {
       const { reads } = await find(search, START, this.#stop.signal)
       if (reads > 0) return
-      for (const { items } of this.#levels.values()) items.delete(folder)
+      // A key may have been created since the scan. In that case, `update` has replaced the folder's item, so keep it.
+      for (const { items, before } of parents) if (items.get(folder) === before) items.delete(folder)
       this.#levelChanges.value += 1
     } catch (error) {
       // Ignore a failed request. At worst, an empty folder stays visible until the tree is reloaded.
