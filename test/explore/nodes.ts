@@ -157,18 +157,15 @@ export class Nodes {
   reactionTo(state: NodeState, messageId: number): Reaction {
     const known = state.reactions[messageId]
     if (known !== undefined) return known
-    const { isPure, queuedMessageIds, sent } = this.receive(state, messageId)
-    const isIgnored = isPure && sent.length === 0
-    const isDead = isIgnored && isObsolete(this.#messages.at(messageId), state.local)
-    const reaction = isDead
-      ? 'dead'
-      : isIgnored
-        ? 'ignored'
-        : isPure || queuedMessageIds !== null
-          ? 'answered'
-          : 'change'
+    const reaction = this.#classify(state, messageId)
     state.reactions[messageId] = reaction
     return reaction
+  }
+
+  #classify(state: NodeState, messageId: number): Reaction {
+    const { isPure, queuedMessageIds, sent } = this.receive(state, messageId)
+    if (isPure && sent.length === 0) return isObsolete(this.#messages.at(messageId), state.local) ? 'dead' : 'ignored'
+    return isPure || queuedMessageIds !== null ? 'answered' : 'change'
   }
 
   receive(state: NodeState, messageId: number): Transition {
