@@ -1,7 +1,9 @@
 import { afterEach, describe, expect, test } from 'vitest'
+import { LIMITS } from '../limits.ts'
 import { openLocal, startCluster } from '../local.ts'
 import { closeAll, failure, join, serve } from '../testing/connections.ts'
 import { Store } from '../testing/store.ts'
+import { timeOutWrites } from '../testing/timeouts.ts'
 import { float, type Input, type Value } from '../value.ts'
 
 afterEach(closeAll)
@@ -141,14 +143,8 @@ describe('change', () => {
   })
 
   test('reports the request id if the response never arrives', async () => {
-    const store = new Store()
-    const server = await serve((met) => {
-      const answer = store.execute(met)
-      const { kind } = met.request
-      if (kind?.$case !== 'program' || !kind.value.text.includes('put')) met.reply(answer)
-    })
-    const db = await join(server)
-    const error = await failure(db.change('n', () => 1, { timeoutMs: 300 }))
+    const db = await join(await serve(timeOutWrites(new Store())))
+    const error = await failure(db.change('n', () => 1))
     expect(error).toMatchObject({ code: 'timeout', outcome: 'unknown', requestId: expect.stringMatching(/^7\/\d+$/) })
     expect(await db.outcome(error.requestId ?? '')).toMatchObject({ status: 'committed' })
   })
@@ -237,17 +233,11 @@ describe('concurrent changes to one key from one process', () => {
   })
 
   test('share a request id and an unknown outcome if their write gets no response', async () => {
-    const store = new Store()
-    const server = await serve((met) => {
-      const answer = store.execute(met)
-      const { kind } = met.request
-      if (kind?.$case !== 'program' || !kind.value.text.includes('put')) met.reply(answer)
-    })
-    const db = await join(server)
-    // The first call keeps the queue busy, so that the next two are batched into one write. Give the first call a
-    // shorter timeout, or the other two would time out while still queued.
-    const first = failure(db.change('n', increment, { timeoutMs: 100 }))
-    const others = [1, 2].map(() => failure(db.change('n', increment, { timeoutMs: 500 })))
+    const db = await join(await serve(timeOutWrites(new Store())))
+    // The first call keeps the queue busy, so that the next two are batched into one write. Those two need a longer
+    // timeout, because they stay queued until the first call has timed out.
+    const first = failure(db.change('n', increment))
+    const others = [1, 2].map(() => failure(db.change('n', increment, { timeoutMs: 2 * LIMITS.timeoutMs })))
     const errors = await Promise.all([first, ...others])
     expect(errors).toMatchObject(Array(3).fill({ code: 'timeout', outcome: 'unknown' }))
     const [, one, other] = errors.map(({ requestId }) => requestId ?? '')

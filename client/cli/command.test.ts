@@ -9,6 +9,7 @@ import { freeAddress } from '../../proto/testing/addresses.ts'
 import { closeAll, serve } from '../testing/connections.ts'
 import { type Behaviour, committed, failed, programs, redirect, text } from '../testing/fake-server.ts'
 import { runClient as run } from '../testing/run-client.ts'
+import { expireCalls } from '../testing/timeouts.ts'
 import { kindOf, wireOf } from '../testing/wire.ts'
 import { clientCommand } from './command.ts'
 import { historyFile } from './repl/history.ts'
@@ -481,8 +482,8 @@ describe('client status', () => {
   test('is consulted when a program times out, so that the error reports the lost majority', async () => {
     const { leader, follower } = await cluster()
     follower.stop()
-    leader.behave = programs(() => {})
-    const ask = (program: string) => run(['--server-ip', leader.address, '--timeout', '300ms', '-e', program])
+    leader.behave = programs(expireCalls)
+    const ask = (program: string) => run(['--server-ip', leader.address, '-e', program])
     const why = 'error: 1 of 3 nodes is up: no majority, so no programs can run'
     expect(await ask('get "a";')).toMatchObject({ status: 1, stderr: `${why}; it had no effect\n` })
     expect((await ask('put "a" 1;')).stderr).toContain(`${why}; it may have taken effect (request 7/`)

@@ -14,6 +14,7 @@ import {
 import { Store } from '../testing/store.ts'
 
 afterEach(closeAll)
+afterEach(() => vi.useRealTimers())
 
 const until = (condition: () => void) => vi.waitFor(condition, { timeout: 50_000, interval: 2 })
 
@@ -124,6 +125,8 @@ describe('an older server that requires a session for reads', () => {
   })
 
   test('can be the target of a redirect from a newer server', async () => {
+    // Stop the clock. Otherwise, a slow response would make the client send its request again.
+    vi.useFakeTimers({ toFake: ['performance'] })
     const leader = await serveOld()
     const follower = await serve(({ reply }) => reply(redirect(leader.address)))
     const db = await join(follower)

@@ -1,6 +1,6 @@
 import { afterEach, describe, expect, test, vi } from 'vitest'
 import type { Database } from '../database.ts'
-import { openLocal } from '../local.ts'
+import { openLocal, startCluster } from '../local.ts'
 import { closeAll, failure, join, serve } from '../testing/connections.ts'
 import { failed, isGreeting } from '../testing/fake-server.ts'
 import { Store } from '../testing/store.ts'
@@ -143,18 +143,18 @@ describe('the expiry of a key', () => {
   })
 
   test('makes the callback run again if it falls between the read and the write', async () => {
-    await using db = await openLocal()
-    const gone = () => vi.waitFor(async () => expect(await db.get('k')).toBeNull(), { timeout: 10_000 })
+    await using cluster = await startCluster({ nodes: 1 })
+    await using db = await cluster.connect()
     for (const change of [
       (next: (old: unknown) => Promise<number>) => db.change('k', next),
       (next: (old: unknown) => Promise<number>) =>
         db.transact(async (tx: Transaction) => tx.put('k', await next(await tx.get('k')))),
     ]) {
       const seen: unknown[] = []
-      await db.put('k', 1, { ttlMs: 50 })
+      await db.put('k', 1, { ttlMs: 60_000 })
       await change(async (old) => {
         seen.push(old)
-        await gone()
+        await cluster.advance(60_000)
         return 2
       })
       expect([seen, await db.get('k'), await expiryOf(db)]).toEqual([[1, null], 2, null])

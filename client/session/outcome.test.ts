@@ -1,8 +1,9 @@
 import { afterEach, describe, expect, test, vi } from 'vitest'
 import { LIMITS } from '../limits.ts'
 import { closeAll, failure, join, serve } from '../testing/connections.ts'
-import { type Behaviour, failed, isGreeting, programs, type ReceivedRequest, SESSION } from '../testing/fake-server.ts'
+import { failed, isGreeting, programs, type ReceivedRequest, SESSION } from '../testing/fake-server.ts'
 import { Store } from '../testing/store.ts'
+import { expireCalls, timeOutWrites } from '../testing/timeouts.ts'
 
 afterEach(closeAll)
 
@@ -14,20 +15,11 @@ const isProgram = ({ request }: ReceivedRequest) => request.kind?.$case === 'pro
  */
 const WRITE = 'put "k" get "k" + 1; return "done";'
 
-/** A server behaviour that never responds to programs. `executes` controls whether it still executes them. */
-function mute(store: Store, executes: boolean): Behaviour {
-  return (met) => {
-    if (isProgram(met) && !executes) return
-    const answer = store.execute(met)
-    if (!isProgram(met)) met.reply(answer)
-  }
-}
-
 describe('the outcome of a call that got no response', () => {
   test("is the call's result if the call was executed", async () => {
     const store = new Store()
-    const db = await join(await serve(mute(store, true)))
-    const error = await failure(db.run(WRITE, {}, { timeoutMs: 100 }))
+    const db = await join(await serve(timeOutWrites(store)))
+    const error = await failure(db.run(WRITE))
     expect(error).toMatchObject({ code: 'timeout', outcome: 'unknown', requestId: `${SESSION}/3` })
     for (const _ of ['once', 'again']) {
       expect(await db.outcome(`${SESSION}/3`)).toEqual({
@@ -43,11 +35,9 @@ describe('the outcome of a call that got no response', () => {
 
   test('is not_executed if the call was not executed', async () => {
     const store = new Store()
-    const db = await join(await serve(mute(store, false)))
     const controller = new AbortController()
-    const call = failure(db.run(WRITE, {}, controller))
-    setTimeout(() => controller.abort(), 50)
-    const { code, requestId = '' } = await call
+    const db = await join(await serve((met) => (isProgram(met) ? controller.abort() : store.handle(met))))
+    const { code, requestId = '' } = await failure(db.run(WRITE, {}, controller))
     expect(code).toBe('cancelled')
     expect(await db.outcome(requestId)).toEqual({ status: 'not_executed' })
     expect(store.executed).toBe(0)
@@ -55,10 +45,10 @@ describe('the outcome of a call that got no response', () => {
 
   test('reports an abort or a program error', async () => {
     const store = new Store()
-    const db = await join(await serve(mute(store, true)))
-    const aborted = await failure(db.run('put "k" 1; abort [1];', {}, { timeoutMs: 100 }))
+    const db = await join(await serve(timeOutWrites(store)))
+    const aborted = await failure(db.run('put "k" 1; abort [1];'))
     expect(await db.outcome(aborted.requestId ?? '')).toMatchObject({ status: 'aborted', value: [1] })
-    const wrong = await failure(db.run('put "k" 1 + "a";', {}, { timeoutMs: 100 }))
+    const wrong = await failure(db.run('put "k" 1 + "a";'))
     const ended = await db.outcome(wrong.requestId ?? '')
     expect(ended).toMatchObject({ status: 'failed', error: { code: 'type_error', outcome: 'none' } })
   })
@@ -69,10 +59,11 @@ describe('the outcome of a call that got no response', () => {
     const questions: (() => void)[] = []
     const server = await serve((met) => {
       if (!isMute || met.request.number !== 3) store.handle(met)
-      else if (!isProgram(met)) questions.push(() => store.handle(met))
+      else if (isProgram(met)) expireCalls()
+      else questions.push(() => store.handle(met))
     })
     const db = await join(server)
-    const { requestId = '' } = await failure(db.run(WRITE, {}, { timeoutMs: 100 }))
+    const { requestId = '' } = await failure(db.run(WRITE))
     await db.run('put "other" 1;')
     expect(server.frames.at(-1)).toMatchObject({ acked: 3 })
     isMute = false
@@ -87,19 +78,23 @@ describe('the outcome of a call that got no response', () => {
     const store = new Store()
     const server = await serve((met) => {
       if (met.request.number !== 3) return store.handle(met)
-      if (isProgram(met)) answer = () => met.reply(store.execute(met))
+      if (!isProgram(met)) return
+      answer = () => met.reply(store.execute(met))
+      expireCalls()
     })
     const db = await join(server)
-    const { requestId = '' } = await failure(db.run(WRITE, {}, { timeoutMs: 100 }))
+    const { requestId = '' } = await failure(db.run(WRITE))
     const outcome = db.outcome(requestId)
     answer()
     expect(await outcome).toMatchObject({ status: 'committed', value: 'done' })
   })
 
   test('stays unknown if the query times out or is cancelled', async () => {
-    const silent = programs(() => undefined)
+    const silent = programs((met) => {
+      if (isProgram(met)) expireCalls()
+    })
     const db = await join(await serve(silent))
-    const { requestId = '' } = await failure(db.run(WRITE, {}, { timeoutMs: 50 }))
+    const { requestId = '' } = await failure(db.run(WRITE))
     for (const id of [requestId, '9/9']) {
       const error = await failure(db.outcome(id, { timeoutMs: 50 }))
       expect(error).toMatchObject({ code: 'timeout', outcome: 'unknown', requestId: id })
@@ -115,8 +110,8 @@ describe('the outcome of a call that got no response', () => {
 
   test('can be queried by another client, which acknowledges nothing in the original session', async () => {
     const store = new Store()
-    const first = await join(await serve(mute(store, true)))
-    const { requestId = '' } = await failure(first.run(WRITE, {}, { timeoutMs: 50 }))
+    const first = await join(await serve(timeOutWrites(store)))
+    const { requestId = '' } = await failure(first.run(WRITE))
     await first.close()
     const server = await serve((met) => {
       // Put the second client in a different session from the first.
@@ -156,21 +151,20 @@ describe('the outcome of a call that got no response', () => {
   })
 
   test('is not queried for a read-only call', async () => {
-    const db = await join(await serve(programs(() => undefined)))
-    expect(await failure(db.run('get "k";', {}, { timeoutMs: 50 }))).toMatchObject({ requestId: undefined })
+    const db = await join(await serve(programs(expireCalls)))
+    expect(await failure(db.run('get "k";'))).toMatchObject({ requestId: undefined })
   })
 
   test('is tracked for a limited number of calls at a time', async () => {
     const server = await serve(programs(() => undefined))
     const db = await join(server)
-    const calls = Array.from({ length: LIMITS.unknownOutcomesMax + 500 }, () =>
-      failure(db.run(WRITE, {}, { timeoutMs: 200 })),
-    )
+    const calls = Array.from({ length: LIMITS.unknownOutcomesMax + 500 }, () => failure(db.run(WRITE)))
+    await vi.waitFor(() => expect(server.programs).toHaveLength(calls.length), { timeout: 10_000 })
+    expireCalls()
     await Promise.all(calls)
-    // We exceeded the limit by 500, so the client has stopped tracking the oldest 500 calls. The next request should
-    // acknowledge those calls, so that the cluster can discard their results.
-    await failure(db.run(WRITE, {}, { timeoutMs: 200 }))
-    await vi.waitFor(() => expect(server.frames.at(-1)?.acked).toBeGreaterThanOrEqual(502), { timeout: 10_000 })
+    // We exceeded the limit by 500, so the client has stopped tracking the oldest 500 calls. It should acknowledge
+    // those calls, so that the cluster can discard their results.
+    await vi.waitFor(() => expect(server.frames.at(-1)?.acked).toBe(3 + 500), { timeout: 10_000 })
   })
 
   test('cannot be queried with an invalid request id or timeout', async () => {

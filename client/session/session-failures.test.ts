@@ -97,11 +97,12 @@ describe('finding the leader', () => {
   })
 
   test('a call fails immediately with no effect if the retry delay exceeds its deadline', async () => {
+    // Stop the clock and the timers, so that the test cannot pass if the client waits.
+    vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout', 'performance'] })
     const server = await serve(programs(({ reply }) => reply(failed('overloaded', 'too much', false, 700))))
     const db = await join(server)
-    const before = performance.now()
     const error = await failure(db.run('put "a" 1;', {}, { timeoutMs: 600 }))
-    expect(performance.now() - before).toBeLessThan(500)
+    expect(server.programs).toHaveLength(1)
     expect(error).toMatchObject({ code: 'overloaded', outcome: 'none', retryable: true, retryAfterMs: 700 })
     expect(error.message).toBe('too much; it had no effect')
   })
@@ -138,6 +139,8 @@ describe('broken streams', () => {
   })
 
   test('calls fail over to the next server when their server stops', async () => {
+    // Stop the clock. Otherwise, a slow response would make the client fail over before the server stops.
+    vi.useFakeTimers({ toFake: ['performance'] })
     const second = await serve()
     const first = await serve(programs(() => first.stop()))
     const db = await join(first, second)

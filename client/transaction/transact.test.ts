@@ -3,6 +3,7 @@ import type { Database } from '../database.ts'
 import { openLocal } from '../local.ts'
 import { closeAll, failure, join, serve } from '../testing/connections.ts'
 import { Store } from '../testing/store.ts'
+import { timeOutWrites } from '../testing/timeouts.ts'
 import { float } from '../value.ts'
 import type { Transaction } from './attempt.ts'
 
@@ -385,14 +386,8 @@ test('a commit takes effect exactly once if its response is lost', async () => {
 })
 
 test('a commit that gets no response has an unknown outcome, which can be queried', async () => {
-  const store = new Store()
-  const server = await serve((met) => {
-    const answer = store.execute(met)
-    const { kind } = met.request
-    if (kind?.$case !== 'program' || !kind.value.text.includes('put')) met.reply(answer)
-  })
-  const db = await join(server)
-  const error = await failure(db.transact((tx) => tx.put('n', 1), { timeoutMs: 200 }))
+  const db = await join(await serve(timeOutWrites(new Store())))
+  const error = await failure(db.transact((tx) => tx.put('n', 1)))
   expect(error).toMatchObject({ code: 'timeout', outcome: 'unknown' })
   expect(await db.outcome(error.requestId ?? '')).toMatchObject({ status: 'committed' })
 })
