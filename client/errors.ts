@@ -27,13 +27,13 @@ export const ERROR_CODES: readonly ErrorCode[] = [...LANGUAGE_ERROR_CODES, ...CA
 
 /**
  * Whether a failed call took effect. `none` means that it did not and never will. `unknown` means that it may have
- * taken effect, at most once.
+ * taken effect. A call never takes effect more than once.
  */
 export type Outcome = 'none' | 'unknown'
 
 /** The optional properties of a `DecreeError`. */
 export interface DecreeErrorDetails {
-  /** Whether the failed call may have taken effect. Defaults to `none`. */
+  /** The outcome of the failed call. Defaults to `none`, which means that the call had no effect. */
   readonly outcome?: Outcome
   readonly program?: string | undefined
   readonly position?: Position | undefined

@@ -34,11 +34,11 @@ export interface ServerOptions extends SettingOptions {
 /** Why a server shut down. */
 export interface ServerEnd {
   /**
-   * The kind of shutdown:
+   * Why the server shut down:
    * - `stopped`: `stop` was called.
    * - `removed`: the node is no longer a member of its cluster.
-   * - `failed`: the node could not continue, for example because its disk was full. Calling `stop` after the failure
-   *   does not change the reason.
+   * - `failed`: the node could not continue, for example because its disk was full. The reason remains `failed` even if
+   *   `stop` is called afterwards.
    */
   readonly reason: 'stopped' | 'removed' | 'failed'
   /** The reason in one sentence; empty for `stopped`. */

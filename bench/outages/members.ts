@@ -33,7 +33,7 @@ export const PAUSE_MS_MAX = 250
 /** The cluster grows to `GROWN_SIZE` members and then shrinks to `SHRUNK_SIZE`. */
 const GROWN_SIZE = 5
 const SHRUNK_SIZE = 3
-/** The first three nodes count as the original members. The scenario removes or replaces all of them. */
+/** The number of original members, meaning the first nodes to start. The scenario removes or replaces all of them. */
 const ORIGINAL_MEMBERS = 3
 /** The number of nodes that the run needs: enough to reach `GROWN_SIZE` and to replace each original member. */
 const NODES = GROWN_SIZE + ORIGINAL_MEMBERS
@@ -53,8 +53,8 @@ export interface Step {
   readonly pauseMs: number
   readonly callMs: number
   /**
-   * The part of `pauseMs` during which the whole machine was stalled. Such a stall also delays an unrelated echo
-   * server, so we use the slowest echo during the pause as an estimate.
+   * How much of `pauseMs` was caused by the whole machine stalling. Estimated from the response times of an echo server
+   * on the same machine.
    */
   readonly machineMs: number
 }

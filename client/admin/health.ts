@@ -3,10 +3,10 @@ import type { ServerStatus } from './fetch-status.ts'
 import { isDefinitelyDown, isReached, isUp } from './presence.ts'
 import { listText } from './words.ts'
 
-/** Why a cluster cannot run programs. `no-leader` occurs briefly whenever leadership passes to another node. */
+/** The reason why a cluster cannot run programs. `no-leader` occurs briefly during every leadership change. */
 export type Standstill = 'no-answer' | 'no-access' | 'several-clusters' | 'no-cluster' | 'no-majority' | 'no-leader'
 
-/** The health of a cluster, judged by the status of its servers. */
+/** The health of a cluster, based on the status of its servers. */
 export interface Health {
   /**
    * The leader's address, or null if there is no leader. If this client cannot reach the leader, the address comes from
@@ -27,7 +27,7 @@ export interface Health {
   readonly states: 'not asked' | 'agree' | 'differ' | 'incomparable' | 'incomplete'
   /** Whether programs can run: there is a leader, a majority is up, and no node's data is known to have diverged. */
   readonly isHealthy: boolean
-  /** Why no programs can run; null if they can. */
+  /** The reason why the cluster cannot run programs, or null if it can. */
   readonly standstill: Standstill | null
   /** A summary in one sentence. */
   readonly summary: string

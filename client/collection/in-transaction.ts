@@ -3,7 +3,7 @@ import type { TtlOption } from '../program/ttl.ts'
 import type { Input, Value } from '../value.ts'
 import type { Codec, InvalidOption } from './codec.ts'
 
-/** The methods of a transaction attempt that a collection uses. */
+/** The transaction methods that a collection needs. */
 interface Untyped {
   get(key: string, options?: unknown): Promise<Value>
   delete(key: string): void

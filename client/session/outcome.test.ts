@@ -10,11 +10,12 @@ const isProgram = ({ request }: ReceivedRequest) => request.kind?.$case === 'pro
 /**
  * A program that writes, so its outcome is unknown if no response arrives.
  *
- * A client's first write is request 3. Request 1 finds the leader, and request 2 opens the session.
+ * The tests expect a client's first write to be request 3, because request 1 finds the leader and request 2 opens the
+ * session.
  */
 const WRITE = 'put "k" get "k" + 1; return "done";'
 
-/** A server behaviour that never responds to programs. `executes` controls whether it still executes them. */
+/** Makes a fake server leave all programs unanswered. If `executes` is true, the server still executes them. */
 function mute(store: Store, executes: boolean): Behaviour {
   return (met) => {
     if (isProgram(met) && !executes) return
@@ -167,8 +168,8 @@ describe('the outcome of a call that got no response', () => {
       failure(db.run(WRITE, {}, { timeoutMs: 200 })),
     )
     await Promise.all(calls)
-    // We exceeded the limit by 500, so the client has stopped tracking the oldest 500 calls. The next request should
-    // acknowledge those calls, so that the cluster can discard their results.
+    // We exceeded `unknownOutcomesMax` by 500, so the client has stopped tracking the oldest 500 calls. The next
+    // request should acknowledge those calls to let the cluster discard their results.
     await failure(db.run(WRITE, {}, { timeoutMs: 200 }))
     await vi.waitFor(() => expect(server.frames.at(-1)?.acked).toBeGreaterThanOrEqual(502), { timeout: 10_000 })
   })

@@ -473,8 +473,8 @@ describe('watches of the same prefix', () => {
         expect(formatBatch(await take(n))).toBe(`${last} k=${last} merged`)
         if (n === 0) write()
       }
-      // In round 2, all ten readers have the same backlog, so the client should merge it only once. We expect
-      // `2 * watchBatchesMax` calls to `add` from that merge, and the same number from the `write()` in the loop.
+      // By the second round, all readers have the same backlog, so the client should merge it only once. That merge
+      // accounts for half of the expected calls, and the `write()` above accounts for the rest.
       if (round === 2) expect(added).toHaveBeenCalledTimes(4 * LIMITS.watchBatchesMax)
       added.mockRestore()
     }

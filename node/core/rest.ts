@@ -2,7 +2,7 @@ import type { CoreOptions } from './options.ts'
 import type { Rules } from './rules.ts'
 import type { Leading, State } from './state.ts'
 
-/** If a heartbeat is this many ticks late, the follower stops deferring ticks. See `restTicks`. */
+/** An idle follower wakes up when the leader's heartbeat is this many ticks late. See `restTicks`. */
 const OVERDUE_TICKS = 2
 
 /**
@@ -14,8 +14,8 @@ const OVERDUE_TICKS = 2
 export function restTicks(state: Readonly<State>, options: CoreOptions, rules: Rules): number {
   const { phase, tick } = state
   if (state.sync !== null || state.marks.complete < state.knownChosen) return 1
-  // Do not defer ticks during a write, because a slow disk can freeze the whole process. After a freeze, deferred ticks
-  // are delivered before queued messages, so the core would wrongly conclude that its peers had been silent.
+  // Do not sleep during a write, because a slow disk can freeze the whole process. On waking, the core would see the
+  // elapsed ticks before the messages that arrived in the meantime, and wrongly conclude that its peers were silent.
   if (state.durableToken < state.token) return 1
   if (phase.type === 'leading') {
     const heartbeatAt = tick - (tick % options.heartbeatTicks) + options.heartbeatTicks
@@ -24,8 +24,8 @@ export function restTicks(state: Readonly<State>, options: CoreOptions, rules: R
     return Math.max(1, Math.min(heartbeatAt, rotateAt) - tick)
   }
   if (phase.type !== 'follower') return 1
-  // Sleep only until the next heartbeat is overdue. If the machine freezes while we sleep, the deferred ticks will be
-  // delivered before the heartbeats that queued up. Too many such ticks would trigger a needless election.
+  // Wake up as soon as the next heartbeat is overdue. With a longer sleep, a machine stall could trigger a needless
+  // election, because the core sees the elapsed ticks before any heartbeats that arrived during the stall.
   const overdueAt = state.leaderHeardAt + options.heartbeatTicks + OVERDUE_TICKS
   return state.electionAt > overdueAt + 1 ? Math.max(1, overdueAt - tick) : 1
 }

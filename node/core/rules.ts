@@ -25,11 +25,14 @@ export interface Rules {
   /** Whether a vote counts for this node's accepted decree. Both the ballot and the slot must match (rule D). */
   isVoteFor(accepted: Accepted, ballot: Ballot, slot: number): boolean
   /**
-   * Whether a node may accept a decree for slot N without having the changes of slot N - 1. False except in tests: rule
-   * A3 requires the node to reply `missing`.
+   * Whether a node may accept a decree for slot N without having the changes of slot N - 1. Always false in production,
+   * because rule A3 requires the node to reply `missing` instead.
    */
   mayAcceptWithoutPrevious(): boolean
-  /** Whether a node may write anything when it answers a proposal with `missing`. False except in tests (rule A3). */
+  /**
+   * Whether a node may update its stored state when it replies `missing` to a proposal. Rule A3 forbids such updates,
+   * so this is always false in production.
+   */
   writesBeforeMissing(): boolean
   /**
    * Whether an acceptor must refuse a `prepare` message (rule B). The ballot must be higher than the promised one,
@@ -37,8 +40,8 @@ export interface Rules {
    */
   refusesPrepare(promised: Ballot, ballot: Ballot, isOwner: boolean): boolean
   /**
-   * Returns the slot up to which this node has merged every decree. Under rule C, a new leader that starts at slot N
-   * must be complete through slot N - 1 before it executes programs.
+   * Returns the slot up to which this node has merged every decree. Under rule C, a new leader must merge all earlier
+   * slots before it executes programs.
    */
   completeThrough(marks: Marks): number
   /**
@@ -65,8 +68,9 @@ export interface Rules {
    */
   isQuorum(config: Config, has: (id: NodeId) => boolean): boolean
   /**
-   * Whether a node has durably merged enough slots for a membership change in `slot`. This must hold for a majority of
-   * the new members. Otherwise, after several changes, an old decree could be missing from a majority of the nodes.
+   * Whether a node is up to date enough for a membership change in `slot`: it must have durably merged everything
+   * through `slot - 2`. A majority of the new configuration must pass this check. Otherwise, after several changes, an
+   * old decree could be missing from a majority of the nodes.
    */
   hasEnough(complete: number, slot: number): boolean
   /** Whether one decree may both add and remove a member. Always false: replacing a member takes two decrees. */

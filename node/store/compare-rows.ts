@@ -14,13 +14,13 @@ export type LocalRows = Readonly<Record<Table, Pick<MergedTable<{ readonly slot:
 export interface UnequalRow {
   /** A snapshot cursor that identifies the row's table and key. */
   readonly at: string
-  /** The slot that wrote this node's row. 0 if the row is missing or deleted, and null if it is unreadable. */
+  /** The slot in which this node's row was written, 0 if the row is missing or deleted, or null if it is unreadable. */
   readonly own: number | null
   /** The slot of this node's tombstone; 0 if there is none. */
   readonly deleted: number
-  /** The slot that wrote the other node's row. 0 if the row is missing or deleted. */
+  /** The slot in which the other node's row was written, or 0 if the row is missing or deleted. */
   readonly other: number
-  /** The other node's live row, encoded, or null if that node has no live row. */
+  /** The other node's encoded row, or null if the row is missing or deleted. */
   readonly row: Uint8Array | null
 }
 

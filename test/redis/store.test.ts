@@ -14,7 +14,7 @@ beforeAll(async () => {
 })
 afterAll(() => server.remove())
 
-/** Empties Redis, and returns a fixture that lets a test open and reopen the same Redis-backed store. */
+/** Deletes all data in Redis, and returns a fixture that lets a test open and reopen the same Redis-backed store. */
 async function emptyRedis(options: Parameters<typeof openRedisStore>[1] = {}): Promise<StoreFixture> {
   await server.command('FLUSHALL')
   return { open: () => openRedisStore(server.url, options), remove: () => undefined }

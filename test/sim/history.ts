@@ -7,7 +7,7 @@ import type { EventLog } from './event-log.ts'
 import { Failure } from './failure.ts'
 import type { Schedule } from './schedule.ts'
 
-/** Records the calls of clients and their results, in the order in which they happen. */
+/** Records client calls and their results in chronological order. */
 export class History {
   readonly events: Event[] = []
   readonly #schedule: Schedule

@@ -1,9 +1,7 @@
 import { nextTick } from '../../proto/util/timers.ts'
 import { Failure } from './failure.ts'
 
-/**
- * A simulation fails after this many events, so that it cannot run forever. Normal simulations stay below the limit.
- */
+/** Guards against infinite loops: a simulation fails if it exceeds this number of events. */
 const EVENTS_MAX = 5_000_000
 
 /** A queue of events ordered by time. Simultaneous events run in the order in which they were scheduled. */

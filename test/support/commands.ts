@@ -103,7 +103,7 @@ function parseLine(line: string): { readonly level: number; readonly msg: string
   }
 }
 
-/** The directory of package.json. Works from the sources and from the compiled files. */
+/** Returns the directory that contains package.json, whether this code runs from source or from a build. */
 export function projectRoot(): string {
   let folder = dirname(fileURLToPath(import.meta.url))
   while (!existsSync(join(folder, 'package.json'))) {

@@ -90,8 +90,8 @@ export interface ServerEvent {
 }
 
 /**
- * Receives server-sent events until the stream closes or `lifetimeMs` elapses. The time limit never cuts off a partly
- * received event. Resolves with true if the time ran out, and throws if the connection breaks.
+ * Receives server-sent events until the stream closes or `lifetimeMs` elapses, and returns whether the time ran out.
+ * The time limit never cuts off a partly received event. Throws if the connection breaks.
  *
  * The browser's `EventSource` is unsuitable because it cannot send the access token.
  */

@@ -7,7 +7,7 @@ interface UrlState {
   /** The text to search for in key names. */
   readonly text: string
   readonly separator: string
-  /** The folder that is shown as a table. Its rows are narrowed down by `filter`. */
+  /** The folder to show as a table. Only rows that match `filter` are shown. */
   readonly folder: string | null
   readonly filter: string
   readonly key: string | null

@@ -12,9 +12,10 @@ import { type EtcdError, leaseNotFound, noLeader, noLeaderKey, notLeader, sessio
 import { bytesOf, keyOf, leaseKey, storedValue, textOf } from './keys.ts'
 import { leases } from './leases.ts'
 
-// etcd's lock and election services, both implemented as queues. Each client creates a key under the name of the lock
-// or election. The client with the oldest key is at the head of the queue, which makes it the lock holder or the
-// leader. etcd's Go client does not call these services, but creates the same keys directly.
+// etcd's lock and election services, both implemented as queues. A client joins a queue by creating a key whose prefix
+// is the name of the lock or election. The client with the oldest key is the lock holder or the leader.
+//
+// etcd's Go client bypasses these services, and joins the same queues by creating its keys directly.
 
 const DEFAULT_LEASE_SECONDS = 60n
 
@@ -28,11 +29,11 @@ return entry($key).created;`
 const PAGE_KEYS = 1_000
 
 /**
- * The common start of the two programs below, which search one page of a queue. `FIRST` finds the oldest key on the
- * page. `PREDECESSOR` finds the newest key that is older than the caller's.
+ * Code shared by the two programs below, which each search one page of a queue. `FIRST` finds the oldest key on the
+ * page. `PREDECESSOR` finds the newest key that is older than the caller's key.
  *
- * Both return `[last, best]`. `last` is the key to resume after, or null on the final page. `best` is the
- * `[key, entry]` found, or null.
+ * Both return `[last, best]`. `last` is the key to resume after, or null on the final page. `best` is the matching
+ * `[key, entry]` pair, or null.
  */
 const PAGE = `page = scan $queue after $after limit ${PAGE_KEYS};
 last = null;

@@ -123,8 +123,7 @@ test('the search for positions of unknown-outcome programs agrees with brute for
     const { operations } = story(new Random(seed)).history()
     const expected = agrees(operations)
     const { valid, findings, counted } = judgeReplay(operations)
-    // Ignore violations of real-time order. A corrupted value can look like such a violation, but the brute-force
-    // search does not check for them.
+    // Ignore violations of real-time order, because the brute-force search does not check for them.
     const replayed = findings.find(({ anomaly }) => anomaly !== 'revision-order')?.anomaly
     expect({ seed, valid: replayed === undefined, undecided: valid === 'unknown' }).toEqual({
       seed,

@@ -14,10 +14,7 @@ export function createRows(count: number): readonly Row[] {
   return Array.from({ length: count }, (_, id) => ({ id, name: `item ${id}`, price: id * 3, ok: true }))
 }
 
-/**
- * Whether the value is a document with these rows. Only the number of rows and one random row are compared, so that the
- * check costs much less than decoding the document.
- */
+/** Whether the value is a document with these rows. For speed, this checks only the row count and one random row. */
 export function isDocumentWith(rows: readonly Row[], value: unknown): value is Document {
   const document = value as Partial<Document> | null | undefined
   if (!Number.isSafeInteger(document?.n) || document?.rows?.length !== rows.length) return false
