@@ -56,9 +56,8 @@ export async function bundle(directory) {
 }
 
 /**
- * Whether an import is left out of the bundle. We normally leave out dependencies and peer dependencies. The exception
- * is a peer dependency imported by a third-party package. We bundle it, because our peer dependencies are optional and
- * might not be installed.
+ * Whether an import is left out of the bundle. Our dependencies are always left out. Our peer dependencies are optional
+ * and might not be installed, so we bundle them if a third-party package imports them.
  * @param {string} id
  * @param {string | undefined} importer
  */

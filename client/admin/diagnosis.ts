@@ -6,7 +6,7 @@ import type { Session } from '../session/session.ts'
 import { type ClusterAccess, fetchClusterStatus } from './fetch-status.ts'
 import { assessHealth } from './health.ts'
 
-/** A session, and the credentials of its connections. */
+/** A session and the credentials that it uses to connect to the cluster. */
 export interface ClusterConnection {
   readonly session: Session
   readonly credentials: ChannelCredentials

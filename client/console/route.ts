@@ -12,7 +12,7 @@ function updateRoute(url: string): void {
   lastUrls.set(route.value.page, url)
 }
 
-/** The URL of a page, for links. */
+/** Builds the URL for a link to a page. */
 export function urlOf(page: string, path = '', query: Readonly<Record<string, string>> = {}): string {
   const search = new URLSearchParams(query).toString()
   const place = path.split('/').map(encodeURIComponent).join('/')

@@ -17,8 +17,8 @@ interface RangeRead {
   readonly last: string | null
   readonly at: bigint
   /**
-   * The revision of each entry that is newer than the page's revision, `at`. The server may return such entries (see
-   * `State.isExact`), and validation must not mistake them for conflicts.
+   * A page may contain entries that were written after revision `at` (see `State.isExact`). We record their revisions
+   * here, so that validation does not mistake those entries for conflicts.
    */
   readonly later: Readonly<Record<string, bigint>>
 }
@@ -28,8 +28,8 @@ type Committed = Extract<ProgramResult, { readonly $case: 'committed' }>
 /**
  * Builds the validation program, which aborts if any key or range that the transaction read has changed.
  *
- * In a range, an insert or update shows up as a newer revision, and a delete usually lowers the count. But with a limit
- * of 2, deleting `b` may just turn `[a, b]` into `[a, c]`. So we also compare the last key.
+ * For a range, comparing the revisions and the number of entries is not enough. If a key is deleted from a full page, a
+ * key from the next page moves up and the count stays the same. So we also compare the page's last key.
  */
 const buildCheckProgram = (scan: string) => `
 for key, seen in $keys { if revision key != seen { abort key; } }
@@ -85,9 +85,9 @@ export class ReadSet {
     const stored = await read()
     const { revision, at, isExact } = stored
     this.#keys.set(key, revision)
-    // We can skip validation if the key has not been written since `state`, the snapshot of the earlier reads. To be
-    // sure, we must have read the key after the snapshot was taken, and found no newer revision. A missing key
-    // (revision 0) does not qualify, because it may have just been deleted.
+    // We can skip validation if the key has not been written since `state`, the snapshot of the earlier reads. That is
+    // the case if we read the key after the snapshot was taken and found no newer revision. A missing key (revision 0)
+    // does not qualify, because it may have just been deleted.
     const isOlder = (state: State) =>
       (state === before || (state.isExact && at > state.at)) && revision > 0n && revision <= state.at
     return (await this.#accept({ at, isExact }, isOlder)) ? stored : null
@@ -114,9 +114,10 @@ export class ReadSet {
   }
 
   /**
-   * Returns whether a new read, made in the snapshot `seen`, is consistent with the earlier reads. If the snapshots
-   * differ, we normally ask the server to validate the reads. We skip that request if `isValidIn` confirms that the new
-   * result also holds in the earlier snapshot.
+   * Returns whether a new read is consistent with the earlier reads. `seen` is the snapshot that the new read used.
+   *
+   * If the earlier reads used a different snapshot, we ask the server to validate all reads, unless `isValidIn`
+   * confirms that the new result also holds in the earlier snapshot.
    */
   #accept(seen: State, isValidIn: (state: State) => boolean): Promise<boolean> {
     this.#added += 1
@@ -137,9 +138,7 @@ export class ReadSet {
     })
   }
 
-  /**
-   * Returns whether validation found all reads unchanged. `answer` is the response to a validation or commit request.
-   */
+  /** Returns whether the reads passed validation. `answer` is the response to a validation or commit request. */
   isUnchanged(answer: ProgramResult): answer is Committed {
     if (answer.$case === 'committed') return true
     this.changedAt = asString(answer.value.value) ?? this.changedAt

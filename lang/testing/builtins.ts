@@ -9,7 +9,7 @@ export function call(name: string, args: readonly Value[], costMax: number = Num
   return callWithCost(name, args, costMax).value
 }
 
-/** Calls a built-in function and returns the cost that it was charged. */
+/** Calls a built-in function and returns the cost of the call. */
 export function costOf(name: string, args: readonly Value[]): number {
   return callWithCost(name, args, Number.POSITIVE_INFINITY).cost
 }

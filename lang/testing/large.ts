@@ -1,6 +1,6 @@
 /**
- * Generates `count` statements (at most 100) for a program that is slow to parse. The operators and operands vary,
- * because the parser would otherwise parse one statement and reuse the result.
+ * Generates a program with `count` statements (at most 100) that is deliberately slow to parse. The operators and
+ * operands vary, because the parser would otherwise parse one statement and reuse the result.
  */
 export function differentStatements(count: number): string {
   const signs = ['+', '-', '*', '/', '%']

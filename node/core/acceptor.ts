@@ -53,12 +53,12 @@ export function onAccept(step: Step, from: NodeId, message: Body<'accept'>): voi
   const before = state.accepted
   const isRepetition = before !== null && before.slot === slot && compareBallots(before.ballot, ballot) === 0
   if (!isRepetition) {
-    // The new decree will overwrite `before`, the last decree that we accepted. If we know that `before` was chosen, we
-    // must merge it first (rules A3 and A4).
+    // The new decree will overwrite our previously accepted decree (`before`). If we know that the old decree was
+    // chosen, we must merge it first (rules A3 and A4).
     //
     // The new decree was first proposed in ballot `origin`, when all earlier slots were already decided. From that
-    // ballot on, any proposal for an earlier slot carries the chosen decree. So `before` was chosen if we accepted it
-    // in ballot `origin` or later.
+    // ballot on, any proposal for an earlier slot carries the chosen decree. So the old decree was chosen if we
+    // accepted it in ballot `origin` or later.
     const ownIsChosen = before !== null && before.slot < slot && rules.isChosenOne(before, origin)
     const holdsPrevious =
       slot === 1 || rules.isMerged(state.marks, slot - 1) || (ownIsChosen && before.slot === slot - 1)
@@ -86,7 +86,7 @@ export function onAccept(step: Step, from: NodeId, message: Body<'accept'>): voi
   } else step.sendWhenDurable(from, vote)
 }
 
-/** Handles the notice that `slot` is chosen in `ballot` (rule F). */
+/** Handles a notification that a decree was chosen for `slot` in `ballot` (rule F). */
 export function onChosenNotice(step: Step, ballot: Ballot, slot: number): void {
   const { state, rules } = step
   state.knownChosen = Math.max(state.knownChosen, slot)

@@ -7,7 +7,7 @@ const FAULTS_MAX = 100
 
 /** An entry or session whose local copy is unreadable or differs from a peer's copy. */
 export interface RecordFault {
-  /** The record's position, as a snapshot cursor. */
+  /** The entry's key or the session's name, encoded as a cursor (see `recordAt`). */
   readonly at: string
   /** The peer that disagrees with this node about the record, or null if the local copy is unreadable. */
   readonly other: Member | null
@@ -54,8 +54,8 @@ export class Faults {
   }
 
   /**
-   * Forgets repaired faults after a range has been checked. `unequal` lists the rows that are still bad. `other` is the
-   * peer that we compared with, or null in a single-node cluster.
+   * Forgets repaired faults after a range has been checked. `unequal` lists the rows that are still inconsistent or
+   * damaged. `other` is the peer used for the comparison, or null in a single-node cluster.
    */
   clearRepaired({ behind, through }: RowRange, other: NodeId | null, unequal: ReadonlySet<string>): void {
     for (const [name, fault] of this.#faults) {
@@ -67,7 +67,7 @@ export class Faults {
     }
   }
 
-  /** Forgets faults that concern nodes which are no longer members. */
+  /** Forgets the faults that involve former members. */
   forgetRemovedMembers(members: readonly Member[]): void {
     for (const [name, { other }] of this.#faults) {
       if (other !== null && !members.some(({ id }) => id === other.id)) this.#faults.delete(name)

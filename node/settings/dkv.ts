@@ -5,7 +5,7 @@ import type { SettingName } from './table.ts'
 
 const DKV_VARIABLES = ['DKV_CLUSTER', 'DKV_RPC_PORT', 'DKV_REST_PORT', 'DKV_DB_PATH', 'DKV_LOG_LEVEL', 'DKV_NODE_ID']
 
-/** Maps log levels that Decree does not have to the nearest equivalent. */
+/** Maps each unsupported log level to its nearest equivalent in Decree. */
 const LEVELS: Readonly<Record<string, string>> = {
   trace: 'debug',
   warning: 'warn',

@@ -14,6 +14,6 @@ export const CONNECTION_OPTIONS = {
   'grpc.enable_channelz': 0,
   // Ignore any HTTP proxy that is configured in environment variables.
   'grpc.enable_http_proxy': 0,
-  // Retries are up to the callers, who know which requests may be repeated.
+  // Leave retries to the calling code, which knows whether a request is safe to repeat.
   'grpc.enable_retries': 0,
 } as const

@@ -43,8 +43,8 @@ describe('the Data page', () => {
     await stage.db.put('shared', 'title\nold')
     const page = await stage.visit('#/data/?key=shared')
     await page.getByRole('textbox', { name: 'Value' }).fill('title\nmine')
-    // Another client changes the value and adds a TTL. Saving our edit would keep that TTL, so the diff must show only
-    // the value.
+    // Another client changes the value and adds a TTL. The TTL must not appear in the diff, because saving our edit
+    // would overwrite only the value.
     await stage.db.put('shared', 'title\ntheirs', { ttlMs: 3_600_000 })
     await page.getByRole('alert').getByText('changed while you were editing').waitFor()
     const diff = page.getByRole('region', { name: 'Differences' })

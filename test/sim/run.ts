@@ -131,7 +131,7 @@ class Run {
     for (const machine of machines) schedule.after(this.#random.between(0, 300), () => machine.start())
     const setup = this.#workloads.flatMap((workload) => workload.setup)
     const begin = (): void => {
-      // A restore needs an empty store, so these clients must not start writing until any restore has begun.
+      // A restore can begin only on an empty store, so starting these clients any earlier could make it fail.
       this.#tenants?.begin()
       this.#moduleCallers?.begin()
       this.#runSequentially(setup, () => {
@@ -313,8 +313,7 @@ class Run {
     const { config } = truth
     if (config === null || !truth.isFormedEverywhere || !truth.areMembersSettled) return []
     const members = machines.filter(({ identity }) => config.members.some(({ id }) => id === identity))
-    // If a member's files were deleted, count the member as lost. It is still running, but it could crash before it has
-    // recreated the files.
+    // A member whose files were deleted counts as lost, because it could crash before recreating them.
     const lost = truth.lostMembers.length + members.filter(({ disk }) => disk.isDeleted).length
     const spare = Math.floor((config.members.length - 1) / 2) - lost
     return members.slice(0, Math.max(0, spare))
@@ -415,8 +414,8 @@ function remainingMachines(machines: readonly Machine[], truth: Truth): readonly
     if (isRemoved) return false
     const known = engine?.core?.state.config.members
     if (known === undefined || config === null || config.members.some(({ id }) => id === identity)) return true
-    // Members remember only recently removed nodes, so nobody will notify a node that was removed long ago. Treat it as
-    // having left.
+    // Treat a node that was removed long ago as having left. The members have forgotten such a node, so they will never
+    // notify it of its removal.
     const wasMember = known.some(({ id }) => id === identity)
     if (wasMember && config.removed?.some(({ id }) => id === identity) !== true) return false
     return knowsMember(machine, truth)

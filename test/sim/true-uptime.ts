@@ -29,7 +29,7 @@ export class TrueUptime {
     this.#renewalMs = renewalMs
   }
 
-  /** Updates the current time. `lateMs` is how long heartbeats may keep arriving from a dead leader. */
+  /** Updates the current time. `lateMs` is the extra delay that the network may add to a heartbeat. */
   update(nowMs: number, lateMs: number): void {
     this.#nowMs = nowMs
     this.#lateMs = lateMs
@@ -54,7 +54,8 @@ export class TrueUptime {
   }
 
   /**
-   * Called for a slot that deletes expired keys. Fails the run if that happens during the grace period after an outage.
+   * Call this when the decree in `slot` deletes expired keys. Fails the run if the cluster is still in the grace period
+   * after an outage.
    */
   check(slot: number): void {
     if (!this.isInGracePeriod) return

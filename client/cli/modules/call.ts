@@ -76,9 +76,10 @@ function jsonOrString(text: string): Input {
 }
 
 /**
- * Calls a stored program. An argument such as `code=123` could be a number or a string. The program's signature would
- * settle this, but only administrators can read signatures. So each argument is first sent as a JSON value. If the
- * server rejects an argument's type before running the program, the call is retried with that argument as a string.
+ * Calls a stored program. An argument such as `code=123` could be a number or a string, so we try the JSON value first.
+ * If the server rejects the argument's type before running the program, we retry with a string.
+ *
+ * We cannot look up the expected type, because only administrators can read a program's signature.
  */
 export async function callProgram(
   session: Session,

@@ -50,7 +50,7 @@ export function EntryPanel({ name, changes: changeCount }: EntryPanelProps) {
   }, [changeCount])
 
   const removing = useAction()
-  /** Deleting a key that owns other keys requires confirmation. This is set while we wait for the user's answer. */
+  /** The entry to delete and the keys that it owns. Null unless we are waiting for the user to confirm the deletion. */
   const [owner, setOwner] = useState<{ readonly entry: WholeEntry; readonly keys: OwnedKeys } | null>(null)
   const report = async (isDeleted: boolean, done: string, before: WholeEntry | undefined) => {
     if (isDeleted) recordChange(name, { done, before, revision: null })

@@ -73,8 +73,8 @@ const ABORT_ERRORS = new Map<string, () => EtcdError>([
 ])
 
 /**
- * Makes one attempt to run the transaction as a Decree program. `returned` controls how many entries the result
- * includes, and `isDeep` allows deeply nested values.
+ * Makes one attempt to run the transaction as a Decree program. The `returned` parameter controls how many entries the
+ * result includes. Set `isDeep` to allow deeply nested values.
  *
  * Returns undefined if the program exceeds a limit. Nothing is written in that case, so the caller can retry with
  * different settings.

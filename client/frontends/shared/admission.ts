@@ -49,7 +49,7 @@ export class Admission {
     })
   }
 
-  /** The status of the node. Throws a `DecreeError` if the token is not valid, or if the node does not respond. */
+  /** Fetches the node's status. Throws a `DecreeError` if the token is invalid or the node does not respond. */
   status(token: string): Promise<StatusResponse> {
     return this.#status(token).catch((error: ServiceError) => {
       throw statusToEnding(this.#address, error).error

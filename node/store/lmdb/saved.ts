@@ -25,10 +25,10 @@ const RETRY_DELAY_MS = 1_000
 const saved = new Map<string, SavedDataFile>()
 
 /**
- * Holds the replacement for a deleted data file open until the store reopens. An open file stays readable after
- * deletion. So if the replacement gets deleted too, `openSaved` can copy it back.
+ * Keeps the new data file open until the store reopens, so that `openSaved` can recover its contents even if the file
+ * is deleted.
  *
- * Call this as soon as the replacement is in `directory`.
+ * Call this immediately after replacing a deleted data file in `directory`.
  */
 export function keepSaved(directory: string, segment: string, writeLog: () => Promise<void>): void {
   release(directory)
@@ -57,7 +57,7 @@ export async function openSaved(
         release(directory)
         return store
       }
-      // The files vanished after our check, so `open` created an empty store. Restore them and try again.
+      // The files vanished after our check, so `open` created an empty store. Restore the files and try again.
       isReplaced = true
       await store.close()
     } catch (thrown) {

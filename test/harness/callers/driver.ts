@@ -3,7 +3,7 @@ import type { Document } from './documents.ts'
 import type { Keys } from './keys.ts'
 import type { CounterWorkload } from './workloads.ts'
 
-/** One operation of a caller. Keys are identified by number (see `Keys`). */
+/** An operation that a caller performs. Keys are identified by number (see `Keys`). */
 export type Operation =
   | { readonly type: 'rmw' | 'put' | 'literal'; readonly key: number; readonly value: string | Document }
   | { readonly type: 'read'; readonly key: number }
@@ -35,11 +35,11 @@ export interface Driver {
    * the system does not report the order of transactions, because results on shared keys could not be checked.
    */
   readonly ownKeys: boolean
-  /** Writes the initial values of the keys from `from` (inclusive) to `to` (exclusive). */
+  /** Writes the initial values of the keys in the range `[from, to)`. */
   fill(from: number, to: number): Promise<void>
   /** Executes one operation. Throws `FailedCall` if the call fails. Any other error aborts the benchmark. */
   perform(operation: Operation): Promise<Answer>
-  /** Reads the keys from `from` (inclusive) to `to` (exclusive). Returns the number embedded in each value. */
+  /** Reads the keys in the range `[from, to)`. Returns the number embedded in each value. */
   readBack(from: number, to: number): Promise<readonly number[]>
   /**
    * Starts `count` watches on all keys, and resolves once all are established. A failed watch terminates the process.
@@ -90,7 +90,7 @@ export class FailedCall extends Error {
 /** The maximum number of keys per request when a driver writes or reads keys in bulk. */
 export const KEYS_PER_BATCH = 100
 
-/** Splits the numbers from `from` (inclusive) to `to` (exclusive) into consecutive groups of at most `size`. */
+/** Splits the integers in the range `[from, to)` into consecutive groups of at most `size`. */
 export function* groups(from: number, to: number, size: number = KEYS_PER_BATCH): IterableIterator<readonly number[]> {
   for (let first = from; first < to; first += size) {
     yield Array.from({ length: Math.min(size, to - first) }, (_, n) => first + n)

@@ -78,8 +78,8 @@ export class Keys {
   }
 
   /**
-   * Extracts the number embedded in a value. A document may be passed as JSON text. Throws an Error if the benchmark
-   * could not have written the value.
+   * Extracts the number embedded in a value. A document may be passed as JSON text. Throws an Error if the value is not
+   * in the benchmark's format.
    */
   numberOf(key: number, value: unknown): number {
     if (this.isAccount(key)) {

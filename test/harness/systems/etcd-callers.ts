@@ -11,7 +11,7 @@ export interface EtcdAnswer {
   readonly entries: readonly { readonly key: string; readonly value: string; readonly modRevision: number }[]
 }
 
-/** A conditional write. It succeeds only if the key has not changed since `modRevision`. */
+/** A write to one key. If `modRevision` is set, the write succeeds only if the key is still at that revision. */
 export interface EtcdWrite {
   readonly key: string
   readonly value: string
@@ -30,8 +30,8 @@ export interface EtcdChannel {
 }
 
 /**
- * The batch size for loading the initial data, in bytes, counting only the values. Our minimal gRPC client cannot send
- * large requests.
+ * Limits the total size of the values in each batch of initial data, because our minimal gRPC client cannot send large
+ * requests.
  */
 const FILL_BYTES_MAX = 16 * 1024
 
