@@ -10,8 +10,8 @@ import type { WholeBatch } from './parts.ts'
  */
 const DECODED = new WeakMap<WholeBatch, readonly WatchChange[]>()
 /**
- * Caches large decoded changes individually. A lagging watch merges its pending batches into a new batch, so the
- * `DECODED` cache does not help it.
+ * Caches large decoded changes individually. Caching whole batches is not enough, because a lagging watch merges its
+ * pending batches into a new batch that is not in `DECODED`.
  */
 const DECODED_LARGE = new WeakMap<KeyChange, WatchChange>()
 const LARGE_BYTES = 512

@@ -138,8 +138,7 @@ export function onSyncChunk(step: Step, from: NodeId, message: Body<'syncChunk'>
 function restartWithWholeSnapshot(step: Step, source: NodeId): void {
   const { state } = step
   state.syncMark = null
-  // If this node is a new leader that is collecting rows from its voters (see `onUnionChunk`), it must start that over
-  // too.
+  // A new leader must also restart collecting rows from its voters (see `onUnionChunk`).
   if (state.phase.type === 'leading') state.phase.union = null
   sendSyncRequest(step, source, '', false)
 }
@@ -150,9 +149,9 @@ function restartWithWholeSnapshot(step: Step, source: NodeId): void {
  */
 function onUnionChunk(step: Step, from: NodeId, { chunk, cursor }: Body<'syncChunk'>): void {
   const { state } = step
-  // An earlier snapshot transfer may be half finished, and must not be resumed after this chunk. If the chunk comes
-  // from a lagging node, it can bring back a deleted key. A resumed transfer might already be past that key, and would
-  // never remove it.
+  // Abandon any half-finished snapshot transfer, because resuming it would be unsafe. This chunk may come from a
+  // lagging node and bring back a deleted key. If the transfer had already passed that key, the key would never be
+  // removed.
   state.syncMark = null
   step.persist({ type: 'chunk', after: state.marks.complete, chunk, sync: null, whole: null })
   if (cursor !== '') return sendSyncRequest(step, from, cursor, true)

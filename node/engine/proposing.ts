@@ -14,15 +14,15 @@ export interface ProposingHost extends Pick<EngineHost, 'nowMs' | 'soon' | 'late
 }
 
 /**
- * Schedules two of the leader's tasks: proposing the executor's batches, and sending the heartbeats that confirm its
- * leadership before it answers reads.
+ * Decides when the leader proposes the next batch, and when it sends heartbeats to confirm its leadership before
+ * answering reads.
  */
 export class Proposing {
   readonly #executor: Executor
   readonly #timing: Distances['timing']
   readonly #host: ProposingHost
   #isDue = false
-  /** The time until which `#waitsForCallers` has delayed the next batch, on the host's clock. */
+  /** When the delayed batch is due, according to the host's clock (see `#waitsForCallers`). */
   #beginAtMs = 0
 
   constructor(executor: Executor, timing: Distances['timing'], host: ProposingHost) {
@@ -43,8 +43,8 @@ export class Proposing {
   }
 
   /**
-   * Proposes the next batch, if possible. If reads are waiting, also sends heartbeats to confirm that this node still
-   * leads.
+   * Proposes the next batch, if possible. If reads are waiting, also sends heartbeats to confirm that this node is
+   * still the leader.
    */
   propose(): void {
     const core = this.#host.core()
@@ -65,8 +65,8 @@ export class Proposing {
   }
 
   /**
-   * Whether to delay the next batch. If so, sets a timer to propose it later. Clients often send a new request right
-   * after a response, and a short delay lets those requests join the batch (see `SlotTiming`).
+   * Returns true and sets a timer if the next batch should be delayed. Clients often send a new request right after a
+   * response, and a short delay lets those requests join the batch (see `SlotTiming`).
    */
   #waitsForCallers(): boolean {
     if (!this.#timing.isOn) return false

@@ -26,14 +26,14 @@ export class ForwardedRequests {
   }
 
   /**
-   * Calls `respond` if this node sees a majority vote for a decree that contains the request's result. Reads and
-   * oversized results are not recorded in full, so they never trigger `respond`.
+   * Calls `respond` if this node learns the request's result from a chosen decree. Decrees do not contain read results
+   * or oversized results in full, so such results never trigger `respond`.
    *
    * Returns an idempotent function that cancels the wait. Call it when the result is no longer needed.
    */
   expect(request: Request, respond: Respond): () => void {
-    // Track only requests from explicitly opened sessions, because their ids are unique. A standalone call's id can be
-    // reused (ten minutes after a write, or immediately after a read), so we might respond with another call's result.
+    // Track only requests from explicitly opened sessions, because their ids are unique. The id of a standalone call
+    // can be reused, so looking it up could return another call's result.
     if (request.kind.type !== 'program' || !isOfKind('client', request.session)) return () => undefined
     const waiting = { request: withScopedSession(request), respond }
     this.#waiting.add(waiting)

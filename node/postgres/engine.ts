@@ -102,9 +102,8 @@ export class PostgresEngine implements ApiHandler, AdminHandler, Gatekeeper {
   static async open(options: EngineOptions): Promise<PostgresEngine> {
     const connector = await Connector.at(options)
     const connection = await connector.open()
-    // A client may start a watch from the revision of its own write. To work out which changes that write saw, we need
-    // two earlier samples of the database's running transactions (see `Horizons.knownAt`). Take both now, before the
-    // first write can arrive.
+    // Sample the database's running transactions twice before accepting writes. A client may start a watch from a
+    // write's revision, and `Horizons.knownAt` then needs two samples that predate the write.
     for (let count = 0; count < 2; count += 1) await sampleHorizon(connection, connector.horizons)
     return new PostgresEngine(options, connector, connection, await readTokens(connection))
   }
@@ -210,8 +209,8 @@ export class PostgresEngine implements ApiHandler, AdminHandler, Gatekeeper {
   }
 
   /**
-   * A non-null placeholder, since this engine has no leader. Callers would take null to mean that the engine is cut off
-   * and may have stale tokens.
+   * A placeholder, since this engine has no leader. It must not be null, or callers would assume that the engine's
+   * access tokens may be stale.
    */
   get leader(): object {
     return this.#connector
@@ -283,9 +282,9 @@ export class PostgresEngine implements ApiHandler, AdminHandler, Gatekeeper {
   /**
    * Keeps a new watch from missing a write that the client sends right after starting the watch.
    *
-   * The client runs an empty program to get the watch's starting revision, say 10. The write uses another database
-   * connection, so it may commit first, at 11. The program would then report 11, and the watch would skip the write. So
-   * if a write begins in the meantime, we report the revision that was current when the program was submitted.
+   * The client runs an empty program to get the watch's starting revision. If the write overtook that program, the
+   * watch would start too late. So if a write begins while the program is pending, we report the revision that was
+   * current when the program was submitted.
    */
   #withSubmissionRevision(respond: Respond): Respond {
     const begun = this.#writes.begun()

@@ -44,7 +44,7 @@ export class FrameQueue {
     this.#write = write
   }
 
-  /** Total size of the parts that were added and are not yet written. */
+  /** The total size of the parts that are queued or being written. */
   get bytes(): number {
     return this.#waitingBytes + this.#writingBytes
   }

@@ -35,14 +35,14 @@ export class Overlay<T extends { readonly slot: number }> {
     }
     const frozen = this.#frozen?.rows.get(key)
     this.#changed.set(key, value, frozen === undefined ? isStored : !this.#isDead(frozen))
-    // A scan of live rows never looks at tombstones. If this write deletes the key, the scan would still return the
-    // old, frozen row, so hide that row. Likewise, hide a frozen tombstone if this write recreates the key.
+    // Live rows and tombstones are scanned separately, so neither kind shadows the other. If this write deletes or
+    // recreates the key, we must therefore hide the old, frozen row explicitly.
     if (frozen !== undefined && this.#isDead(frozen) !== isDead) this.#frozen?.hide(key)
   }
 
   /**
-   * Drops the tombstone that `slot` wrote for `key`. The caller must be sure that no older write can still arrive.
-   * Without the tombstone, that write would bring the key back.
+   * Drops the tombstone that was written for `key` in `slot`. The caller must be sure that no older write can still
+   * arrive, because such a write would bring the key back.
    *
    * Does nothing if the deleted row is still on disk, because the next checkpoint needs the tombstone to remove that
    * row.
@@ -52,7 +52,7 @@ export class Overlay<T extends { readonly slot: number }> {
     if (held?.slot === slot && this.#isDead(held) && !this.#changed.stored.has(key)) this.#changed.delete(key)
   }
 
-  /** Number of changed rows since the last `freeze`. */
+  /** The number of rows that have changed since the last `freeze`. */
   get changes(): number {
     return this.#changed.rows.size
   }
@@ -108,8 +108,8 @@ export interface Frozen<T> {
 class Generation<T> {
   readonly rows = new Map<string, T>()
   /**
-   * The keys in `rows` that also have a live row on disk. If such a key is deleted, the next checkpoint must remove it
-   * from disk. We treat a running checkpoint as already written.
+   * The keys in `rows` that will have a live row on disk once any checkpoint in progress has finished. If such a key is
+   * deleted, the next checkpoint must remove it from disk.
    */
   readonly stored = new Set<string>()
   deletedOnDisk = 0

@@ -26,7 +26,7 @@ const RECORDS_BYTES = 4 * 2 ** 20
 export interface QueuedWrite {
   readonly records: readonly Uint8Array[]
   readonly changes: readonly RowChange[]
-  /** Number of records that are dropped from the beginning of the log. */
+  /** The number of records that this write deletes from the beginning of the log. */
   readonly dropped: number
   /** The log's range after this write. */
   readonly log: LogRange

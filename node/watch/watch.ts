@@ -62,8 +62,8 @@ export class Watch {
    * `after` is the last revision that the client has seen. Pass 0 to receive all existing entries first, or null to
    * receive only future changes.
    *
-   * If `source` lags behind the store, pass the store's revision as `unreadRevision`. Otherwise pass 0. A watch for
-   * future changes uses this revision to skip changes that have already happened.
+   * `unreadRevision` overrides the starting revision when `after` is null. Pass the store's revision if `source` lags
+   * behind the store, and 0 otherwise.
    */
   constructor(
     prefix: string,
@@ -141,8 +141,8 @@ export class Watch {
       const { start, revision } = history.window
       if (cursor.revision >= start && revision >= recent.revision) return this.#readHistory(history, cursor, bytesMax)
       this.#skipped = 0
-      // We sent part of a transaction, and the history can no longer supply the rest. Have the client discard that
-      // part, and bring it up to date from the store.
+      // We sent part of a transaction, and the history can no longer supply the rest. The client must discard that part
+      // and catch up from the store.
       if (cursor.skipped > 0 && this.#isBatchOpen) return this.#beginCatchUp(-1, bytesMax)
     }
     if (needsAll) return this.#beginCatchUp(null, bytesMax)

@@ -49,9 +49,8 @@ export interface Bounds {
 /**
  * Whether the search must model the progress that followers report in their heartbeat responses.
  *
- * During a membership change, the leader must know how far each follower has caught up. With up to two slots, votes are
- * enough: a vote for slot 2 proves that the follower has slot 1. But a vote for slot 3 proves only that the follower
- * has slot 2, so slot 1 could still be missing.
+ * During a membership change, the leader must know how far each follower has caught up. Votes alone provide that
+ * information only if there are at most two slots.
  */
 export function needsFollowerProgress({ change, slots }: Bounds): boolean {
   return change !== '' && slots > 2

@@ -112,7 +112,7 @@ export class GrpcCall {
     })
   }
 
-  /** Fires when the call is over, for whatever reason. */
+  /** A signal that fires when the call closes for any reason. */
   get signal(): AbortSignal {
     this.#closing ??= new AbortController()
     if (this.#isClosed) this.#closing.abort()

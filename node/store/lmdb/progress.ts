@@ -7,5 +7,8 @@
  */
 export type OnCompaction = (reusableBytes: number, failure: unknown) => void
 
-/** Called while the store is being converted to the current format. `done` out of `all` rows have been copied. */
+/**
+ * Reports progress while the store is being converted to the current format. `done` is the number of rows copied so
+ * far, and `all` is the total.
+ */
 export type OnConversion = (done: number, all: number) => void
