@@ -2,9 +2,8 @@ import { LIMITS } from '../limits.ts'
 import type { SessionCall } from './call.ts'
 
 /**
- * Holds calls that are waiting to be retried. The delay doubles with each consecutive failure, up to a limit, and is
- * randomized so that clients that failed together do not retry together. While the leader is unknown, delays stay short
- * and only one call is retried at a time, which is enough to find the leader.
+ * Schedules retries using capped exponential backoff with jitter. While the leader is unknown, delays stay short and
+ * calls are retried one at a time.
  *
  * If a server specifies a retry delay, the call waits for that delay plus up to 50% jitter, even if the leader becomes
  * known sooner.

@@ -40,8 +40,8 @@ export function statementHint(word: string, isInModule: boolean): string {
   return nearest !== undefined && nearest[0] === lower[0] ? `did you mean ${nearest}?` : TOUR
 }
 
-// Each token below identifies a position in the grammar. For example, if the parser would have accepted `abort`, the
-// error must be at the start of a statement.
+// We infer the context of an error from the tokens that the parser expected. For example, `abort` is expected only at
+// the start of a statement. `ANYWHERE` matches every context.
 const ANYWHERE = ''
 const STATEMENT = '"abort"'
 const DECLARATION = '"program"'

@@ -91,8 +91,8 @@ export function renderLayout(layout: Layout, level: number, columnsMax: number):
 }
 
 /**
- * Whether `first` fits in the `columns` that remain on this line. The text from `rest` up to the next line break must
- * fit too.
+ * Whether `first` fits in the remaining `columns` of this line, along with any text in `rest` that precedes the next
+ * line break.
  */
 function fits(first: Task, rest: readonly Task[], columns: number): boolean {
   let left = columns

@@ -80,8 +80,8 @@ describe('Core', () => {
     const core = new Core(A, { ...EMPTY, config, recent: [{ slot: 3, decree }] })
     const credentials = { acceptedSlot: 1, acceptedBallot: NO_BALLOT, complete: 1 }
     const preVote: MessageBody = { type: 'preVote', nonce: 1, credentials }
-    // A removed node that still considers itself a member sends pre-votes. A node that knows about its pending removal
-    // sends its outdated configuration instead. Both must get the new configuration in reply.
+    // A removed node may send either a pre-vote or its outdated configuration. In both cases, it must receive the new
+    // configuration in reply.
     const older: MessageBody = { type: 'config', config: { ...CONFIG, version: 4 } }
     for (const question of [preVote, older]) {
       expect(core.step(from(gone, '8'.padStart(16, '0'), question)).send).toMatchObject([

@@ -87,7 +87,7 @@ export interface DecreeHeader {
   readonly config: Config
   /** The configuration that takes effect in the next slot. Absent if the configuration does not change. */
   readonly next?: Config
-  /** Always 0. The leader uses heartbeats, not decrees, to announce which tombstones may be dropped. */
+  /** Always 0, because the leader announces in its heartbeats which tombstones may be dropped. */
   readonly collectable: number
   /** Number of transactions in the body. */
   readonly count: number
@@ -106,8 +106,8 @@ export interface Accepted {
   /**
    * The ballot in which this decree was first proposed; never above `ballot`.
    *
-   * The previous slot was decided before this decree was proposed. So any decree accepted for that slot with a ballot
-   * of at least `origin` must be the chosen one. Acceptors and new leaders both rely on this.
+   * By the time of that proposal, a decree had been chosen for `slot - 1`. So any decree accepted for `slot - 1` with a
+   * ballot of at least `origin` must be the chosen one. Acceptors and new leaders both rely on this invariant.
    */
   readonly origin: Ballot
   readonly decree: Decree
@@ -139,8 +139,8 @@ export interface SyncMark {
   /** Cursor of the last row received. */
   readonly cursor: string
   /**
-   * The slot that the node will have reached when the sync finishes. Each chunk may reflect a different slot, so this
-   * is the lowest one seen so far.
+   * The slot that the node will have reached when the sync finishes. Chunks can be read at different slots, and `upTo`
+   * is the minimum over the chunks received so far.
    */
   readonly upTo: number
   /**

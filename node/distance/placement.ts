@@ -25,7 +25,7 @@ const CALLS_MIN = 10
  * trip to the leader plus the leader's round trip to a majority.
  */
 export class Placement {
-  /** The round-trip time from the caller to each node, summed over the recent calls. */
+  /** For each node, the sum of the clients' round-trip times to that node, weighted by their recent call counts. */
   #roundTripSums = new Map<NodeId, number>()
   #calls = 0
   #candidate: NodeId | null = null

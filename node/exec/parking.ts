@@ -3,7 +3,7 @@ import { isOfKind } from '../codec/session-name.ts'
 import type { Work } from './queue.ts'
 import type { WaitingRoom } from './waiting-room.ts'
 
-/** A request whose program must be parsed first. */
+/** A request that is waiting for its program to be parsed. */
 export interface Parked extends Omit<Work, 'program'> {
   readonly text: string
   /** Approximate memory used by the request. */
@@ -19,8 +19,8 @@ interface Shape {
  * Holds requests while the parser thread parses their programs. This is needed for uncached programs that are too large
  * to parse on the main thread.
  *
- * Programs that differ only in their literals have the same "shape" and share one parse job. Jobs run one at a time,
- * and are skipped if nobody is waiting any more. Sessions take turns, so one session with many new shapes cannot starve
+ * Programs that differ only in their literals have the same "shape" and share one parse job. Jobs run one at a time. A
+ * job is skipped if no request still needs it. Sessions take turns, so one session with many new shapes cannot starve
  * the others.
  */
 export class ParkedWork {
@@ -34,10 +34,10 @@ export class ParkedWork {
    * (see `#turns`).
    */
   #current: { readonly job: ParseJob; readonly text: string; readonly turn: string } | null = null
-  /** No waiting request has a deadline earlier than this time. */
+  /** A lower bound on the deadlines of the waiting requests. */
   #earliestMs = Number.POSITIVE_INFINITY
 
-  /** Parked requests count towards the limits of `room`. */
+  /** Parked requests count towards the limits of the given `WaitingRoom`. */
   constructor(room: WaitingRoom) {
     this.#room = room
   }

@@ -33,7 +33,8 @@ export class Term {
   chosenSlot = 0
 
   /**
-   * The latest restore of a backup, or null if none is recorded. Programs cannot run while a restore is in progress.
+   * The state of the latest restore operation, or null if none is recorded. Programs cannot run while a backup is being
+   * restored.
    */
   restore: Restore | null
   /** The cluster's access tokens, or null if it has none. A cluster without tokens allows unrestricted access. */

@@ -2,8 +2,10 @@ import type { Tables } from './tables.ts'
 import type { LogPlace } from './wal/log.ts'
 
 /**
- * Holds the durable state of one node. There are implementations for lmdb, memory and Redis. `createStorage` builds one
- * from the simpler `Backend` interface. Use `storageTests` from `decree/conformance` to test an implementation.
+ * Holds the durable state of one node. There are implementations for lmdb, memory and Redis.
+ *
+ * To add your own, implement the simpler `Backend` interface and use `createStorage`. Test the result with
+ * `storageTests` from `decree/conformance`.
  */
 export interface Storage {
   /**
@@ -47,20 +49,19 @@ export interface OpenStorage {
    */
   isDeleted?(): boolean
   /**
-   * Rescues the data by copying the tables to new files with an empty log. Called as soon as `isDeleted` returns true,
+   * Saves the data by copying the tables to new files with an empty log. Called as soon as `isDeleted` returns true,
    * and never before.
    *
-   * The latest writes may exist only in the old log. `checkpoint` flushes them to the tables and then runs your
-   * callback. Take a snapshot of the tables in that callback, and copy from the snapshot. Writes made after the
-   * snapshot never become durable.
+   * The latest writes may exist only in the old log. `checkpoint` flushes them to the tables and then calls `act`. Take
+   * a snapshot of the tables in `act`, and copy from the snapshot. Writes made after the snapshot never become durable.
    *
    * Rejects with an Error if saving is currently impossible. A `locked` StoreError means that another process is using
    * the same data, so this process must shut down.
    */
   save?(checkpoint: <T>(act: () => T) => Promise<T>): Promise<void>
   /**
-   * Resolves if the storage disappears, as in a simulated crash. Operations in progress then never finish. Omit this
-   * property if the storage cannot disappear. Report ordinary failures through the `failed` callback of `Storage.open`.
+   * Resolves if the storage abandons its pending operations, as in a simulated crash. Omit this property if operations
+   * always finish. Report ordinary failures through the `failed` callback of `Storage.open`.
    */
   readonly lost?: Promise<void>
   /**
@@ -70,7 +71,7 @@ export interface OpenStorage {
   close(isComplete: boolean): Promise<void>
 }
 
-/** A storage's used and available space, in bytes. The cluster starts rejecting writes before the storage is full. */
+/** Used and available storage space, in bytes. The cluster starts rejecting writes before the storage is full. */
 export interface StorageUsage {
   /** Total size of the storage's files; 0 if there are no files. */
   readonly fileBytes: number
@@ -80,11 +81,11 @@ export interface StorageUsage {
   readonly diskBytes: number
   /** Preallocated file space that the write-ahead log can fill before it needs more disk space. Default 0. */
   readonly logReserveBytes?: number
-  /** What to call the storage in warnings such as "its disk has 5 MiB left". Defaults to `its disk`. */
+  /** The resource named in low-space warnings about a node. Defaults to "its disk", as in "its disk has 5 MiB left". */
   readonly limitedBy?: string
 }
 
-/** The usage of a storage that has no files and whose available space is unknown. */
+/** The usage to report when there are no files and the available space is unknown. */
 export const UNMEASURED: StorageUsage = {
   fileBytes: 0,
   freeBytes: Number.POSITIVE_INFINITY,

@@ -50,7 +50,7 @@ export class RecentChanges {
   }
 
   /**
-   * Returns the last slot that a watch at `revision` has seen in full. The watch resumes in the next slot. Returns null
+   * Returns the slot after which a watch should resume, given the last revision that the watch has seen. Returns null
    * if the watch needs changes that have been evicted.
    */
   slotAt(revision: number): number | null {

@@ -4,7 +4,7 @@
  */
 export class EventLog {
   readonly #trace: ((line: string) => void) | null
-  // Two variants of FNV-1a with different start values, 64 bits in total.
+  // The two halves of a 64-bit hash. Each half uses a different variant of FNV-1a.
   #low = 0x811c9dc5
   #high = 0x050c5d1f
 

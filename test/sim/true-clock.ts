@@ -4,9 +4,8 @@ import { Failure } from './failure.ts'
 export const WALL_CLOCK_MS = 1_700_000_000_000
 
 /**
- * How far a decree's timestamp may exceed the upper bound that `TrueClock` computes. The tolerance covers three sources
- * of error: up to a second of clock skew, the one-way network delay between nodes, and a monotonic clock that runs
- * fast.
+ * The tolerance for checking decree timestamps. It allows for network delay, monotonic clock drift, and up to a second
+ * of clock skew.
  */
 const TOLERANCE_MS = 1_700
 /**
@@ -31,8 +30,8 @@ export class TrueClock {
    * clock is more than `largestSkewMs` ahead.
    */
   update(nowMs: number, majoritySkewMs: number, largestSkewMs: number): void {
-    // Until the first decree, allow for the largest skew of any clock. A new cluster takes its time from its first
-    // leader, which could be any node.
+    // Until the first decree, allow for the largest skew of any clock. The first timestamp comes from the leader's
+    // clock, and any node could be the leader.
     const aheadMs = this.#hasBegun ? majoritySkewMs : largestSkewMs
     const slowMs = this.#latestMs + (nowMs - this.#updatedAtMs) * SLOWED_RATE_MAX
     this.#latestMs = Math.max(slowMs, WALL_CLOCK_MS + nowMs + aheadMs)

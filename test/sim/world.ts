@@ -126,7 +126,7 @@ export class World {
     return found
   }
 
-  /** Breaks the connections of a process that has exited. Each peer has a 70% chance of noticing. */
+  /** Breaks the connections of a process that has exited. Each peer detects the disconnect with 70% probability. */
   onProcessExit(machine: Machine): void {
     for (const other of this.machines) {
       if (other === machine || this.#random.chance(0.3)) continue
@@ -137,8 +137,8 @@ export class World {
   }
 
   /**
-   * Runs `check` now, but throws any failure from a separate simulator event. Use this in callbacks from a node, where
-   * the node's own error handling could swallow the failure.
+   * Runs `check` immediately. If it throws, the error is rethrown in a separate simulator event. Use this method in
+   * callbacks from a node, where the node could otherwise swallow the error.
    */
   checkSoon(check: () => void): void {
     try {

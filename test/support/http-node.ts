@@ -4,7 +4,7 @@ import { type HttpLimits, LIMITS } from '../../client/frontends/http/limits.ts'
 import type { ServingOptions } from '../../client/frontends/shared/options.ts'
 import { startFreshNode } from '../conformance/fresh-node.ts'
 
-/** The HTTP server of a node inside this process. */
+/** The HTTP server of an in-process node. */
 export interface HttpNode {
   readonly app: FastifyInstance
   /** Errors that the server has logged. */

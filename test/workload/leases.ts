@@ -19,9 +19,9 @@ interface Lease {
 }
 
 /**
- * Tests key expiry. Each key is written once with a short TTL, and is then renewed for a while. A key must not expire
- * early, and must not reappear after a caller has found it missing. If `hasOwned` is set, each key owns a second key,
- * and the two must disappear together.
+ * Tests key expiry. Each lease is a key that is written once with a short TTL and then renewed for a while. A lease
+ * must not expire early, and must not reappear after a caller has found it missing. If `hasOwned` is set, each lease
+ * owns another key, and the two must disappear together.
  */
 export function leasesWorkload(hasOwned = true): Workload {
   const recent: Lease[] = []
@@ -48,7 +48,7 @@ export function leasesWorkload(hasOwned = true): Workload {
     lease.seenAt = Math.min(lease.seenAt, moments.now)
   }
   const missed = (lease: Lease, nowMs: number, begunAt: number): void => {
-    // If no caller had seen the key when this call began, the key may not have been created yet.
+    // If this call began before any caller saw the key, the key might not have existed yet.
     if (begunAt < lease.seenAt) return
     if (nowMs < lease.expiresMs) throw new Error(`${lease.key} was gone ${lease.expiresMs - nowMs} ms too early`)
     lease.goneAt = Math.min(lease.goneAt, moments.now)

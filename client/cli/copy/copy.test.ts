@@ -84,7 +84,7 @@ describe('client copy', () => {
       })
     await expect(begin()).rejects.toBe(interrupted)
     await withStores((source, target) => copyEntries(source, target, ({ entries }) => sent.push(entries)))
-    // The resumed copy learns from its first request how many entries the target already has.
+    // The resumed copy skips the 2,000 entries that are already in the target.
     expect(sent).toEqual([2_000, COUNT + 2])
 
     rmSync(to, { recursive: true })
@@ -175,8 +175,8 @@ describe('verification after a copy', () => {
     expect(await compared(created), 'not every store keeps `created`').toEqual({ changed: 0, wrong: null })
     rmSync(to, { recursive: true })
     expect(await compared(without)).toEqual({ changed: 0, wrong: 'key 1000' })
-    // A key is deleted when its owner expires, which may happen in one store before the other. So if a key has an
-    // owner, its absence from one store does not count as a mismatch.
+    // A missing key does not count as a mismatch if it has an owner. Such a key is deleted when its owner expires, and
+    // the two stores might process the expiry at different times.
     const owned = ({ state, entries }: BackupPiece): BackupPiece => {
       const more = entries.map((entry) => ({ ...entry, key: `${entry.key}!`, owner: 'session' }))
       return { state, entries: [...entries, ...more.slice(-1)] }

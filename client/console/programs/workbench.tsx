@@ -70,7 +70,7 @@ export function Workbench() {
 
 const isApple = /Mac|iP(hone|ad)/.test(navigator.userAgent)
 
-/** One field for each parameter of the program. */
+/** Renders an input field for each of the program's parameters. */
 function ParameterFields() {
   const names = parametersIn(program.value)
   if (names.length === 0) return null

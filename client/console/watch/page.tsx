@@ -15,8 +15,8 @@ export function WatchPage() {
   const [prefix, setPrefix] = useState(route.value.path || watched.value)
   const [hasEntries, setHasEntries] = useState(false)
   useEffect(() => {
-    // The watch is paused while the user is on another page. When it resumes, it delivers the missed changes, although
-    // it may report only the last change to each key.
+    // The watch pauses when the user leaves this page, and catches up when the user returns. If a key changed several
+    // times in between, the watch might report only the last change.
     const { path } = route.peek()
     if (path !== '' && path !== watched.peek()) begin(path, undefined)
     else if (shouldResume) resume()

@@ -11,7 +11,7 @@ import { HttpError, invalid, type Problem } from './problem.ts'
 import type { Api } from './schema-types.ts'
 import { jsonResponse, KEY, object, optionalFields, TEXT, TIMEOUT, WILDCARD_KEY } from './schemas.ts'
 
-/** Adds DKV's REST API, for applications written for DKV. See docs/reference/compatibility.md. */
+/** Adds routes that emulate the REST API of DKV, another key-value store. See docs/reference/compatibility.md. */
 export function addDkvRoutes(app: Api, sessions: SessionPool): void {
   // The parser and hook below apply only to these routes.
   app.register(async (dkv) => {

@@ -28,8 +28,8 @@ export function guardOrigins(app: FastifyInstance, { address, servers, origins }
   const isOwnHost = (host: string): boolean => {
     if (host === known) return true
     const name = nameOf(host)
-    // DNS rebinding needs a browser and a host name. So an IP address is safe, and so is a missing `Host`, because
-    // browsers always send one.
+    // IP addresses are safe, because DNS rebinding requires a host name. Requests without a `Host` header are also
+    // safe, because they cannot come from a browser.
     if (name !== '' && isIP(name) === 0 && !hosts.has(name)) return false
     known = host
     return true

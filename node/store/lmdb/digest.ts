@@ -9,8 +9,8 @@ import { beginCopy, COPY_DIRECTORY, DATA_FILE, removeCopy } from './compaction.t
 // lmdb's pages have no checksums, and a damaged page can make lmdb miss rows or crash the process. A node therefore
 // writes a digest of the whole data file at shutdown and verifies it at startup.
 //
-// After a downgrade, an older Decree version would change the data file without updating the digest. So we keep the
-// digest where older versions delete it at startup: in the temporary directory for compaction (`COPY_DIRECTORY`).
+// Older Decree versions change the data file without updating the digest. To avoid a stale digest after a downgrade, we
+// keep the digest in `COPY_DIRECTORY`, which those versions delete at startup.
 
 const DIGEST_FILE = 'digest'
 
