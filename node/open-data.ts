@@ -49,8 +49,8 @@ export async function openData(
 }
 
 /**
- * Opens the store. If the data is damaged, a node that has `--join` and other members to copy from starts over with an
- * empty store. Any other node throws an error that explains how to recover.
+ * Opens the store. If the data is damaged, the node starts over with an empty store, provided that `--join` is set and
+ * the cluster has other members. If the node cannot start over, throws an error that explains how to recover.
  *
  * `replace` clears the damaged data, and returns a note for the log, e.g. where the old files went. Pass null if the
  * data cannot be cleared.

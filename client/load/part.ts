@@ -20,8 +20,8 @@ export interface Item {
 export type Range = readonly [from: number, to: number]
 
 /**
- * The entries that one transaction writes. `range` is the part of the input that the batch covers. Rejected entries
- * count towards `range`, but are left out of `items`.
+ * The entries that one transaction writes. `range` is the part of the input that the batch covers, including any
+ * rejected entries. `items` contains only the accepted entries.
  */
 export interface LoadBatch {
   readonly range: Range

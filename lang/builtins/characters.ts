@@ -3,13 +3,12 @@
  * slow.
  */
 export function unitsOf(text: string): Uint16Array {
-  // Node.js takes small Buffers from a pool. Allocating a fresh array would usually take longer than processing the
-  // string.
+  // Use a Buffer because Node.js allocates small Buffers from a pool, which is faster than allocating a new array.
   const { buffer, byteOffset } = Buffer.from(text, 'utf16le')
   return new Uint16Array(buffer, byteOffset, text.length)
 }
 
-/** The number of characters (code points) in a well-formed text. */
+/** Counts the characters (code points) in a well-formed string. */
 export function characterCount(text: string): number {
   let count = 0
   for (let unit = 0; unit < text.length; unit++) if (!isLowSurrogate(text, unit)) count += 1

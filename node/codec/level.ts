@@ -5,7 +5,7 @@ import { decodeKey, decodeString } from '../../proto/wire/wire-text.ts'
 import { contentOf, endOf } from './canonical.ts'
 import { copyOf, NO_ITEMS, NO_PAIRS } from './value-reader.ts'
 
-/** Returns a placeholder for the non-empty list or map at the given byte range, to be decoded later. */
+/** Returns a placeholder for a non-empty list or map, so that the given byte range can be decoded later. */
 export type Nested = (start: number, end: number) => Value
 
 /**
@@ -15,7 +15,7 @@ export type Nested = (start: number, end: number) => Value
  * faster than `ValueReader`. Damaged bytes cause an Error or a wrong value, but never an endless loop.
  */
 export class LevelReader {
-  /** The decoded size of the outermost level, excluding nested lists and maps. See `decodedBytes`. */
+  /** The decoded size of the list or map, excluding any lists and maps inside it. See `decodedBytes`. */
   size = FIELD_BYTES
   readonly #source: Buffer
   readonly #nested: Nested

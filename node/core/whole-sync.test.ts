@@ -52,8 +52,8 @@ test('a node that needs a whole snapshot falls back to the leader if its source 
   expect([to, body]).toMatchObject([A, { after: 10 }])
   const { nonce } = body as { nonce: number }
   const chunk = new Uint8Array()
-  // The follower is at slot 10, but A has dropped its tombstones up to slot 50. The follower could miss deletes, so it
-  // needs a whole snapshot.
+  // The follower is at slot 10, but node A has dropped its tombstones up to slot 50. An incremental sync could miss
+  // deletions, so the follower needs a full snapshot.
   const [whole] = follower.receive(A, { type: 'syncChunk', nonce, after: 10, cursor: '', upTo: 60, floor: 50, chunk })
   expect(whole?.body).toMatchObject({ type: 'syncRequest', after: 0 })
   // The first source does not respond, so the follower asks node B. But B is also only at slot 10.

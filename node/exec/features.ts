@@ -76,9 +76,8 @@ export function mayTrackCreation(view: ReadView, memberBelow: MemberBelow): bool
 /**
  * Whether a program that deletes an owner key may leave some of the owned keys for later transactions to delete.
  *
- * If an outdated node became leader halfway through, it would resurrect the owner. Such a node could rejoin at any
- * time, because this feature does not change the storage format. So we wait until every member has reported support,
- * even if some are offline.
+ * Every member must have reported support for this feature, including members that are now offline. Otherwise, an
+ * outdated member could rejoin, become leader before the deletion finishes, and resurrect the owner key.
  */
 export function mayDeferDeletes(memberBelow: MemberBelow): boolean {
   return memberBelow(DEFERRED_DELETES_LEVEL) === null
@@ -87,7 +86,7 @@ export function mayDeferDeletes(memberBelow: MemberBelow): boolean {
 const DEFERRED_DELETES_LEVEL = 3
 
 /**
- * How long a client should wait before retrying if we do not know a member's feature level yet. Pings carry the level,
- * so this is one ping interval.
+ * How long a client should wait before retrying if we do not know a member's feature level yet. The delay equals the
+ * ping interval, because members report their level in pings.
  */
 const UNKNOWN_LEVEL_RETRY_MS = 500

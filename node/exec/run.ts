@@ -21,9 +21,9 @@ import { entryBytes } from './size.ts'
 export interface Execution {
   readonly result: Result
   readonly writes: ReadonlyMap<string, Written>
-  /** An upper bound on the size of the writes in an encoded patch. */
+  /** An upper bound on the encoded size of `writes`. */
   readonly bytes: number
-  /** Deleted owners that had too many keys for one transaction. Later transactions delete the remaining keys. */
+  /** Deleted keys that owned more keys than one transaction can delete. Later transactions finish the cleanup. */
   readonly deferred?: ReadonlySet<string> | undefined
 }
 

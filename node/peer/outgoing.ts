@@ -8,7 +8,7 @@ import { LIMITS } from '../shared/limits.ts'
 import { helloOf } from './frame.ts'
 import type { Traffic } from './network.ts'
 
-/** What a stream reports to its owner. */
+/** Callbacks that report the state of an outgoing stream. */
 export interface OutgoingEvents {
   /** The peer has accepted the stream. Messages sent from here on arrive unless the stream breaks. */
   opened(): void
@@ -81,7 +81,7 @@ export function outgoingStream(
     call = own
     own.write(hello)
     triedAtMs = performance.now()
-    // Time out the attempt, because connecting to an unused address may hang forever.
+    // Without a timeout, an attempt to connect to an unreachable host could hang forever.
     timer = setTimeout(() => {
       attemptMs = Math.min(CONNECT_TIMEOUT_MS_MAX, attemptMs * 2)
       own.cancel()
@@ -206,7 +206,7 @@ const BACKLOG_BYTES = 16 * 1024
 const BACKOFF_MS_MIN = 100
 const BACKOFF_MS_MAX = 1_000
 
-/** The range of the connection timeout, in ms. The timeout doubles each time an attempt times out. */
+/** The initial and maximum connection timeouts, in ms. If an attempt times out, the next one waits twice as long. */
 const CONNECT_TIMEOUT_MS_MIN = 2_000
 const CONNECT_TIMEOUT_MS_MAX = 8_000
 

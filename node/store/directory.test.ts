@@ -132,7 +132,7 @@ describe('the data directory', () => {
   it('is reported as low on space only if it really is', () => {
     expect(lackOfRoom(parent)).toBe('')
     expect(lackOfRoom(join(parent, 'absent'))).toBe('')
-    // Like some network file systems, /proc reports no sizes.
+    // Like some network file systems, /proc does not report its capacity or free space.
     if (existsSync('/proc/self')) expect(lackOfRoom('/proc')).toBe('')
     disk.freeKiB = 3
     expect(lackOfRoom(parent)).toMatch(/^, with 3 KiB left on its file system; free up space/)

@@ -14,7 +14,7 @@ describeStores('the disk usage of a store', (subject) => {
     await subject.reopen()
     const { usedBytes, fileBytes } = await subject.store.measure(true)
     expect(usedBytes).toBeGreaterThan(2_000_000)
-    // Leave plenty of room: the store also keeps recent decrees, which contain the same values again.
+    // The upper bound is generous because the store also keeps recent decrees, which contain copies of the values.
     expect(usedBytes).toBeLessThan(10_000_000)
     // Skip this check for the in-memory store, which has no files.
     if (fileBytes > 0) expect(fileBytes).toBeGreaterThan(2_000_000)

@@ -160,9 +160,9 @@ export class SimDisk {
     checkpoint: <T>(act: () => T) => Promise<T>,
   ): Promise<void> {
     this.#files.close()
-    // `user.saving()` records which writes the new files will contain, so it must run just as a checkpoint starts. But
-    // `checkpoint` does not start immediately if another checkpoint is running. We therefore call it twice: the outer
-    // call waits until the store is free, and the inner call takes the copy.
+    // `user.saving()` records which writes the new files will contain, so it must run just as our checkpoint starts.
+    // The outer `checkpoint` call waits for any earlier checkpoint to finish, so that the inner call starts without
+    // delay.
     const { tables, log, saved } = await checkpoint(() => {
       const saved = user.saving()
       return checkpoint(() => ({ ...this.#copy(), saved }))

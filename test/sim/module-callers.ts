@@ -21,7 +21,7 @@ const VERSIONS = [
   moduleOf('writes-2', true),
   moduleOf('reads-1', false),
   moduleOf('reads-2', false),
-  // Deep nesting forces these two versions onto the parser thread.
+  // These two versions are nested so deeply that they cannot be parsed on the main thread.
   moduleOf('writes-nested', true, 13),
   moduleOf('reads-nested', false, 13),
 ]
@@ -37,7 +37,8 @@ interface ModuleCall {
   readonly request: Request
   readonly isReadOnly: boolean
   /**
-   * The oldest module version and tokens that this call may see. They were known to be committed when the call began.
+   * The module version and tokens that were known to be committed when the call began. The call must not see anything
+   * older.
    */
   readonly confirmed: Rules
 }
@@ -72,7 +73,7 @@ export class ModuleCallers {
     this.#confirmed = this.#truth.current
   }
 
-  /** Starts changing the module and calling it. Both activities continue until fault injection ends. */
+  /** Starts the simulated operator and application. Both run until fault injection stops. */
   begin(): void {
     this.#operator.secure(() =>
       this.#grant(() => {
@@ -156,8 +157,8 @@ export class ModuleCallers {
     if (!this.#truth.since(call.confirmed).some((rules) => mayFail(call, code, rules))) {
       fail(call, `failed without a reason: ${code}: ${message}`)
     }
-    // A failure must match the cluster's recorded result too, so that a retry gets the same response. The exception is
-    // `not_allowed`, because the cluster records nothing for a token that cannot call any program.
+    // Check that the cluster recorded this failure, so that a retry would get the same response. Skip `not_allowed`
+    // failures, which are not always recorded.
     if (code !== 'not_allowed') this.#checkRecord(call, response)
     if (message.includes('logged')) this.#world.witness.record('failure of a stored program redacted')
   }

@@ -25,7 +25,7 @@ export function spansFrom(prefix: string, bound: Buffer): readonly Span[] {
     else edges.push(key)
   }
 
-  /** Adds spans for the keys that start with `head` and that etcd would sort at or after `head + rest`. */
+  /** Adds spans for the keys with prefix `head` that sort at or after `head + rest` in etcd's order. */
   const visit = (head: string, rest: Buffer): void => {
     if (!fitsKey(head)) return
     const byte = rest[0]
@@ -41,14 +41,12 @@ export function spansFrom(prefix: string, bound: Buffer): readonly Span[] {
     }
 
     mark(head + escapeOf(0), false)
-    // If `byte` is ASCII, every escaped byte except NUL is greater (0x80 to 0xFF). So include every key that continues
-    // with such an escape.
+    // In etcd, the bytes 0x80 to 0xFF sort after all ASCII bytes. If `byte` is ASCII, include the keys in which `head`
+    // is followed by an escaped byte in that range.
     if (byte > 0 && byte < 0x80) return mark(head + escapeOf(0x80), true)
-    // Also visit the keys in which `byte` is stored as an escape.
-    //
-    // If `rest` starts with a valid character, we can ignore everything after that character. Suppose that `rest` is
-    // "éx" (C3 A9 78). An escaped C3 is never followed by A9, because that pair is stored as "é". So these keys already
-    // differ from `rest` at the second byte, and the "x" cannot affect the order.
+    // Also visit the keys in which `byte` is escaped. A character that needs no escaping is never stored as escaped
+    // bytes. So if `rest` starts with such a character, these keys cannot match it in full, and we can ignore the bytes
+    // after that character.
     visit(head + escapeOf(byte), rest.subarray(1, length || rest.length))
     if (byte < 0xff) mark(head + escapeOf(byte + 1), true)
   }

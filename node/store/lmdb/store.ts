@@ -125,9 +125,8 @@ function createOpenStorage(
     if (!lock.isHeld()) {
       await lock.unlock()
       lock = await lockDirectory(path).catch((thrown: unknown) => {
-        // Someone may have deleted our files and started another node, which now holds the lock. Closing the store
-        // would then lose our data, which exists only in the deleted file that we have open. A `locked` error would
-        // close the store, so throw `unusable`, which causes a retry.
+        // If our data file was deleted, its contents survive only while we keep the file open. In that case, throw
+        // `unusable` to trigger a retry. A `locked` error would close the store and lose the data.
         throw isDataFileInPlace() ? thrown : new StoreError('unusable', reasonOf(thrown), thrown)
       })
       isSaving = false

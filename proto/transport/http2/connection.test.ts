@@ -230,7 +230,8 @@ describe('a server with many calls on one connection', () => {
       await server.receive(opening(id), start, ...Array<Buffer>(mibs * 64).fill(part))
     }
     expect(server.why).toBe('HTTP/2 protocol error: too much data in incomplete messages')
-    // Incomplete messages may use 256 MiB. The server checks only every 4 MiB, so a little more gets through.
+    // Incomplete messages are limited to 256 MiB in total. The server checks the limit at 4 MiB intervals, so it
+    // accepts slightly more.
     expect(server.streams.length).toBe(Math.ceil((256 + 4) / mibs))
   })
 

@@ -208,8 +208,7 @@ class Linearization {
     for (let place = this.#next[this.#knownCount] ?? 0; place !== this.#knownCount; place = this.#next[place] ?? 0) {
       waiting += 1
       name += `/${place}`
-      // We list the pending accesses only up to the last applied one. All accesses after that are pending, so listing
-      // them would add no information.
+      // Stop once we are past the last applied access. The remaining accesses would add no information to `name`.
       if (place + 1 - waiting === appliedCount) break
     }
     if (this.#visited.has(name)) return false

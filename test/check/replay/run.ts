@@ -13,7 +13,7 @@ export type Rerun =
        * narrowed down to specific keys.
        */
       readonly keys: readonly string[] | null
-      /** A description of the difference, phrased to complete a sentence about the program, such as "fails: …". */
+      /** Describes how the replay differed, such as "fails: …". The text becomes part of a longer message. */
       readonly difference: string
     }
 

@@ -62,8 +62,7 @@ for (const value of ['first', 'second']) {
 }
 
 heading('Software transactional memory')
-// `stm()` reports a conflict when it writes a key that is newer than the oldest key it has read. To avoid a false
-// conflict, give `from` and `to` the same revision by writing them in one transaction.
+// Write both keys in one transaction so that they share a revision. Otherwise, `stm()` would report a false conflict.
 const fill = (from: number) =>
   client.if('none', 'Create', '==', 0).then(client.put('from').value(from), client.put('to').value(0)).commit()
 await fill(10)
