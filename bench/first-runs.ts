@@ -53,7 +53,7 @@ function ruleOf(n: number): string {
 
 const ORDER = { total: 120, country: 'DE', items: [{ count: 1 }] }
 
-/** A program and the durations of its first and second run in each round. */
+/** A program and its timings. The program runs twice in each round. */
 interface TimedProgram {
   readonly name: string
   readonly text: string

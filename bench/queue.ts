@@ -15,7 +15,7 @@ put ($queue + "/item/" + slice("00000000000" + str(last), -12)) $item;`
 const POP = 'for key, item in scan ($queue + "/item/") limit 1 { delete key; return item; }'
 const PEEK = 'return scan ($queue + "/item/") limit 10;'
 
-/** Number of jobs that are always in the queue. */
+/** The number of jobs added to the queue before the measurement starts. */
 const BACKLOG = 1_000
 const PERIODS = 10
 const SAMPLES = 50
@@ -39,7 +39,7 @@ interface Period extends ResourceUsage {
   readonly lookMs: { readonly median: number; readonly max: number }
 }
 
-/** Pushes and pops jobs through one queue. Throws an Error if a job is lost or duplicated. */
+/** Benchmarks pushing and popping jobs on a single queue. Throws an Error if a job is lost or duplicated. */
 export async function queue(
   stage: Stage,
   { callers, queue: jobs = 0 }: Options,

@@ -74,7 +74,8 @@ interface WatchSeries {
 }
 
 /**
- * Measures each system twice per round: with one watcher at a low write rate, and with all watchers under full load.
+ * Measures each system twice per round: first with one watcher and a low write rate, then with all watchers and an
+ * unlimited write rate.
  */
 async function runWatchRounds(
   sides: readonly WatchContestant[],

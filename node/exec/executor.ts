@@ -137,7 +137,7 @@ export class Executor {
     return this.#time.aheadMs(clockMs, nowMs)
   }
 
-  /** Set this to a reason to start rejecting writes that need more storage. Set it to null to accept them again. */
+  /** While set, writes that need more storage are rejected with this message. Set it to null to accept them again. */
   set shortage(why: string | null) {
     this.#context.shortage = why
   }
@@ -206,8 +206,8 @@ export class Executor {
    * Processes queued work until the time budget is spent. Call this at the end of each event loop turn in which
    * requests were submitted or `wantsTurn` is true. `nowMs` is the monotonic time.
    *
-   * Normally renews the budget and returns true. If this turn overran its budget (see `isTurnLong`), the result is
-   * false and the next turn gets no budget.
+   * Returns whether the budget was renewed for the next turn. The budget is renewed unless this turn overran it (see
+   * `isTurnLong`).
    */
   turn(nowMs: number): boolean {
     this.#nowMs = Math.max(this.#nowMs, nowMs)
@@ -249,8 +249,8 @@ export class Executor {
 
   /** Called when this node becomes a candidate. Requests wait until the election is decided. */
   candidate(): void {
-    // We may have won the election already, because the consensus core reports us as a candidate until our term is
-    // established. Leaving the `leading` mode would discard the term and its pending requests.
+    // The consensus core still reports an election winner as a candidate until its term is established. If we are
+    // already in `leading` mode, stay there, or we would lose the term and its pending requests.
     if (this.#mode.type === 'follower') this.#mode = { type: 'candidate' }
   }
 
@@ -258,7 +258,7 @@ export class Executor {
    * Called when this node has won an election and has merged all slots before `slot`. `reproposed` is the body of the
    * decree that the node re-proposes for `slot`, or null if there is none. `nowMs` is the monotonic time.
    *
-   * New requests see the changes of the re-proposed decree, but get no response until `established` is called.
+   * New requests see the changes made by the re-proposed decree, but get no response until `established` is called.
    */
   leading(slot: number, reproposed: Uint8Array | null, nowMs: number): void {
     this.#nowMs = Math.max(this.#nowMs, nowMs)
@@ -292,13 +292,13 @@ export class Executor {
 
   /**
    * Seals and returns the batch being built. Returns null if it is empty or another batch is in flight. The host must
-   * propose the batch immediately and call `proposed`. The batch's timestamp is never earlier than the previous one,
-   * even if the wall clock goes backwards.
+   * propose the batch immediately and call `proposed`. Batch timestamps never decrease, even if the wall clock goes
+   * backwards.
    *
    * Set `isNeeded` to get a batch even if it is empty, e.g. to advance a membership change.
    *
-   * Set `isLearnedByAll` if every member will receive the votes. A follower may then report the commit before the
-   * leader learns of it, so reads on the leader must wait for the batch.
+   * Set `isLearnedByAll` if the votes for this batch will be sent to every member. A follower may then report the
+   * commit before the leader learns of it, so reads on the leader must wait for the batch.
    */
   takeBatch(isNeeded = false, isLearnedByAll = false): Batch | null {
     const term = this.#term
@@ -312,8 +312,8 @@ export class Executor {
   }
 
   /**
-   * Called when the sealed batch has been proposed for `slot`. We could start on the next batch now, but that would
-   * delay the `accept` message. So queued requests wait for the next call to `turn`.
+   * Called when the sealed batch has been proposed for `slot`. Leaves queued requests for the next call to `turn`,
+   * because executing them now would delay the `accept` message.
    */
   proposed(slot: number): void {
     const term = this.#term
@@ -350,8 +350,8 @@ export class Executor {
   }
 
   /**
-   * Called when another node becomes the leader, or the leader is unknown. If we know that a request's decree was
-   * chosen, we still send the response. All other requests are redirected.
+   * Called when another node becomes the leader, or the leader is unknown. Responds to the requests whose decrees are
+   * known to be chosen, and redirects the rest.
    */
   deposed(leader: Leader | null): void {
     const mode = this.#mode
@@ -398,8 +398,8 @@ export class Executor {
     const timeMs = this.#timeMs(term.layers.building.timeMs)
     this.#expiry.findIdle(this.#view, timeMs, this.#options)
     const isRestoring = term.restore !== null && isRestoreInProgress(term.restore)
-    // Clients cannot renew their keys during an outage, so we pause expiry for a while afterwards. The exception is an
-    // owner that we have already started to delete. It can no longer be renewed, so its deletion continues.
+    // Clients cannot renew their keys during an outage, so we pause expiry for a while afterwards. We still finish
+    // removing any partly deleted owner key (such as a lease), because it can no longer be renewed.
     const isRenewing = this.#host.servedMs() < this.#options.renewalMs
     const dueMs = isRenewing ? (term.layers.markedOwners.size > 0 ? MARKED_MS : null) : timeMs
     term.keyExpiry.findExpired(this.#view, isRestoring ? null : dueMs)
@@ -506,8 +506,8 @@ export class Executor {
         const waitsIn = work === null ? null : this.#execute(term, work)
         if (work !== null && waitsIn !== null) {
           const again = { ...work, bytes: waiting.bytes, parsed: null }
-          // A request that did not fit into the batch keeps its place in line. Any other request goes to the back, e.g.
-          // if it read too much for one turn. That way it does not hold up the rest.
+          // If the batch was full, the request keeps its place in the queue. Otherwise the request was interrupted, and
+          // goes to the back to avoid holding up other requests.
           if (term.full) waitsIn.putBack(again)
           else this.#requeue(again, waitsIn)
         }

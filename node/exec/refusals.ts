@@ -49,11 +49,11 @@ const RETRY_MS_MAX = 1_000
 const DEADLINE_FRACTION_MAX = 0.5
 
 /**
- * Returns a failure if a new request would probably wait too long, judging by the leader's recent throughput. Otherwise
- * returns null. A rejected request has no effect.
+ * Decides whether to admit a new request. Returns null to admit it, or an `overloaded` failure to reject it. A rejected
+ * request has no effect.
  *
- * The request must be able to start within `waitMsMax`, and to finish in half the time left until its deadline. An idle
- * leader accepts every request.
+ * An idle leader admits every request. A busy leader admits a request only if it is expected to start within
+ * `waitMsMax` and finish within half the time left until its deadline.
  */
 export function checkExpectedWait(
   term: Term,

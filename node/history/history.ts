@@ -31,13 +31,13 @@ export interface RowsRead {
 /** Number of rows read per step, which is about a millisecond of work. */
 const ROWS_PER_STEP = 1_000
 /**
- * How many changes we can undo for the cost of reading one row. A read undoes changes to reconstruct a past state. This
- * is cheap, because changes outside the queried prefix need very little work.
+ * A read reconstructs a past state by undoing changes. Undoing this many changes costs about as much as reading one
+ * row.
  */
 const CHANGES_PER_ROW = 4
 /**
- * The estimated cost of one step of a read, as reported to the scheduler. A full step costs `STEP_UNITS`, and the
- * final, partial step costs `READ_UNITS`. Rough figures are enough, because the scheduler also enforces a time limit.
+ * The costs that a read reports to the scheduler: `READ_UNITS` for its last step, and `STEP_UNITS` for each earlier
+ * step. Rough estimates are enough, because the scheduler also enforces a time limit.
  */
 const STEP_UNITS = 128 * 1024
 const READ_UNITS = 1_024

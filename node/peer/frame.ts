@@ -66,8 +66,8 @@ export function trafficOf(message: PeerMessage): Traffic {
  */
 export function encodeFrame(message: PeerMessage, hello?: PeerHello): Uint8Array {
   const messages = [encodePeerMessage(message)]
-  // For speed, frames normally share one buffer. But a frame with `hello` goes to an application's custom network,
-  // which may modify or transfer the buffer. Such a frame needs its own buffer.
+  // For speed, frames normally share one buffer. A custom network may modify or transfer the buffer, so each of its
+  // frames needs a separate one. `hello` is set only for custom networks.
   const encode = hello === undefined ? encodeToSharedBuffer : encodedBy
   const frame = encode((writer) => PeerFrame.encode({ hello, messages }, writer))
   if (frame.length > LIMITS.peerMessageBytesMax) {

@@ -10,7 +10,7 @@ import type { Store } from '../store/index.ts'
 const TRANSFER_MS_MAX = 2_000
 const POLL_MS = 5
 
-/** Handles administrative requests. Everything except backups requires the leader. */
+/** Handles administrative requests. Any node can serve a backup, but all other requests must go to the leader. */
 export function createAdminHandler(engine: Engine, store: Store, log: Log): AdminHandler {
   const leader = (): string => engine.leader?.address ?? ''
   return {
@@ -22,8 +22,7 @@ export function createAdminHandler(engine: Engine, store: Store, log: Log): Admi
       if (answer.type !== 'refused') return { leader: leader(), why: '', temporary: false }
       return { leader: leader(), why: answer.why, temporary: answer.isTemporary }
     },
-    // `changeTokens`, `manageModules` and `restore` resolve once the outcome is certain or this node loses the
-    // leadership.
+    // `changeTokens`, `manageModules` and `restore` resolve once the outcome is final or this node loses leadership.
     changeTokens: (request, caller) =>
       new Promise((resolve) => {
         engine.changeTokens(request, caller, (response) => resolve(tokensResponse(leader(), response)))

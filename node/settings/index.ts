@@ -39,7 +39,7 @@ export function parseSettings(args: readonly string[], environment: Environment 
   return {
     /** This node's address, as `host:port`. */
     address,
-    /** `host:port` of all nodes in `--node-ips`, including this one; sorted. */
+    /** The sorted `host:port` addresses from `--node-ips`, including this node's address. */
     addresses,
     /** Whether to join an existing cluster if the node has no data yet. */
     joins,
@@ -73,7 +73,7 @@ export function parseSettings(args: readonly string[], environment: Environment 
     http: httpOf(given),
     /** `host:port` for etcd clients, or null if disabled. */
     etcd: given.etcd.value ?? null,
-    /** Whether the server exits when standard input ends. This keeps it from outliving its parent process. */
+    /** Whether the server exits when standard input closes, to avoid outliving its parent process. */
     exitsWithStdin: given['exit-with-stdin'].value,
     /** Warnings to log about environment variables that have no effect. */
     warnings,

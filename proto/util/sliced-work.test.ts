@@ -1,10 +1,7 @@
 import { expect, test } from 'vitest'
 import { SlicedWork } from './sliced-work.ts'
 
-/**
- * Creates a `SlicedWork` with a fake clock. The returned `slice` function creates a task that understates its cost: the
- * task takes 2 ms, but reports almost no work.
- */
+/** Creates a `SlicedWork` with a fake clock. Each test task takes 2 ms, but reports only one unit of work. */
 function slowWork() {
   const turns: (() => void)[] = []
   const done: number[] = []

@@ -16,7 +16,7 @@ export interface Problem extends Position {
 }
 
 export interface CompiledFile {
-  /** Present if the file contains a module that has neither errors nor notes. */
+  /** The compiled module. Present only if the file contains a module and `problems` is empty. */
   readonly module?: Module
   readonly problems: readonly Problem[]
 }

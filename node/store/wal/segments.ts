@@ -90,8 +90,8 @@ export class SegmentLogPlace implements LogPlace {
   /**
    * Replaces the log with an empty one that starts at `position`, the replay position recorded in the store's tables.
    *
-   * We create the new segment before removing the old ones, so that a crash always leaves at least one. Without any
-   * segment, a store that had lost its tables would look new rather than damaged.
+   * We create the new segment before removing the old ones, so that a crash always leaves at least one segment.
+   * Recovery needs a segment to distinguish a store that has lost its tables from a new store.
    */
   beginAt(storeId: Uint8Array, position: LogPosition, done: (log: WriteAheadLog) => void): void {
     const { segment } = position
@@ -285,8 +285,8 @@ function openLog(means: LogContext, position: LogPosition, bytes: number, last: 
       position = { segment, offset: offset + encoded.length, sequence: frame.sequence }
       done()
     }
-    // The callbacks in `quiet` are waiting for the log to become idle. Under load, that might never happen, because new
-    // records arrive during each background write. So use a blocking write while any callback is waiting.
+    // Use a blocking write if any callbacks are waiting for the log to become idle. With asynchronous writes, new
+    // records could keep arriving and the log might never drain.
     files.write(segment, offset, encoded, written, quiet.length > 0)
   }
 
