@@ -12,7 +12,7 @@ import { distributionCells, ms } from './report.ts'
 
 /**
  * The load during the restarts: the number of concurrent callers, and their combined rate as a fraction of peak
- * throughput. Callers are not tied to one node.
+ * throughput.
  */
 const CALLERS = 16
 const SHARE_OF_PEAK = 0.5
@@ -22,7 +22,7 @@ const WARM_UP_MS = 3_000
 const PEAK_MS = 3_000
 /**
  * `BASELINE_MS` is how long we measure normal latency before stopping a node. `TAIL_MS` is how long we keep measuring
- * after each step of the restart: the node's exit and its recovery.
+ * after the node has exited, and again after it has recovered.
  */
 const BASELINE_MS = 1_000
 const TAIL_MS = 500

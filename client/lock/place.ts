@@ -209,8 +209,8 @@ async function enqueue(
     },
 
     /**
-     * The time until the queue entry expires. To err on the safe side, we count from when the last successful renewal
-     * was sent, not from when it was applied.
+     * The time until the queue entry expires. To be safe, we assume that the TTL restarted as soon as the last
+     * successful renewal was sent.
      */
     get leftMs(): number {
       return Math.max(0, endMs - performance.now())
@@ -247,8 +247,8 @@ async function enqueue(
     if (result.status === 'committed') place.revision = result.revision
   }
 
-  // For a plain lock, joining the queue counts as the first renewal. An election candidate must still renew right away,
-  // because only a renewal (the `LEAD` program) can announce it as the leader.
+  // For a plain lock, joining the queue counts as the first renewal. An election candidate needs a real renewal right
+  // away, because renewals also announce the leader.
   if (candidacy === undefined) renewed(takenAtMs, ahead, result)
   return place
 }

@@ -54,8 +54,8 @@ export function listOf(value: WireValue | undefined): readonly WireValue[] {
 export type Reads = ReadonlyMap<string, WireValue | undefined>
 
 /**
- * Returns the values that a program read, by key. This is safer than having the program return them in a list or map,
- * which could push a deeply nested value over the nesting limit.
+ * Maps each key that a program read to its value. Prefer this function to collecting the values in the program itself,
+ * where the enclosing list or map could push a value over the nesting limit.
  */
 export function readsOf(answer: ProgramResult): Reads {
   return new Map(answer.value.reads.map(({ key, value }) => [key, value]))

@@ -81,8 +81,8 @@ export class Attempt implements Transaction {
   }
 
   /**
-   * Sets the key to the result of `compute`. If this transaction has already read the key, `compute` receives the
-   * current value. Otherwise it receives null; we do not fetch the key just for this.
+   * Sets the key to the result of `compute`. `compute` receives the key's current value if this transaction has already
+   * read the key, and null otherwise.
    */
   putComputed(key: string, compute: (replaced: Value) => Promise<Input>, options?: TtlOption): Promise<void> {
     const replaced = this.#readCache.has(key) ? this.#get(key) : Promise.resolve(null)
@@ -133,8 +133,8 @@ export class Attempt implements Transaction {
   /** Makes all further reads and writes fail. */
   end(): void {
     this.#isOver = true
-    // A put that the application forgot to await will fail, now that the attempt is over. Silence that rejection,
-    // because `commit` already reports the mistake.
+    // Any pending puts will now fail. Ignore their errors, because `commit` already reports that the application forgot
+    // an `await`.
     for (const pending of this.#pendingPuts) pending.catch(() => undefined)
   }
 
@@ -188,8 +188,8 @@ export class Attempt implements Transaction {
   /**
    * Yields the stored entries in the range. Throws `conflict` if the transaction's earlier reads have become stale.
    *
-   * This transaction may have deleted some of the entries, and those do not count towards `range.limit`. So the scan
-   * continues past the limit until the caller stops it.
+   * The caller must enforce `range.limit`, because entries that this transaction has deleted do not count towards the
+   * limit.
    */
   async *#scanStored(
     prefix: string,
@@ -230,8 +230,8 @@ export class Attempt implements Transaction {
     const isDeleted = (key: string): boolean => {
       const owner = this.#owners.get(key)
       const index = owner === undefined ? undefined : this.#writes.deleteIndex(owner)
-      // The owner's deletion does not count if the transaction wrote the key afterwards, because that write recreated
-      // the key. Nor does the deletion count if it came after this read began.
+      // The key is gone if its owner was deleted before this read began, unless the transaction recreated the key in
+      // between.
       return index !== undefined && index >= (earlier.own.get(key)?.deletesBefore ?? 0) && index < earlier.deleteCount
     }
     return new Set(candidates.map(({ key }) => key).filter(isDeleted))
@@ -315,8 +315,8 @@ export interface Transaction {
   get<T extends Value>(key: string): Promise<T | null>
   /**
    * Sets the value of a key when the transaction commits. A null value deletes the key. If this transaction read a
-   * float from the key and `value` is a number, `value` is also stored as a float. The key keeps its expiry time unless
-   * `ttlMs` is given. Throws `invalid_argument` for an invalid value or option. Keys are validated at commit.
+   * float from the key, a numeric `value` is stored as a float. The key keeps its expiry time unless `ttlMs` is given.
+   * Throws `invalid_argument` for an invalid value or option. Keys are validated at commit.
    */
   put<T>(key: string, value: Storable<T>, options?: TtlOption): void
   put(key: string, value: Input, options?: TtlOption): void

@@ -2,11 +2,10 @@ import { costs } from '../limits.ts'
 import type { Spend } from '../values.ts'
 
 /**
- * The relative costs of basic operations, where processing one byte has a weight of 1. Each operation was measured with
- * its largest allowed arguments.
+ * The relative costs (weights) of basic operations. Processing one byte has a weight of 1. Each operation was measured
+ * with its largest allowed arguments.
  *
- * Programs are charged in cost units, and one unit equals a weight of 64. A unit should take at most 200 ns on a small
- * machine.
+ * A weight of 64 is charged to the program as one cost unit, which should take at most 200 ns on a low-end machine.
  */
 export const weights = {
   /** The cost of copying one list element. */
@@ -77,8 +76,8 @@ const COMPARED_UNITS_PER_WEIGHT = 128
 const SMALL_ENTRIES = 2_000
 
 /**
- * Charges for operations that cost less than one unit each, by adding up their weights until they reach a whole unit.
- * Call `add` before doing the work.
+ * Adds up the weights of cheap operations, and charges the program whenever the total reaches a whole cost unit. Call
+ * `add` before doing the work.
  */
 export class Meter {
   readonly #spend: Spend

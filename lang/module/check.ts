@@ -18,8 +18,8 @@ export interface CheckedProgram {
 }
 
 /**
- * Checks a module's declarations and the calls between them, and returns the programs in source order. Throws a
- * TokenError if the module is invalid.
+ * Checks a module's programs and the calls between them. Returns the programs in source order. Throws a TokenError if
+ * the module is invalid.
  */
 export function checkModule(module: ModuleNode): readonly CheckedProgram[] {
   checkName(module)

@@ -16,7 +16,7 @@ export interface WrittenLiteral {
   readonly kind: 'string' | 'int' | 'float'
 }
 
-/** The tokens and comments of a text. */
+/** The tokens and comments in a piece of source code. */
 export class Lexemes implements ScanListener {
   readonly text: string
   readonly has: 'all' | 'tokens'
@@ -28,7 +28,7 @@ export class Lexemes implements ScanListener {
    */
   readonly #comments = new Map<number, Lexeme[]>()
 
-  /** If `has` is 'tokens', comments are ignored. Throws a SourceTextError if the text cannot be scanned. */
+  /** Tokenizes `text`. Pass `'tokens'` to ignore comments. Throws a SourceTextError if tokenizing fails. */
   constructor(text: string, has: 'all' | 'tokens' = 'all') {
     this.text = text
     this.has = has

@@ -21,9 +21,8 @@ export interface ChunkRead {
 }
 
 /**
- * The maximum number of rows scanned for one chunk. A peer that is nearly up to date needs few rows, so we could scan
- * the whole store without filling a chunk. Rather than keep the peer waiting, we send the chunk early, even if it is
- * empty.
+ * The maximum number of rows scanned for one chunk. At this limit, the chunk is sent even if it is empty. Without the
+ * limit, a peer that needs only a few rows might have to wait for a scan of the whole store.
  */
 export const CHUNK_ROWS_SEEN_MAX = 20_000
 

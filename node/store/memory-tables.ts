@@ -127,7 +127,7 @@ class MemoryTable {
     }
   }
 
-  /** Like `scan`, with keys as text. */
+  /** Like `scan`, but the keys are Latin-1 strings instead of bytes. */
   *pairs(...range: ScanRange): IterableIterator<readonly [key: string, value: Uint8Array]> {
     this.sort()
     for (const key of this.#keys?.scan(...range) ?? []) {

@@ -33,7 +33,7 @@ it('a client configured with one server keeps working after all nodes are replac
     await using idle = await connect({ servers: first, timeoutMs: 30_000 })
     const load = new Load(db)
     await load.progress(50)
-    /** Waits until the membership change completes, with the node at `address` added or removed. */
+    /** Waits until the cluster has finished adding or removing the node at `address`. */
     const settled = (address: string, isMember: boolean) =>
       waitFor(`the change at ${address}`, async () => {
         const [leader = ''] = await leaders(addresses)

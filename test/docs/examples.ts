@@ -54,9 +54,7 @@ export async function runExample(session: Session, text: string, timeoutMs = 30_
   }
 }
 
-/**
- * Whether `actual` matches `shown`, the output that the manual shows. Each `…` in `shown` matches any non-empty text.
- */
+/** Whether `actual` matches the output in the manual (`shown`), where `…` stands for any non-empty text. */
 export function isAsShown(shown: string, actual: string): boolean {
   const parts = shown.split('…').map((part) => part.replace(/[\\^$.*+?()[\]{}|]/g, '\\$&'))
   return new RegExp(`^${parts.join('.+')}$`, 's').test(actual)

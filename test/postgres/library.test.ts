@@ -173,8 +173,8 @@ describe('a store in PostgreSQL', () => {
       await stranger.query('BEGIN ISOLATION LEVEL SERIALIZABLE')
       await stranger.query('SELECT pg_current_xact_id()')
       const { revision } = await db!.put('k', 0)
-      // The other application's open transaction must not hold back the revision that reads report. Wait for that
-      // revision to advance, or the watch below would start too early and include the `put` above.
+      // The store's revision must advance despite the open transaction. Wait until it does, so that the watch below
+      // starts after the `put` above.
       await waitFor('the revision', async () => {
         const read = await other!.run('return 1;')
         return read.status === 'committed' && read.revision > revision
@@ -212,7 +212,7 @@ describe('a store in PostgreSQL', () => {
       await older.connect()
       onTestFinished(() => older.end())
       await db!.run('put "a" 100; put "c" 0;')
-      // Select from `meta` to take a lock on that table. Decree ignores open transactions that do not hold this lock.
+      // Select from `meta` to lock that table, so that Decree mistakes this transaction for one of its own.
       await older.query(`BEGIN; SELECT pg_current_xact_id() FROM "store ${schemas}".meta`)
       return db!
     }
@@ -309,7 +309,7 @@ test.each(['postgres', 'cockroach', 'yugabyte'] as const)(
     }
     const first = await restore(1_000_000_000_000)
     for (let page = 0; page < 2; page += 1) await db.run('for k, v in scan "" limit 1000 { delete k; }')
-    // Restore a backup with a much lower revision. The store's revision must still increase.
+    // The second backup has a much lower revision than the first, but the store's revision must still increase.
     expect(await restore(5_000)).toBeGreaterThan(first)
   },
 )
@@ -377,8 +377,7 @@ describe('with the statements for distributed databases', () => {
 
   test('a process starts without reading the entries or the sessions', async () => {
     await openAs('cockroach', 'large')
-    // Break both tables, so that startup fails if it reads them. Reading an entry's revision now divides by zero, and
-    // the sessions table is gone.
+    // Make `entries` and `sessions` unreadable, so that startup fails if it reads either table.
     server.query(`ALTER TABLE large.entries RENAME TO stored;
       CREATE VIEW large.entries AS SELECT key, value, version, revision / version AS revision, expires FROM large.stored;
       INSERT INTO large.stored VALUES ('k', NULL, 0, 1, NULL);
@@ -398,9 +397,8 @@ describe('with the statements for distributed databases', () => {
     for (let n = 0; n < 10; n += 1) {
       const { revision } = await both[n % 2]!.put(n < 5 ? 'same' : `other ${n}`, n)
       expect(revision).toBeGreaterThan(last)
-      // Servers reserve revisions in blocks of 1,024, and derive session ids from them. An older server may reserve the
-      // same block as we do and use its lower half. To avoid duplicate session ids, our revisions must come from the
-      // upper half. See `DISTRIBUTED_REVISION_OFFSET`.
+      // Revisions are reserved in blocks of 1,024. We must skip the lower half of each block, because servers running
+      // an earlier release may use that half. See `DISTRIBUTED_REVISION_OFFSET`.
       expect(revision % 1_024n).toBeGreaterThan(514n)
       last = revision
     }
@@ -428,8 +426,8 @@ describe('with the statements for distributed databases', () => {
     server.query('UPDATE shared.entries SET revision = 5000 * 1024 + 1')
     expect((await db.put('k', 1)).revision).toBeGreaterThan(5_000n * 1_024n + 1n)
     expect(Number(server.query('SELECT last_value FROM shared.revisions'))).toBeGreaterThan(5_000)
-    // Simulate a store from an earlier release, which left `meta.base` at 0. A read's revision is derived from that
-    // column, but must still be at least as high as the entry's revision.
+    // Simulate a store from an earlier release, which left the revision counter `meta.base` at 0. A read must still
+    // report a revision at least as high as that of `k`.
     server.query('UPDATE shared.meta SET base = 0')
     const read = await (await openAs('yugabyte', 'shared')).run('return revision "k";')
     expect(read.status === 'committed' && read.revision).toBeGreaterThanOrEqual(Number(read.value))

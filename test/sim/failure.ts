@@ -1,6 +1,6 @@
 import type { CheckerName } from '../check/verdict.ts'
 
-/** The check that found an error in a run. */
+/** The names of the checks that can fail in a simulation run. */
 export type Checker =
   | CheckerName
   | 'invariants'

@@ -133,8 +133,8 @@ export class Watcher {
     this.#isResumed = this.#revision !== null
     this.#parts = []
     /**
-     * Runs `act` on the client after a network delay. We schedule a separate event, because the sending node might
-     * otherwise swallow the exception from a failed check.
+     * Runs `act` on the client after a network delay. `act` runs as a separate event, so that the sending node cannot
+     * swallow the exception from a failed check.
      */
     const arrive = (act: () => void): void => {
       connection.arrivesAt = Math.max(connection.arrivesAt, schedule.now + this.#random.between(0, 3))
@@ -226,8 +226,8 @@ export class Watcher {
     this.#recordCoverage(parts, before)
     this.#revision = revision
     const from = this.#steps
-    // If the watch asked only for future changes, it never receives the existing entries. Our checks need them, so copy
-    // them from the expected state.
+    // A watch that asked only for future changes never receives the existing entries. Copy those entries from the
+    // expected state for use in later checks.
     const isBeginning = before === null && !reset
     if (isBeginning) {
       if (changes.length > 0) this.#fail('received changes from before the watch began')
@@ -297,8 +297,8 @@ export class Watcher {
     } else if (last?.merged === true && parts.length > 1) witness.record('slow watch got latest states')
     if (parts.length > 1 && last?.merged === false && !last.reset)
       witness.record('transaction sent to a watch in parts')
-    // A lagging watch receives its backlog as one merged batch, which may be split into parts. Record coverage for a
-    // tricky case: the watched keys have changed again, but all parts still describe the same earlier revision.
+    // Record coverage for a tricky case: all parts of a merged batch describe the same revision, even though the
+    // watched keys have changed since that revision.
     const hasFixedRevision =
       parts.length > 1 && parts.every(({ merged, revision }) => merged && revision === last?.revision)
     const { watches } = this.#world.truth

@@ -203,11 +203,10 @@ function hasMember({ members }: Config, node: NodeId): boolean {
 }
 
 /**
- * Whether the snapshot chunk has a tombstone with the same key and slot as a live row in `view`.
+ * Whether the snapshot chunk contains a tombstone with the same key and slot as a live row in `view`.
  *
- * A tombstone normally has a later slot than the row that it deletes. The exception arises when a node finds a row
- * missing from a full snapshot. The node cannot know when the row was deleted, so it copies the row's slot to the
- * tombstone.
+ * Such a tombstone is created when a node deletes a row because a full snapshot omits it. The node does not know the
+ * slot of the original deletion, so the tombstone reuses the row's slot.
  */
 function hidesLiveRow(chunk: Uint8Array, view: ReadView): boolean {
   const { entries, sessions } = decodeChunk(chunk)
@@ -221,10 +220,11 @@ function hidesLiveRow(chunk: Uint8Array, view: ReadView): boolean {
 const SILENT_TICKS = 10
 
 /**
- * Returns the reason why leader rotation is overdue, or null if there is none. A leader postpones rotation while a
- * member looks unstable:
+ * Returns the reason why the leader has postponed its rotation:
  * - `returned`: a member has come back after a suspected failure.
  * - `silent`: a member has stopped responding.
+ *
+ * Returns null if rotation is not overdue, or if neither reason applies.
  */
 function rotationDelayReason({ phase, tick }: State, rotateTicks: number): 'returned' | 'silent' | null {
   if (phase.type !== 'leading' || phase.stage !== 'established' || phase.handoff !== null) return null

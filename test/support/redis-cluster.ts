@@ -4,7 +4,7 @@ import { stopOnError } from './commands.ts'
 import { DURABLE, RedisServer } from './redis-server.ts'
 import { leaderOf } from './status.ts'
 
-/** Three server processes, each with a dedicated Redis. */
+/** Three Decree processes, each with a dedicated Redis server. */
 export interface RedisCluster {
   readonly nodes: ProcessCluster
   /** Each node's Redis server, keyed by node address. */
@@ -13,7 +13,7 @@ export interface RedisCluster {
   stop(): Promise<void>
 }
 
-/** Starts all nodes and waits for a leader. `settings` apply to each Redis. */
+/** Starts all nodes and waits for a leader. Each Redis server is configured with `settings`. */
 export async function startRedisCluster(
   options: readonly string[] = [],
   settings: Readonly<Record<string, string>> = DURABLE,

@@ -124,12 +124,9 @@ describe('committed programs', () => {
     const story = (seen: number, reads: Json) =>
       new HistoryBuilder().run(0, asks).run(0, runs('get "x";', seen, reads === null ? {} : { x: reads }))
     expect(anomalies(story(1, 1))).toEqual([])
-    // The program reported revision 1, which has two explanations:
-    // - The program committed at revision 1, so `x` is 1.
-    // - An unrecorded transaction took revision 1. The program then set `x` to 2 and deleted it, so nothing changed. A
-    //   program that changes nothing reports the store's current revision, which was 1.
-    //
-    // The checker therefore cannot rule out that `x` is absent.
+    // The checker cannot rule out that `x` is absent. Suppose that an unrecorded transaction committed at revision 1.
+    // The program would then run at revision 2, create `x` and delete it again. Having changed nothing, the program
+    // would report the store's current revision, which is still 1.
     expect(anomalies(story(1, null))).toEqual(['undecided'])
   })
 
