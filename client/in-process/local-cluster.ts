@@ -45,7 +45,7 @@ interface LocalClusterOptions {
   readonly log: Log
   /** The addresses of former nodes. New nodes must not use these addresses, because the old data may still exist. */
   readonly used?: readonly string[]
-  /** Whether the storage for this address still holds a former node's data. `used` may not list every former node. */
+  /** Whether the storage for this address still holds a former node's data. The `used` list can be incomplete. */
   readonly isUsed?: (address: string) => Promise<boolean>
 }
 

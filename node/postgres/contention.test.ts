@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
 import { Contention } from './contention.ts'
 
-/** Counts how many batches must commit in a row before contention is no longer high. */
+/** Counts the consecutive commits that it takes for `contention.isHigh` to become false. */
 function countLockedBatches(contention: Contention): number {
   let count = 0
   for (; contention.isHigh; count += 1) contention.committed()

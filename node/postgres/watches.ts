@@ -46,7 +46,7 @@ export function postgresWatches(connector: Connector) {
       watches.delete(watch)
       watch.close()
     },
-    // Never called. This method makes a watch wait for the next Paxos decree, and this backend has no decrees.
+    // Never called, because this backend has no Paxos decrees to wait for.
     await: () => undefined,
   }
 

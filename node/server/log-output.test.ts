@@ -88,7 +88,7 @@ describe('LogOutput', () => {
   })
 })
 
-// `writerTo` reopens the pipe in non-blocking mode, which works only on Linux.
+// Linux is the only platform on which `writerTo` can reopen a pipe in non-blocking mode.
 describe.runIf(process.platform === 'linux')('a full pipe', () => {
   it('fails a write immediately, but remains blocking for other processes', () => {
     const directory = mkdtempSync(join(tmpdir(), 'decree-pipe-'))

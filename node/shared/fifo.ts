@@ -24,7 +24,7 @@ export class Fifo<T> {
     if (item === undefined) return undefined
     this.#items[this.#head] = undefined
     this.#head += 1
-    // Compact the array only once half of it is unused, so that draining a long queue takes linear time.
+    // Delay compaction until at least half of the array is unused, so that draining a long queue takes linear time.
     if (this.#head === this.#items.length || this.#head >= Math.max(COMPACT_AT, this.length)) {
       this.#items = this.#items.slice(this.#head)
       this.#head = 0

@@ -31,8 +31,8 @@ export class WireReader extends BinaryReader {
   }
 
   /**
-   * Skips a nested message and returns the offset of its length prefix, so that it can be read later. `end` is the end
-   * offset of the enclosing message.
+   * Skips a nested message and returns the offset of its length prefix, so that the message can be read later. `end` is
+   * the end offset of the enclosing message.
    */
   skipMessage(end: number): number {
     const at = this.pos
@@ -86,7 +86,7 @@ export class WireReader extends BinaryReader {
   /** Reads a uint64 that must be a safe integer. */
   count(): number {
     const { source } = this
-    // Decode the varint by hand. The `uint64` method allocates a bigint, which takes longer than this whole loop.
+    // Decode the varint by hand. This loop is faster than the `uint64` method, which allocates a bigint.
     for (let at = this.pos, sum = 0, weight = 1; weight <= WEIGHT_MAX; weight *= 0x80) {
       const byte = source[at++]
       if (byte === undefined) break

@@ -91,7 +91,7 @@ async function firstLines({ body }: Response, count: number): Promise<unknown[]>
     .map((line) => JSON.parse(line))
 }
 
-/** Queues a client for a lock or an election, and resolves once its key exists. */
+/** Queues a client for a lock or an election, and resolves once the client's key exists. */
 async function enqueue(address: string, path: string, name: string) {
   const { ID } = await json(address, 'lease/grant', { TTL: 600 })
   const key = base64(`${name}/${BigInt(String(ID)).toString(16)}`)

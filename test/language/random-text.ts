@@ -4,7 +4,7 @@ import { layOut } from './print.ts'
 import { TreeGenerator } from './random-tree.ts'
 import { render } from './spelling.ts'
 
-/** Program texts in random styles, with comments in any position. */
+/** Generates the source code of random programs, with random formatting and randomly placed comments. */
 export const randomTexts = arbitraryFrom((choices: Choices) => {
   const maker = new TreeGenerator(choices)
   const { tokens } = layOut(maker.program(), maker.literals, choices)

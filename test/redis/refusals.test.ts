@@ -136,7 +136,8 @@ describe('a Redis that is unsuitable for this node', () => {
 
   it('is rejected if the password is wrong, and the error does not reveal the password', async () => {
     vi.stubEnv('REDISCLI_AUTH', 'right')
-    // `REDISCLI_AUTH` may be meant for another server, so it must not prevent connecting to one that has no password.
+    // Connecting to a server without a password must still work, because `REDISCLI_AUTH` may be meant for another
+    // server.
     expect(await tryOpen(server.url)).toBe('')
     await server.command('CONFIG', 'SET', 'requirepass', 'right')
     expect(await tryOpen(server.url)).toBe('')

@@ -13,8 +13,8 @@ import { isUnreachable, shiftExpiry } from './source.ts'
 /** Maximum number of entries in one request. A request of this size takes the leader about 20 ms. */
 const ENTRIES_MAX = 1_000
 /**
- * A request is sent as soon as its entries total this many bytes. This is a soft limit, because a single entry may be
- * larger.
+ * A request is sent as soon as the size of its entries reaches this many bytes. The last entry may push the request
+ * over the limit.
  */
 const BYTES_MAX = 512 * 1024
 
@@ -91,12 +91,11 @@ export async function restoreBackup(
 }
 
 /**
- * Adds a hint to a `not_allowed` error, saying that the restore has probably succeeded. `restored` is the number of
+ * Extends a `not_allowed` error with a hint that the restore has probably succeeded. `restored` is the number of
  * entries accepted so far.
  *
- * The last request of a restore activates the backup's access tokens. If the response is lost, those tokens lock out
- * our retry. The hint is only a guess: the cluster may have required a token all along, or someone may have undone the
- * restore and added tokens.
+ * Once the last request succeeds, the cluster requires one of the backup's access tokens. If the response is lost, we
+ * retry without such a token, and the cluster rejects the retry.
  */
 function explainFinalRejection(error: unknown, restored: number): unknown {
   const isDenied = error instanceof DecreeError && error.code === 'not_allowed'
@@ -107,8 +106,8 @@ function explainFinalRejection(error: unknown, restored: number): unknown {
 }
 
 /**
- * Throws a DecreeError if any entry has an owner, which the PostgreSQL backend does not support. Without this check,
- * the restore would fail midway, and no programs could run until it was undone.
+ * Throws a DecreeError if any entry has an owner, because the PostgreSQL backend does not support owners. Without this
+ * check, the restore would fail midway and block all programs until an operator undid it.
  */
 export async function checkFitsPostgres(entries: AsyncIterable<readonly PatchEntry[]>): Promise<void> {
   for await (const page of entries) {

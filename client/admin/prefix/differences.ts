@@ -32,8 +32,8 @@ export async function* comparePrefix(
 ): AsyncGenerator<ComparedKey, void, undefined> {
   const timeMs = await createClusterClock(request)
   const hasExpired = ({ expiresMs = 0 }: Pick<FoundEntry, 'expiresMs'>) => expiresMs !== 0 && expiresMs <= timeMs()
-  // Keys expire by the cluster's clock, which can be ahead of real time after a clock fault. Shift the backup's expiry
-  // times to match.
+  // Expiry is based on the cluster's clock, which can be ahead of real time after a clock fault. Shift the backup's
+  // expiry times to match.
   const savedEntries = flattenChunks(liveEntriesOf(backup, prefix), (entries) => {
     return entries.map((entry) => shiftExpiry(entry, aheadMs))
   })
@@ -74,8 +74,8 @@ function differenceOf(
 ): Difference | null {
   if (saved === undefined) return present === undefined ? null : 'added'
   if (present === undefined) return 'missing'
-  // We shifted the backup's expiry times by `aheadMs`, because the cluster's clock is that far ahead. But the key may
-  // have been written while the clock was still correct. So let the two expiry times differ by up to `aheadMs`.
+  // Allow the expiry times to differ by up to `aheadMs`. We added that clock offset to the backup's entry, but the
+  // cluster's entry may have been written before the clock jumped ahead.
   const isSame =
     (present.owner ?? '') === saved.owner &&
     Math.abs((present.expiresMs ?? 0) - saved.expiresMs) <= aheadMs &&

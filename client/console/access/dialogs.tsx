@@ -59,7 +59,7 @@ export function showSecret(secret: Secret): void {
   shown.value = secret
 }
 
-/** Shows a secret until the user confirms having copied it. */
+/** Shows a secret until the user confirms that they have copied it. */
 export function SecretDialog() {
   return shown.value === null ? null : <CopyDialog {...shown.value} />
 }

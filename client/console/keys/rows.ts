@@ -78,8 +78,8 @@ export async function* readPage(prefix: string, filter: string, after: string | 
 }
 
 /**
- * Parses a filter such as `status: paid` into a field name (`field`), the text to find in that field (`part`), and the
- * entire filter text (`whole`). Values that lack the field are searched for the entire text.
+ * Splits a filter such as `status: paid` into a field name (`field`) and the text to find in that field (`part`). If a
+ * value has no such field, the search uses the entire filter text (`whole`).
  */
 function parseFilter(filter: string) {
   const whole = filter.trim()

@@ -19,8 +19,8 @@ import { type Found, hasWritten, type Outcome, responseTo, revisionBefore } from
 const DEFAULT_RANGE_REQUEST = RangeRequest.fromJSON({})
 
 /**
- * Fills in a finished etcd transaction's read results from the node's history. This is needed when the transaction
- * reads more entries than a program can return.
+ * Uses the node's history to fetch the entries that a finished etcd transaction has read. The history is needed when
+ * there are more entries than a program can return.
  *
  * Each read must see the transaction's earlier writes, but the history records only the states before and after the
  * transaction. Suppose that a transaction puts `a`, deletes `b` and then reads a range. We take `a` from the new state,

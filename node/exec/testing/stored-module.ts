@@ -1,7 +1,7 @@
 import { compileModule } from '../../../lang/index.ts'
 import type { StoredModule } from '../../../proto/gen/decree/v1/store.ts'
 
-/** Compiles a module in the same way as the admin client does before a deployment. */
+/** Compiles a module for deployment, as the admin client would. */
 export function storedModule(source: string): StoredModule {
   const module = compileModule(source)
   const programs = module.programs.map(({ name, canWrite, text }) => ({ name, canWrite, text }))

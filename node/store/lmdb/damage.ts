@@ -6,7 +6,7 @@ import { lockDirectory } from '../lock.ts'
 import { isSegmentFile } from '../wal/files.ts'
 import { DATA_FILE } from './compaction.ts'
 
-/** The marker file in which a node records data corruption that it detected at runtime. */
+/** The marker file that a node writes when it detects damaged data at runtime. */
 export const DAMAGE_MARKER_FILE = 'damage-found'
 
 /** Returns the description of the data damage that caused the error, or null if the error has another cause. */
@@ -28,7 +28,7 @@ export function throwIfMarkedDamaged(directory: string): void {
   if (existsSync(file)) throw new StoreError('corrupt', readFileSync(file, 'utf8').trim())
 }
 
-/** Whether `setAside` has ever moved damaged files out of the way in this data directory. */
+/** Whether `setAside` has ever been run on this data directory. */
 export function wasSetAside(directory: string): boolean {
   return existsSync(join(directory, DAMAGED_DIRECTORY))
 }
@@ -52,8 +52,8 @@ export async function setAside(directory: string): Promise<string | null> {
   const aside = join(place, DAMAGED_DIRECTORY)
   const lock = await lockDirectory(place)
   try {
-    // An earlier call may have left files here. The data file is moved last, so its presence means that the call
-    // finished and we can delete those files. Otherwise the call crashed halfway, and we pick up where it left off.
+    // Delete the files that an earlier call set aside, but only if that call finished. The data file is moved last, so
+    // it marks a finished call.
     if (existsSync(join(aside, DATA_FILE))) rmSync(aside, { recursive: true })
     mkdirSync(aside, { recursive: true, mode: OWNER_ONLY })
     syncDirectory(place)

@@ -71,8 +71,8 @@ export function redisWriter(options: WriterOptions) {
   /** A check to run before the next write. */
   let check: ((connection: Connection) => Promise<void>) | null = null
   /**
-   * The last successful write, which proves that we still own the store. Its stopwatch starts when the write is sent,
-   * so we never underestimate its age.
+   * The last successful write, which proves that we still own the store. `agoMs` returns the time since the write was
+   * sent, so we never underestimate the write's age.
    */
   let owned: { readonly over: Connection; readonly agoMs: () => number } | null = null
 
@@ -84,8 +84,8 @@ export function redisWriter(options: WriterOptions) {
     const startedMs = performance.now()
     await withRetries(async (over) => {
       const agoMs = stopwatch()
-      // An operator can turn off fsync in Redis at any time. Check the settings after every write, before treating it
-      // as durable.
+      // An operator can turn off fsync in Redis at any time, so recheck the settings before treating a write as
+      // durable.
       const [answer] = await Promise.all([over.call(...command), confirmSync(over)])
       if (String(answer) !== 'done') throw toWriteFailure(place, String(answer))
       owned = { over, agoMs }
@@ -102,8 +102,8 @@ export function redisWriter(options: WriterOptions) {
   })
 
   /**
-   * Builds the Redis command for a write. An empty write is only a probe for lost writes or a takeover, so it does not
-   * advance the sequence number.
+   * Builds the Redis command for a write. An empty write is only a health check, so it does not advance the sequence
+   * number.
    */
   const commandOf = (next: QueuedWrite): readonly (string | Buffer)[] => {
     const { records, changes, dropped, log } = next

@@ -44,7 +44,7 @@ export const DEFAULT_TABLE_BYTES = 4_096
 export const STREAM_WINDOW_BYTES = 4 * 2 ** 20
 /** The maximum size of a gRPC message, for both clients and servers. */
 export const MESSAGE_BYTES_MAX = 8 * 2 ** 20
-/** Stream ids and windows have 31 bits. */
+/** Stream ids and window sizes are 31-bit integers. */
 export const UINT31_MAX = 2 ** 31 - 1
 
 export const EMPTY_BUFFER: Buffer = Buffer.alloc(0)

@@ -14,8 +14,7 @@ export interface CallEvents {
   accepted?(headers: Headers): void
   message?(bytes: Buffer): void
   /**
-   * Called when the call has ended. No further events follow. `wasSent` is false if the server definitely received
-   * nothing.
+   * The call has finished, and no further events follow. `wasSent` is false if the server definitely received nothing.
    */
   ended(how: Status, wasSent: boolean): void
 }
@@ -26,8 +25,8 @@ export type OutgoingCall = Pick<Stream, 'write' | 'cancel'> & { end(): void }
 /** How long the server may be silent before we ping it, in ms. */
 const PING_MS = 1_000
 /**
- * We also ping on every 20th connection check, that is, every 10 seconds. Otherwise the server would disconnect a
- * client that only receives and never sends.
+ * We ping on every 20th connection check (every 10 seconds), even while data is arriving. The server would disconnect a
+ * client that never sends anything.
  */
 const CHECKS_PER_PING = 20
 
@@ -94,9 +93,9 @@ export class OutgoingConnection {
   /**
    * Calls the method at `path`. Messages are queued until the connection is ready.
    *
-   * The result's `proxiedBytes` method counts the bytes received on this call alone. Behind a proxy, only those bytes
-   * prove that the node is alive: other traffic may come from the proxy or another node. `proxiedBytes` returns
-   * undefined if the connection is direct or not ready yet.
+   * If the connection is ready and goes through a proxy, `proxiedBytes` returns the number of bytes received on this
+   * call. Otherwise it returns undefined. Use this count to check that the node is alive, because other traffic on the
+   * connection may come from the proxy or another node.
    */
   call(path: string, events: CallEvents): OutgoingCall & { proxiedBytes(): number | undefined } {
     let how: Status | undefined
