@@ -86,8 +86,8 @@ function watching(resource: Resource): Prepare {
       const arrived = nextChange()
       known = await Promise.race([arrived, collection.update(client, known).then(() => arrived)])
     }
-    // The watch opens lazily, so make one change now to open it. By the time the measurement begins, the store might
-    // have compacted the watch's starting version.
+    // The watch opens lazily, so make one change now to open it. If we waited until the measurement began, the watch's
+    // starting version might already have been compacted.
     await change()
     return [change]
   }

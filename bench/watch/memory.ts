@@ -41,7 +41,7 @@ export async function measureWatchMemory(
   return measured
 }
 
-/** Opens watches and resolves when all have started. Returns a function that closes them. */
+/** Opens watches and waits until all have started. Returns a function that closes them. */
 async function open(address: string, watches: number, calls: number): Promise<() => Promise<void>> {
   const client = new StoreClient(address, credentials.createInsecure())
   const each = watches / calls

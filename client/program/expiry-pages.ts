@@ -21,8 +21,8 @@ export async function* expiryPages(
   } catch (error) {
     const isOld = error instanceof DecreeError && ['syntax_error', 'version_mismatch'].includes(error.code)
     if (!isOld || hasBegun) throw error
-    // Warn only if the export could lose expiry times. That can happen on a partly upgraded cluster, which reports
-    // `version_mismatch`. A syntax error means that the cluster is too old to support expiry at all.
+    // `version_mismatch` comes from a partly upgraded cluster, which may contain expiring keys. `syntax_error` needs no
+    // warning, because it comes from a cluster that is too old to support expiry.
     if (error.code === 'version_mismatch') warn(`The export does not include expiry times: ${error.message}.`)
     yield* scanPages(request, prefix, range)
   }

@@ -26,8 +26,8 @@ export class LatencyReporter {
   #isClosed = false
 
   /**
-   * `address` is the server that the client is connected to. The caller must pass that server's response headers to
-   * `onAccepted` and its frames to `received`.
+   * `address` is the server that the client is connected to. Call `onAccepted()` with that server's response headers,
+   * and then call `received()` for each incoming frame.
    */
   constructor(address: string, credentials: ChannelCredentials, everyMs: number = LIMITS.nearnessMs) {
     this.#credentials = credentials

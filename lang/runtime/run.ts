@@ -14,8 +14,8 @@ export interface ViewEntry {
   /** The key that owns this one, if any. Deleting the owner also deletes this key. */
   readonly owner?: string
   /**
-   * The revision at which the key was created. At version 0, this equals `revision` and may be omitted. At later
-   * versions, a missing field means that the creation revision is unknown.
+   * The revision at which the key was created. If `version` is 0, this field defaults to `revision`. Otherwise, a
+   * missing field means that the creation revision is unknown.
    */
   readonly created?: number
 }
@@ -90,11 +90,10 @@ export interface Guard {
   /**
    * Whether `key` is a shared owner, such as an etcd lease. Default: false.
    *
-   * Attaching a key to an owner normally requires write access to the owner. A shared owner is protected by the keys
-   * that it already owns:
-   * - To list those keys, a program needs read access to all of them.
-   * - To attach another key, it needs write access to all of them.
-   * - To write or delete the owner, it needs write access to all of them and to the owner.
+   * Attaching a key to an owner normally requires write access to the owner. A shared owner follows different rules:
+   * - Listing the attached keys requires read access to every attached key.
+   * - Attaching another key requires write access to every attached key.
+   * - Writing or deleting the owner requires write access to the owner and to every attached key.
    */
   isSharedOwner?(key: string): boolean
   /**
@@ -112,7 +111,7 @@ export interface Guard {
 export interface RunOptions {
   /** Restricts which keys the program may access. Default: no restrictions. */
   readonly guard?: Guard
-  /** The cost at which the program is stopped. Default: `limits.costMax`. */
+  /** The limit on the program's execution cost. Default: `limits.costMax`. */
   readonly costMax?: number
   /** The maximum number of entries per scan. Default: `limits.scanEntriesMax`. */
   readonly scanEntriesMax?: number
@@ -123,11 +122,11 @@ export interface RunOptions {
    */
   readonly writeLimit?: { readonly keysMax: number; readonly entryBytes: number }
   /**
-   * The maximum number of keys that one transaction deletes along with their owners. May be Infinity.
+   * Deleting a key also deletes the keys that it owns. This option limits how many owned keys one transaction can
+   * delete, and may be Infinity.
    *
-   * Setting this option also allows a large deletion to be split. If the deletion exceeds this limit or any other, we
-   * rerun the program and delete only some of the owned keys. The caller must delete the rest (see
-   * `RunResult.deferred`).
+   * If the option is set and a deletion is too large for one transaction, we rerun the program and delete only some of
+   * the owned keys. The caller must delete the rest (see `RunResult.deferred`).
    */
   readonly ownedMax?: number
   /** The result of `now()`, in milliseconds since 1970. Default: 0. */

@@ -7,7 +7,7 @@ import { LIMITS } from '../shared/limits.ts'
 import { reasonOf } from '../shared/reason.ts'
 import { protocolViolation, readProgram, timeoutMs } from './requests.ts'
 
-/** A request's header. It is enough to reject the request, e.g. under overload, without decoding the body. */
+/** A request's header. An overloaded node can use the header to reject the request without decoding the body. */
 export interface RequestHead {
   readonly number: number
   readonly timeoutMs: number
@@ -27,14 +27,14 @@ export class FrameReader {
    * have a `hello`.
    */
   readonly protocolVersion: number | null = null
-  /** Whether the client asks this node to forward the requests, because the client cannot reach the leader. */
+  /** True if the client cannot reach the leader and wants this node to forward the requests. */
   readonly passOn: boolean = false
   /** The id that the client received when it opened its session, or 0 if the frame has no session. */
   readonly #session: number = 0
   readonly #acked: number = 0
   readonly #lane: string
   readonly #caller: Caller | undefined
-  /** When the frame arrived, according to the node's clock. Each request's timeout is measured from that moment. */
+  /** The frame's arrival time on the node's clock. Each request's timeout is measured from that moment. */
   readonly #nowMs: number
   readonly #reader: WireReader
   /** The start and end offsets of each request in the frame, as consecutive pairs. */
@@ -43,10 +43,10 @@ export class FrameReader {
   #next = 0
 
   /**
-   * Locates the requests in `frame` without validating them. Throws an Error if the frame is malformed or has more than
-   * `clientFrameRequestsMax` requests.
+   * Locates the requests in `frame` without validating them. Throws an Error if the frame is malformed or contains more
+   * than `clientFrameRequestsMax` requests.
    *
-   * The leader queues requests by session name. If the frame has no session, `lane` is used as that name.
+   * `lane` names the queue in which the requests wait if the frame has no session.
    */
   constructor(frame: Buffer, lane: string, caller: Caller | undefined, nowMs: number) {
     const reader = readerOf(frame)
@@ -115,8 +115,8 @@ export class FrameReader {
     const session = this.#session
     const kind = this.#kind(head)
     if (kind.type !== 'open') {
-      // Outcome queries and writes both need a session. We cannot check writes here, because the program has not been
-      // compiled yet.
+      // An outcome query requires a session. So does a write, but we cannot recognize a write until its program has
+      // been compiled.
       if (session === 0 && kind.type === 'outcome') {
         throw protocolViolation(`Request ${head.number} has no session; open one first.`)
       }

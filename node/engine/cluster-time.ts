@@ -8,8 +8,8 @@ const LEADERLESS_MS_MAX = 1_000
  */
 const CLOCK_JUMP_MS_MAX = 2_000
 /**
- * How long a peer may take to notice a clock jump. Until then, it still reports the uptime from before the outage, so
- * we ignore its reports.
+ * How long to ignore the uptime that peers report after a clock jump. A jump resets the uptime, but a peer may take
+ * this long to notice the jump.
  */
 const JUMP_DETECTION_MS = 2_000
 
@@ -56,7 +56,7 @@ export class ClusterTime {
   }
 
   /**
-   * Lets an in-process cluster skip ahead by `ms`. The skipped time counts as uptime rather than as an outage. The
+   * Fast-forwards an in-process cluster's time by `ms`. The skipped time counts as uptime rather than as an outage. The
    * caller must already have advanced all clocks.
    */
   advance(ms: number): void {
@@ -102,8 +102,8 @@ export class ClusterTime {
   }
 
   /**
-   * Treats a forward jump of the cluster clock as an outage. Such a jump means that the cluster's machines were
-   * suspended, because a suspended machine's wall clock advances while its monotonic clock does not.
+   * Treats a forward jump of the cluster clock as an outage. Such a jump occurs when the cluster's machines resume
+   * after being suspended.
    */
   #detectClockJump(nowMs: number): void {
     const clockMs = this.#clock.read(nowMs)

@@ -18,7 +18,7 @@ interface Sources {
 
 /** The maximum uptime that a ping response reports. Uptime is how long the cluster has run without an outage. */
 const REPORTED_UPTIME_MS_MAX = 3_600_000
-/** The time that members have to answer a ping after this node starts. A member that stays silent counts as offline. */
+/** How long this node waits after startup for a member's first ping response before considering the member offline. */
 const PING_TIMEOUT_MS = 2_000
 
 /** Exchanges status information with the other members through ping responses. */
@@ -73,8 +73,8 @@ export class PeerStatusExchange {
    * Returns a member that is not known to support feature level `level`, or null if all members support it. Call this
    * before using a feature, because a member shuts down when it encounters an unsupported feature.
    *
-   * The result has `isAway` set if the member is still silent `PING_TIMEOUT_MS` after this node started. The caller may
-   * then choose to go ahead, so that an offline member does not block the feature forever.
+   * The result has `isAway` set if the member is considered offline (see `PING_TIMEOUT_MS`). The caller may then choose
+   * to use the feature anyway, rather than wait indefinitely.
    */
   findMemberBelow(level: number, config: Config, nowMs: number): LaggingMember | null {
     const members = membersAndLearner(config)

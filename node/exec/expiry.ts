@@ -5,19 +5,19 @@ import type { ExecutorOptions } from './options.ts'
 import { isRestoreInProgress, type Restore } from './restore-record.ts'
 
 /**
- * The minimum and maximum number of sessions that a `findIdle` call normally examines. It examines more while clients
- * are opening new sessions. Examining 500 sessions takes about 0.3 ms.
+ * The minimum and maximum number of sessions to examine per `findIdle` call, not counting the extra sessions described
+ * at `EXAMINED_PER_OPENED`. Examining 500 sessions takes about 0.3 ms.
  */
 const EXAMINED_MIN = 10
 const EXAMINED_MAX = 500
 /**
- * The number of extra sessions to examine for each newly opened session. This must be above 1. Otherwise, clients could
- * open sessions as fast as we scan them, and idle sessions would pile up without limit.
+ * The number of extra sessions to examine for each newly opened session. The value must be above 1, so that we scan
+ * sessions faster than clients open them. Otherwise idle sessions could pile up without limit.
  */
 const EXAMINED_PER_OPENED = 2
 /**
- * Caps the extra sessions that `EXAMINED_PER_OPENED` adds to one `findIdle` call (about 3 ms of work). The rest carry
- * over to later calls.
+ * The maximum number of extra sessions to examine per `findIdle` call (see `EXAMINED_PER_OPENED`). Examining this many
+ * takes about 3 ms.
  */
 const EXAMINED_FOR_OPENED_MAX = 5_000
 /** A full scan of the sessions is spread over this many `findIdle` calls, or more if there are very many sessions. */
@@ -41,8 +41,8 @@ export class SessionExpiry {
   #extraToExamine = 0
 
   /**
-   * Whether the leader should propose a decree just to drop idle sessions. It proposes at most one such decree per
-   * `findIdle` call, even if more sessions are waiting.
+   * Whether the leader should propose a decree just to drop idle sessions. At most one such decree is proposed per
+   * `findIdle` call.
    */
   isDue = false
 

@@ -356,7 +356,7 @@ describe('the queue worker', () => {
 
 describe('the rate limiter', () => {
   it('admits exactly the limit with a fixed window', async () => {
-    // A 30-year window, so that it does not roll over during the test.
+    // The window is about 30 years long, so it will not roll over during the test.
     const given = { key: 'fixed', limit: 10, ms: 1_000_000_000_000 }
     const allowed = await concurrently(30, (n) => valueFrom('fixed-window', given, n))
     expect(allowed.filter((each) => each === true)).toHaveLength(10)

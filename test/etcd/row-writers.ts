@@ -9,7 +9,7 @@ const TIMELINE = `SELECT CASE WHEN NOT pg_is_in_recovery()
  * Tracks which PostgreSQL servers are writable, inserts rows on the newest primary, and records the acknowledged rows.
  */
 export class RowWriters {
-  /** One message per split-brain incident, i.e. an old primary that was still writable after another had taken over. */
+  /** One message per split-brain incident, in which an old primary stayed writable after a new one took over. */
   readonly rivals: string[] = []
   readonly #pools: readonly Pool[]
   readonly #acknowledged = new Set<string>()
@@ -47,9 +47,9 @@ export class RowWriters {
     if (timeline === null) return
     const newest = this.#newest
     if (timeline > newest.timeline) this.#newest = { server, timeline }
-    // PostgreSQL starts a new timeline at each promotion, so a primary on an older timeline means split brain. However,
-    // a legitimate failover may happen while our query is in flight. To avoid a false alarm, compare with the timeline
-    // that we knew before the query.
+    // PostgreSQL starts a new timeline at each promotion, so a primary on an older timeline means split brain. We
+    // compare `timeline` with the newest timeline known before the query, so that a failover during the query does not
+    // cause a false alarm.
     else if (timeline < before.timeline || (timeline === newest.timeline && server !== newest.server)) {
       this.rivals.push(`${server} on timeline ${timeline}, after ${newest.server} on ${newest.timeline}`)
     }

@@ -40,8 +40,8 @@ export function modulesInProcess(
   return administerModules((request, options) =>
     cancellable(options, (signal) => {
       const { timeoutMs = ADMIN_RETRY_MS_MAX } = options
-      // After a temporary failure, the outcome of a deployment or removal is unknown, because the leader may already
-      // have proposed the change. A proposed change can be committed later.
+      // After a temporary failure, the outcome of a deployment or removal is unknown, because the change may still be
+      // committed later.
       const outcome = request.type === 'deploy' || request.type === 'remove' ? 'unknown' : 'none'
       return retryTemporaryFailures(
         timeoutMs,

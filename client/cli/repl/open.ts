@@ -2,9 +2,9 @@ import { positionAt } from '../../../lang/source.ts'
 import { depthChange, highlight, outlineOf } from '../../../lang/tools/highlight.ts'
 
 /**
- * Describes the innermost bracket, string or comment that is still open at the end of the text. Returns undefined if
- * there is none, or if no further input could make the program valid. A module counts as unclosed until it contains an
- * exported program.
+ * Describes the innermost bracket, string, comment or module that is unclosed at the end of the text. A module counts
+ * as unclosed until it contains an exported program. Returns undefined if everything is closed, or if no further input
+ * could make the text valid.
  */
 export function findUnclosedConstruct(text: string): string | undefined {
   const open: { readonly sign: string; readonly start: number }[] = []

@@ -48,7 +48,7 @@ const WRITES = {
 
 /**
  * Builds two programs for a write statement. `checked` tests the request's precondition before writing. `plain` omits
- * the test to keep the program short, because every node that handles the request copies the program text.
+ * the test, because a shorter program is cheaper to send between nodes.
  */
 function buildWritePrograms(statement: string): { readonly checked: string; readonly plain: string } {
   return { checked: `${CHECK} ${statement} return at > 0;`, plain: `at = revision $key; ${statement} return at > 0;` }
@@ -91,9 +91,9 @@ function runWrite(
 ): Promise<ProgramResult> {
   const { headers } = request
   const { checked, plain } = WRITES[name]
-  // If the request has an idempotency key, always send the precondition parameters, as other Decree versions do. The
-  // client may retry through a node that runs one of those versions. The cluster recognizes a retry only if the
-  // parameters match.
+  // The cluster recognizes a retry only if its parameters match the original request's. A retry may go through another
+  // Decree version that always sends the precondition parameters, so we must also send them whenever the request has an
+  // idempotency key.
   const isPlain = (headers['if-match'] ?? headers['if-none-match'] ?? headers['idempotency-key']) === undefined
   const program = isPlain
     ? { name, text: plain, parameters }

@@ -77,7 +77,7 @@ const CREDIT_BYTES = STREAM_WINDOW_BYTES / 8
 export class Stream {
   readonly id: number
   /**
-   * True once either end has sent a frame on this stream. Until then the peer cannot know about the call, so the call
+   * Whether any frame has been sent or received on this stream. If false, the peer has not seen the call, so the call
    * has had no effect.
    */
   isKnown: boolean

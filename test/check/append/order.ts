@@ -96,7 +96,7 @@ function resolve(list: List, read: Read, findings: Findings): (Append | undefine
 
 /**
  * Reports an anomaly if a read saw only part of another operation's appends. For example, if one operation appends 1
- * and 2, nobody else may read a list that ends in 1.
+ * and 2, no other operation may read a list that ends in 1.
  */
 function checkLastElement(list: List, read: Read, appends: readonly (Append | undefined)[], findings: Findings): void {
   const append = appends[read.elements.length - 1]

@@ -18,9 +18,9 @@ const BATCH_BYTES_MAX = 1024 * 1024
 const FILL_MS_MAX = 60_000
 
 /**
- * Opens a driver that uses Decree's public client library. By default, all callers share one connection. There are two
- * variants:
+ * Opens a driver that uses Decree's public client library. By default, all callers share one connection.
  *
+ * `variant` changes how the driver handles documents:
  * - `strings` stores documents as JSON text.
  * - `reads` makes each update return the old document.
  */
