@@ -35,8 +35,8 @@ export class PairSorter {
   readonly #starts: number[] = []
   count = 0
   /**
-   * Set when the sort compares two equal keys. This catches every duplicate: equal keys end up adjacent, and a sort
-   * cannot avoid comparing adjacent keys.
+   * Set when the sort compares two equal keys. Any comparison sort must make such a comparison if the map contains
+   * duplicate keys.
    */
   #hasDuplicate = false
 

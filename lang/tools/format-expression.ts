@@ -58,7 +58,8 @@ export class ExpressionLayouts {
 
   put({ key, value, ttl }: Put): Layout {
     const valueLayout = this.value(value)
-    // A call used as a key may need parentheses. Without them, `put f(x) -1` would parse as `put f ((x) - 1)`.
+    // A call used as a key may need parentheses. Without them, `put f(x) -1` would be parsed with `f` as the key and
+    // `(x) - 1` as the value.
     const isAmbiguous = key.type === 'call' && key.args.length === 1 && /^ (-|\[|ttl\b)/.test(flatten(valueLayout))
     const ttlLayout = ttl === null ? '' : group(indent([line, 'ttl ', this.of(ttl)]))
     return ['put ', isAmbiguous ? this.#key(key, false) : this.key(key), valueLayout, ttlLayout]
@@ -255,8 +256,8 @@ function clausesOf({ from, to, after, isReverse, limit }: Scan): readonly (reado
  * keyword.
  */
 function capturesNextClause(operand: Expression, next: string): boolean {
-  // A variable named `expires` can be mistaken for the operator: `from expires to x` would be read as
-  // `from (expires to) x`. This cannot happen if the next word is `after`, `limit` or `ttl`.
+  // A variable named `expires` can be mistaken for the `expires` operator: `from expires to x` would be read as `from
+  // (expires to) x`. There is no ambiguity if the next word is `after`, `limit` or `ttl`.
   if (operand.type === 'variable') return operand.name === 'expires' && !clauseWords.has(next)
   return operand.type === 'scan' && (operand.limit === null || capturesNextClause(operand.limit, next))
 }

@@ -8,8 +8,8 @@ import { reasonOf } from '../shared/reason.ts'
 /**
  * Encodes a response without its request number.
  *
- * If a result is nested too deeply to encode, we send an error instead. This should happen only for read-only programs,
- * but we cannot verify that here. To be safe, we report the outcome as `unknown` unless the program aborted.
+ * If a result is nested too deeply to encode, we send an error instead. Unless the program aborted, the error reports
+ * the outcome as `unknown`, because we cannot determine here whether the program wrote anything.
  */
 export function encodeResponse(response: Response): Uint8Array {
   if (response.type === 'opened') {

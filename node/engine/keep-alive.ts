@@ -7,11 +7,11 @@ const LATE_TICKS = 2
 /**
  * Keeps followers from mistaking a busy leader for a failed one.
  *
- * Heartbeats are sent on ticks, but a long program or a busy event loop delays the ticks. We bridge the gap by
- * resending the previous heartbeats. This is safe, because the network could have duplicated them anyway. In
- * particular, replies to an old heartbeat cannot confirm our leadership for a new read.
+ * A long program or a busy event loop can delay new heartbeats, so we resend the previous ones in the meantime.
+ * Resending is safe: the protocol tolerates duplicate messages, and never uses a reply to an old heartbeat to confirm a
+ * new read.
  *
- * A leader that freezes, or hangs outside a program, resends nothing and is replaced as usual.
+ * A frozen leader resends nothing and is replaced as usual.
  */
 export class KeepAlive {
   readonly #overdueMs: number

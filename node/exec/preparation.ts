@@ -83,8 +83,8 @@ export class Preparation {
   /**
    * Handles the result of a parse job. `outcome` is null if the parser died.
    *
-   * Returns the requests that were waiting for the job. They will now wait in the executor's queue, so they still count
-   * toward the `WaitingRoom` limits.
+   * Returns the requests that were waiting for the job, so that the executor can queue them. The returned requests
+   * still count toward the `WaitingRoom` limits.
    */
   parsed(outcome: ParseOutcome | null): readonly WaitingWork[] {
     const { job, text, waiting } = this.#parked.end()

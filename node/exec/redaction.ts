@@ -15,8 +15,8 @@ export interface RedactionContext {
 }
 
 /**
- * Hides the error messages and warnings of stored programs from non-admin callers. These texts can quote keys, values
- * and source code.
+ * Redacts error messages and warnings when a non-admin caller runs a stored program, because they can reveal keys,
+ * values and source code.
  *
  * Redact a result before recording it in the session. Otherwise the caller could get the original by retrying.
  */

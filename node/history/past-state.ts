@@ -23,8 +23,8 @@ export class PastState {
   readonly #undone = new Map<string, PatchEntry | undefined>()
   readonly #undoneKeys = new SortedKeys([])
   /**
-   * For each key, whether its deletion was in progress at `revision`. A deletion can take several transactions if the
-   * key owns other keys. Keys that are not in this map have the same status as in the current store.
+   * Records whether a key was being deleted at `revision`. A deletion can take several transactions if the key owns
+   * other keys. For keys that are not in this map, consult the current store.
    */
   readonly #wasMarked = new Map<string, boolean>()
 
@@ -44,8 +44,8 @@ export class PastState {
   }
 
   /**
-   * Catches up with the changes made since `revision`, so that this view can hide them. Processes at most `changesMax`
-   * changes, and returns true if none remain. The history must be up to date with the store
+   * Undoes the store's newer changes in this view, so that the view still shows the state at `revision`. Processes at
+   * most `changesMax` changes, and returns true if none remain. The history must be up to date with the store
    * (`HistoryWindow.isCurrent`).
    */
   catchUp(changesMax: number): boolean {
@@ -70,8 +70,8 @@ export class PastState {
    * Scans `range`, which must lie within this state's prefix. Finish iterating in this event loop turn, before anything
    * is written.
    *
-   * A key may be yielded with an undefined entry if it did not exist at `revision`. With `keysOnly`, an entry shows
-   * only that its key existed, so do not use its contents.
+   * An undefined entry means that the key did not exist at `revision`. With `keysOnly`, do not rely on the contents of
+   * the entries.
    */
   scan(range: ScanRange, keysOnly: boolean): Iterable<Keyed<PatchEntry | undefined>> {
     const [prefix, from, to, isReverse] = range

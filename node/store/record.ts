@@ -18,8 +18,8 @@ import type { IdentityWrite } from './store.ts'
 // accepted, and one when it is merged into the data. To save space, we log the decree only the first time.
 
 /**
- * Encodes one write. `accepted` is the node's last accepted decree, which is already stored. If the write contains the
- * same decree, we omit the duplicate.
+ * Encodes one write. `accepted` is the node's last accepted decree. That decree is already stored, so it is omitted if
+ * it appears in the write.
  */
 export function encodeWrite(write: Write | IdentityWrite, accepted: Accepted | null): LogWrite {
   switch (write.type) {

@@ -80,8 +80,8 @@ export function takeSnapshot(
      * an unfinished sync has left the snapshot inconsistent.
      */
     *entries(): Iterable<readonly Row[]> {
-      // If the node stopped while catching up from a peer, it may hold changes newer than `slot`. We must throw in that
-      // case. A newer deletion shows up only as a tombstone, so scan the tombstones too.
+      // An unfinished sync can leave rows that are newer than `slot`, and `checkedRows` throws if it finds one. Such a
+      // row could be a tombstone, so check the tombstones too, even though we do not yield them.
       const { slot } = state()
       for (const _ of checkedRows(slot, 'deletedEntries')) yield []
       yield* checkedRows(slot, 'entries')

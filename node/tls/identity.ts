@@ -30,7 +30,7 @@ export class NodeIdentity {
   #identity: TlsIdentity
   #context: SecureContext
   #serverOptions: SecureContextOptions
-  /** The last error from reloading the TLS files, so that we do not log it twice. */
+  /** The last error from reloading the TLS files. Used to avoid logging the same error repeatedly. */
   #lastError = ''
   /** Called after a reload finds that the TLS files have changed. */
   onChanged: () => void = () => {}

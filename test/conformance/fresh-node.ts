@@ -30,9 +30,8 @@ export async function startFreshNode(): Promise<FreshNode> {
     throw new Error(why, { cause: error })
   }
   const server = new Server(SERVER_OPTIONS)
-  // Listen first, so that the node can advertise its real address. The client would mistake a placeholder address for a
-  // second node, and retry slow requests there. Those retries would never be answered, so even a definite failure would
-  // be reported as `unknown`.
+  // Listen first, so that the node can advertise its real address. If we used a placeholder address, the client would
+  // mistake it for a second node and send retries there.
   const address = await listen(server)
   const store = await openMemoryStore()
   const { peers } = await connectPeers(createMemoryNetwork(), address)
@@ -40,7 +39,8 @@ export async function startFreshNode(): Promise<FreshNode> {
   const node = await Node.start({ ...options, history: {} })
   const served = serveClients(server, node)
   const session = await connectSession(address)
-  // Opening a session consumes a revision. Do it now with a dummy write, so that it does not happen during a test.
+  // Opening a session consumes a revision. Force the session to open now with a dummy write, so that the revision does
+  // not change unexpectedly during a test.
   await session.execute(encodeProgram('if false { put "k" 1; }'), true)
   return {
     session,

@@ -3,11 +3,11 @@ import { covers } from '../../node/core/marks.ts'
 import type { NodeModel } from './local.ts'
 
 /**
- * Whether a message can never affect its receiver again. The explorer drops such messages, because they make equivalent
- * states look different. A request is never obsolete, since it always triggers a reply.
+ * Returns true if a message can no longer affect its receiver. The explorer drops such messages, because they make
+ * equivalent states look different. A request is never obsolete, since it always triggers a reply.
  *
- * Before dropping a message, the explorer verifies that the receiver currently ignores it. `audit.ts` verifies that the
- * receiver also ignores it in all later states.
+ * Before dropping a message, the explorer verifies that the receiver would ignore the message in the current state.
+ * `audit.ts` verifies the same for all later states.
  */
 export function isObsolete({ from, body }: Message, local: NodeModel): boolean {
   const { core, disk, ahead } = local
@@ -22,8 +22,9 @@ export function isObsolete({ from, body }: Message, local: NodeModel): boolean {
         if (phase.type !== 'leading' || !leads(body.ballot)) return true
         return body.slot <= phase.chosen || (phase.inFlight?.slot === body.slot && phase.inFlight.votes.has(from))
       }
-      // In this mode, votes are sent to all members, not just the leader. A member starts counting a decree's votes
-      // when it accepts the decree, and stops if it restarts. The vote is obsolete if the receiver will never count it.
+      // Votes can be sent to all members here, not just to the leader. A vote is obsolete if its receiver will never
+      // count it. A member counts the votes for a decree only after accepting that decree, and stops counting after a
+      // restart.
       if (covers(disk.marks, body.slot)) return true
       if (matchesVote(disk.accepted, body))
         return !matchesVote(accepted, body) || votesHeard === null || votesHeard.has(from)
@@ -37,8 +38,8 @@ export function isObsolete({ from, body }: Message, local: NodeModel): boolean {
       return isDoneWithReads(local) && body.applied <= (phase.inFlight?.slot ?? phase.chosen)
     case 'refused':
       if (leads(body.ballot) || prepares(body.ballot)) return false
-      // A late refusal matters only if it could make the node pick a higher ballot in its next election. A crash erases
-      // any ballots that the node holds only in memory, so compare with the promise on disk.
+      // A late refusal matters only if it could make the node pick a higher ballot in the next election. We check the
+      // refusal against the promise on disk, because the node's in-memory state could be lost in a crash.
       return !ahead.ballots || body.promised.counter <= disk.promised.counter
     case 'chosen':
       return body.slot <= disk.marks.complete

@@ -9,8 +9,8 @@ import { RedisServer } from '../support/redis-server.ts'
 import { Relay } from '../support/relay.ts'
 import { waitFor } from '../support/wait.ts'
 
-// These tests cover `isHeld`, which reports whether a node still owns its data in Redis. Once another process has taken
-// over that data, the node must no longer confirm that a read is up to date.
+// These tests cover `isHeld`, which reports whether a node still owns its data in Redis. A node that failed to notice a
+// takeover by another process could serve stale reads.
 
 let server: RedisServer
 let relay: Relay

@@ -19,8 +19,7 @@ export async function startEtcdCluster(
   optionsFor: (hosts: readonly string[]) => Promise<readonly string[]> = async () => [],
 ): Promise<EtcdCluster> {
   const own = await freeAddresses(3)
-  // All nodes must serve the etcd API on the same port, because a node reports its own port for every member in the
-  // member list.
+  // Use the same etcd port on all nodes, because the member list API assumes that the ports are identical.
   const addresses = own.map((address) => `${hostOf(address)}:2379`)
   const options = await optionsFor(own.map(hostOf))
   const nodes = new ProcessCluster(own, (address) => {

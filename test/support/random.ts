@@ -1,4 +1,4 @@
-/** A seeded random number generator (mulberry32). The same seed gives the same numbers on every machine. */
+/** A seeded random number generator (mulberry32). The same seed produces the same numbers on every machine. */
 export class Random {
   readonly #seed: number
   #state: number

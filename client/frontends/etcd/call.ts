@@ -20,8 +20,8 @@ export interface EtcdCall {
    */
   readonly reserve?: ((bytes: number) => void) | undefined
   /**
-   * If true, a read fails unless its data exactly matches the revision that it reports. This matters on PostgreSQL,
-   * where a read may also see newer writes.
+   * If true, a read fails unless it sees the exact state at the reported revision. On PostgreSQL, a read could
+   * otherwise include newer writes.
    */
   readonly needsExactState?: boolean
 }
@@ -71,8 +71,8 @@ export async function run(
   const program = { ...encodeProgram(text, parameters, !reads), managesLeases: managesLeases || undefined }
   const isWrite = mayWrite(text)
   const answer = await withSession(call, ({ session }) => session.execute(program, isWrite, { timeoutMs, signal }))
-  // `reserve(0)` throws if the connection went over its memory budget while the program ran. Skip this check for a
-  // write, which may already have committed.
+  // `reserve(0)` throws if the connection went over its memory budget while the program ran. Skip this check for
+  // writes, so that a committed write is not reported as failed.
   if (!isWrite) call.reserve?.(0)
   if (call.needsExactState && !stateOf(answer).isExact) throw compacted()
   if (answer.$case === 'committed') noteRevision(call.sessions, answer.value.revision)

@@ -14,7 +14,7 @@ export interface ReplayResult {
  *
  * If the text is not a valid scenario, throws an Error that includes the file name and line number.
  *
- * @param rules the protocol's safety rules. A test can break one on purpose, to check that a transcript changes.
+ * @param rules the protocol's safety rules. A test can pass a faulty rule to check that the output reveals the fault.
  */
 export function replayScenario(text: string, file: string, rules = RULES): ReplayResult {
   const commands = new Commands(rules)
