@@ -10,7 +10,7 @@ export interface Run {
   readonly leader: number
   /** Whether the cluster chose the leader's region automatically. */
   readonly isNearest: boolean
-  /** Latencies of the measured increments, by region. */
+  /** How long each counter increment took, grouped by region. */
   readonly latenciesMs: readonly Float64Array[]
   readonly load: number
 }

@@ -385,7 +385,7 @@ describe('client status', () => {
     const told = { address: gone, slots: null, sinceMs: null, leftMs: null, ...delay }
     expect(nodes.map(({ held }) => held)).toContainEqual(expect.objectContaining({ entries: 100_000, delay: told }))
     expect(nodes.map(({ held }) => held)).toContain(null)
-    // Expired sessions are also kept for a lagging node, so `status` must report the delay even without tombstones.
+    // `status` must report the lagging node even if the cluster is keeping nothing but expired sessions for it.
     Object.assign(leader.status!.held!, { tombstones: 0, expiredSessions: 1 })
     expect((await run(['status', '--server-ip', leader.address])).stdout).toMatch(/: 1 expired session is kept /)
     Object.assign(leader.status!.held!, { expiredSessions: 0 })

@@ -183,8 +183,8 @@ describe('a conflict', () => {
   }
 
   /**
-   * Runs a transaction and returns the number of attempts it took. Each attempt runs the `read` and `then` callbacks,
-   * in that order. In the first attempt only, `act` runs between them to simulate a concurrent write.
+   * Runs a transaction and returns the number of attempts it took. Each attempt calls `read()` followed by `then()`. In
+   * the first attempt, `act()` runs between the two calls to simulate a concurrent write.
    */
   async function attempts(
     act: (store: Store) => void,

@@ -7,7 +7,7 @@ import { ValueReader } from './reader.ts'
  * Describes where a value contains floats:
  * - `true`: the value itself is a float.
  * - `undefined`: the value contains no floats.
- * - A map: the value is a list or map. There is an entry for each index or key whose element contains floats.
+ * - A `ReadonlyMap`: the value is a container. The map describes each element that contains floats, by index or key.
  */
 export type Floats = true | undefined | ReadonlyMap<number | string, Floats>
 

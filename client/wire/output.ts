@@ -60,5 +60,5 @@ export class Output {
 
 const INITIAL_BYTES = 16 * 1024
 const RETAINED_BYTES_MAX = 1024 * 1024
-/** The largest copy for which a JavaScript loop is faster than a call to native code. */
+/** Up to this many bytes, copying with a JavaScript loop is faster than calling native code. */
 const LOOP_BYTES_MAX = 64

@@ -43,11 +43,9 @@ export interface DelayStatus {
   readonly why: string
   /** How many slots the member lags behind; null if not yet known. */
   readonly slots: number | null
-  /** When the member became unreachable, in ms since 1970; null if it is reachable. */
+  /** The time at which the member became unreachable, in ms since 1970; null if it is reachable. */
   readonly sinceMs: number | null
-  /**
-   * The maximum time left until the cluster stops keeping tombstones for this member. Null if there is no time limit.
-   */
+  /** How much longer the cluster is willing to keep tombstones for this member, in ms; null if there is no limit. */
   readonly leftMs: number | null
 }
 
@@ -66,7 +64,7 @@ export interface ChangeStatus {
 export interface DataFault {
   /** The entry's key; absent if the fault is in a session. */
   readonly key?: string
-  /** The session's name; absent if the fault is in an entry. */
+  /** The name of the faulty session; absent if the fault is in a key-value entry. */
   readonly session?: string
   /**
    * The `host:port` of the node that disagrees with this node about the entry or session. Null if the fault is an
@@ -81,7 +79,7 @@ export interface PeerStatus {
   readonly address: string
   /** Time since the peer last responded, in ms; null if it has not responded since this node started. */
   readonly silentMs: number | null
-  /** Null if the peer has not responded since this node started. */
+  /** The round-trip time to the peer; null if the peer has not responded since this node started. */
   readonly roundTripMs: number | null
 }
 
@@ -119,7 +117,7 @@ export interface DeletedFiles {
 }
 
 export interface TlsStatus {
-  /** Whether connections without TLS are accepted as well. */
+  /** Whether the node accepts plaintext connections in addition to TLS connections. */
   readonly optional: boolean
   /** When the node's certificate expires, in ms since 1970. */
   readonly expiresMs: number
@@ -188,7 +186,7 @@ export interface NodeStatus {
   readonly change: ChangeStatus | null
   /** The other members. */
   readonly peers: readonly PeerStatus[]
-  /** The status of the node's process; null if the node does not have a process to itself. */
+  /** The status of the node's process. Null if unavailable, for example when several nodes share a process. */
   readonly process: ProcessStatus | null
   /** The cluster id; empty while the cluster is being formed. */
   readonly cluster: string
@@ -235,9 +233,8 @@ function withoutNulls<T extends object>(fields: T) {
 }
 
 /**
- * Returns the status for a non-admin caller. Fault reports reveal keys and session names, so the caller sees only
- * faults in keys that it may read. If the caller's token has just been revoked, `holder` is null and all faults are
- * hidden.
+ * Filters the status for a non-admin caller. Fault reports reveal keys and session names, so a report is included only
+ * if it concerns a key that the caller may read. A null `holder` (a revoked token) hides all reports.
  */
 export function visibleTo(holder: Holder | null, status: NodeStatus): NodeStatus {
   const faults = status.faults.filter(({ key }) => key !== undefined && holder?.guard?.mayRead(key) === true)

@@ -2,8 +2,8 @@ import { isOfKind } from '../codec/session-name.ts'
 import type { Request, Respond } from '../exec/index.ts'
 
 /**
- * The leader pauses between slots only if its round trip to a majority takes at least this many ms. On a faster
- * network, a request that misses one slot does not wait long for the next.
+ * The minimum round-trip time, in ms, at which the leader may pause between slots. If the leader can reach a majority
+ * faster than this, slots are too short for a pause to be worthwhile.
  */
 const DISTANCE_MS_MIN = 5
 /** Maximum number of callers that are remembered. The caller with the oldest response is forgotten first. */
@@ -22,10 +22,7 @@ const MARGIN_DEVIATIONS = 2
 /** The minimum safety margin. Without it, a caller with very steady timing would get almost no margin. */
 const MARGIN_MS_MIN = 0.5
 
-/**
- * Tracks how soon a client session sends its next request after a response. Only responses sent at the end of a slot
- * count.
- */
+/** Tracks how soon a client session sends its next request after a response. */
 interface Caller {
   /** Time of the last response; null if the caller has sent a request since. */
   answeredAtMs: number | null
@@ -33,10 +30,7 @@ interface Caller {
   gapMs: number | null
   /** Mean deviation from `gapMs`. */
   spreadMs: number
-  /**
-   * The caller has received a response to every request with a lower number. Some of those responses may have come from
-   * a follower, which reads the result from the chosen decree and does not wait for the leader's reply.
-   */
+  /** The caller has received responses to all requests numbered below this value, from the leader or a follower. */
   settledBelow: number
 }
 

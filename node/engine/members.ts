@@ -10,12 +10,14 @@ export type MemberRequest =
 export type MemberAnswer =
   /** The requested change is already in effect. */
   | { readonly type: 'done' }
-  /** The change was accepted. `config` starts the change, or is null if the change is already in progress. */
+  /**
+   * The change was accepted. `config` is the configuration to propose, or null if the change is already in progress.
+   */
   | { readonly type: 'accepted'; readonly config: Config | null }
   /** The change was rejected. If `isTemporary` is true, the same request may succeed after a short wait. */
   | { readonly type: 'refused'; readonly why: string; readonly isTemporary: boolean }
 
-/** Accepts or rejects a membership change on the leader. */
+/** Decides whether to accept a membership change. Only the leader can accept one. */
 export function decideMemberChange(core: Core, request: MemberRequest, nowMs: number): MemberAnswer {
   const { phase } = core.state
   if (phase.type !== 'leading' || phase.stage !== 'established') return refuse('This node is not the leader yet.', true)

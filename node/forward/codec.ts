@@ -34,13 +34,12 @@ export const FORWARD_PROTOCOL_VERSION = 1
  * Encodes a `ForwardFrame` with one request. The deadline is sent as a timeout, so `nowMs` must come from the same
  * clock as `request.deadlineMs`.
  *
- * Before serving a read, the leader must confirm that a majority still follows it. Passing `backing` lets the leader
- * count this node toward that majority, which can save a round of heartbeats.
+ * `backing` contains this node's promised ballot, which helps the leader confirm its leadership before serving a read.
  */
 export function encodeForwarded(id: number, request: Request, nowMs: number, backing: Backing | null): Uint8Array {
   const { acked, number, deadlineMs, kind } = request
-  // The leader queues requests by session. If a read has no session, it gets a pseudo-session called a lane. Send the
-  // lane in a separate field, because older leaders would mistake it for a real session.
+  // A lane is a pseudo-session for reads that have no session. We send it in a separate field, because a leader running
+  // an older version would mistake it for a real session.
   const isLane = isOfKind('reads', request.session)
   const session = isLane ? '' : request.session
   const lane = isLane ? Number(sessionId(request.session)) : 0

@@ -11,7 +11,7 @@ import { type Frozen, Overlay } from './overlay.ts'
 import { type FrozenRows, type Row, scanBack, type Tables, textOf } from './tables.ts'
 import { Tombstones } from './tombstones.ts'
 
-/** How the rows of a table are named, recognized as tombstones, and encoded. */
+/** Describes how to handle one kind of row: entries or sessions. */
 export interface RowKind<T> {
   readonly table: 'entries' | 'sessions'
   /** The table that holds the tombstones for `table`. */
@@ -44,16 +44,16 @@ export class MergedTable<T extends { readonly slot: number }> {
   /** Tombstones created since the latest checkpoint began, roughly in slot order. */
   #dead = new Fifo<{ readonly slot: number; readonly key: string }>()
   /**
-   * The tombstone count at the start of the running checkpoint, or null if none is running. The on-disk count is in
-   * flux until the checkpoint ends, so we report this one instead.
+   * The number of tombstones when the current checkpoint began, or null between checkpoints. We save this number
+   * because the count on disk is unreliable during a checkpoint.
    */
   #deadAtCheckpointStart: number | null = null
   /** Number of live rows. */
   living: number
   #floor: number
   /**
-   * The tables on disk contain every change up to this slot, and perhaps some later ones. Tombstones from later slots
-   * must stay on disk. Otherwise, crash recovery could revive a deleted row when it replays those slots.
+   * All changes up to this slot are in the tables on disk. Crash recovery replays the later slots, so their tombstones
+   * must stay on disk. Otherwise, the replay could bring back a deleted row.
    */
   storedThrough: number
   /** The value that `storedThrough` will have once the running checkpoint completes. */
@@ -107,7 +107,7 @@ export class MergedTable<T extends { readonly slot: number }> {
     else this.#overlay.forget(key, row.slot)
   }
 
-  /** Drops the tombstones of all slots up to `floor`, because no cluster member needs those tombstones any longer. */
+  /** Drops the tombstones of all slots up to `floor`. The caller must ensure that no member still needs them. */
   collect(floor: number): void {
     this.#floor = floor
     for (let first = this.#dead.first; first !== undefined && first.slot <= floor; first = this.#dead.first) {
@@ -227,10 +227,9 @@ export class MergedTable<T extends { readonly slot: number }> {
    * Deletes the local rows that are missing from another node's full snapshot. `rows` is the snapshot's content for the
    * given key range.
    *
-   * A key also counts as missing if the snapshot has only a tombstone for it. A normal merge would ignore that
-   * tombstone unless it is newer than our row. It may be older, because the sender may have dropped the key's latest
-   * tombstone. It may also have the same slot, because the tombstones that this method creates keep the deleted row's
-   * slot.
+   * A tombstone in the snapshot counts as a missing row. We cannot leave this case to a normal merge, which applies a
+   * tombstone only if it is newer than the local row. The sender may have dropped the key's latest tombstone and kept
+   * an older one. The two slots can also be equal, because this method creates tombstones with the deleted row's slot.
    */
   dropAbsent({ behind: after, through, upTo }: KeyRange, rows: readonly Keyed<T>[]): void {
     const slots = new Map(rows.flatMap(([key, row]) => (this.#kind.isDead(row) ? [] : [[key, row.slot]])))
@@ -251,7 +250,7 @@ export class MergedTable<T extends { readonly slot: number }> {
     return DELETED_ROW_WEIGHT * this.#overlay.deletedOnDisk + (isSweepDue ? SWEEP_WEIGHT * this.#tombstones.size : 0)
   }
 
-  /** Number of changed rows since the last `freeze`. */
+  /** Number of rows changed since the last `freeze`. */
   get changes(): number {
     return this.#overlay.changes
   }
@@ -267,8 +266,8 @@ export class MergedTable<T extends { readonly slot: number }> {
 
   *#changesOf(rows: Frozen<T>['inOrder'], floor: number): FrozenRows['changes'] {
     const { table, encode, isDead } = this.#kind
-    // Tombstones up to slot `floor` can be dropped. `#floor` may have advanced since the checkpoint began, but we must
-    // not use the newer value. A crash could roll it back, and we would need the dropped tombstones again.
+    // Use the floor from the start of the checkpoint, even if `this.#floor` has advanced since then. A crash could undo
+    // that advance, and we would then need tombstones that we had already dropped.
     const sweepable = Math.min(floor, this.storedThrough)
     for (const { key, value, isStored } of rows) {
       const isLiving = !isDead(value)

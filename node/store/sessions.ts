@@ -21,7 +21,7 @@ const KIND: RowKind<Session> = {
  */
 const CACHE_SIZE_MAX = 200
 
-/** The table of client sessions in the merged state. */
+/** The store's table of client sessions. */
 export class Sessions extends MergedTable<Session> {
   /** Caches the results of `get`, by session id. A null value records that the session does not exist. */
   readonly #cache = new Map<string, Session | null>()

@@ -1,10 +1,7 @@
 import type { Kind } from './actions.ts'
 import type { Bounds } from './bounds.ts'
 
-/**
- * Counts the ballots, crashes and other actions in a run, so that the explorer can enforce `Bounds`. It also holds two
- * facts about the run as a whole: `answered` and `candidateBits`.
- */
+/** Counts the ballots, crashes and other actions in a run, so that the explorer can enforce `Bounds`. */
 export interface Spent {
   readonly ballots: number
   readonly crashes: number
@@ -12,8 +9,8 @@ export interface Spent {
   readonly syncs: number
   readonly collects: number
   /**
-   * The highest slot whose results a client may have seen. A later read is stale if it misses this slot. Once no more
-   * reads are allowed, the value no longer matters and is reset to 0.
+   * The highest slot whose results a client may have seen. It is used to detect stale reads, and is reset to 0 once the
+   * run has used up its budget of reads.
    */
   readonly answered: number
   /** A bit set of the nodes that have ever been candidates. */

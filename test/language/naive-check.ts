@@ -270,8 +270,8 @@ class Checker implements NaiveFacts {
   }
 
   /**
-   * Records an `invalid_key` error if a key or prefix is statically known to be invalid, even in unreachable code.
-   * Keywords such as `null` and `true` are always invalid. String and number literals are checked with `isRight`.
+   * Records an `invalid_key` error if `node` is a constant that cannot be used as a key or prefix. `isRight` validates
+   * string and number literals.
    */
   #checkStaticKey(node: Expression, isRight: (value: Value) => boolean): void {
     const isWrong = node.type === 'literal' ? !isRight(this.#literals[node.slot] as Value) : node.type === 'constant'

@@ -32,8 +32,8 @@ export function keyValue(key: string, { value, version, revision, created, owner
 /**
  * Decodes a result of `entry(key)`. Returns undefined if the key does not exist.
  *
- * Wrapping a value in an entry could exceed the nesting limit, so some of our programs fetch the value with a separate
- * `get`. In that case, the value comes from `reads`.
+ * If the result omits the value, the value is taken from `reads`. Some of our programs fetch the value separately to
+ * stay within the nesting limit.
  */
 export function foundEntry(key: string, entry: WireValue | undefined, reads?: Reads): KeyValue | undefined {
   if (isNull(entry)) return undefined

@@ -51,8 +51,8 @@ export interface LoadResults {
   /** The successful operations as a flat array, with `FIELDS` elements per operation. */
   readonly operations: Float64Array
   /**
-   * The writes with an unknown outcome. Each takes two elements: the key's index, then the id of the written value (or
-   * `ANY` if that is unknown too).
+   * The writes with an unknown outcome, as a flat list of (key index, value id) pairs. The value id is `ANY` if the
+   * written value is unknown.
    */
   readonly doubtful: readonly number[]
   /** Number of failed calls by error code. */

@@ -30,6 +30,6 @@ export interface Case {
   readonly fragments: readonly (string | RegExp)[]
   readonly nodes: readonly string[]
   readonly commands?: readonly (string | RegExp)[]
-  /** Codes of the other findings expected alongside this one. */
+  /** The codes of any findings expected in addition to the finding under test. */
   readonly also?: readonly FindingCode[]
 }
