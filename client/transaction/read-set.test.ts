@@ -3,9 +3,7 @@ import type { Request, StoredValue } from '../program/requests.ts'
 import { NULL_VALUE } from '../wire/parts.ts'
 import { ReadSet } from './read-set.ts'
 
-/**
- * Creates a read set backed by a fake server. The server answers every validation request with success at revision 10.
- */
+/** Creates a read set backed by a fake server. Every validation request succeeds and returns revision 10. */
 function readSet(isExact: boolean) {
   let checks = 0
   const request: Request = async () => {

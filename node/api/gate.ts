@@ -16,10 +16,7 @@ const FOR_ALL_TOKENS: ReadonlySet<string> = new Set([
 /** The node-to-node services, which need no access token. A forwarded request carries the original client's token. */
 const FOR_NODES: ReadonlySet<string> = new Set(['decree.v1.Forward', 'decree.v1.Peer'])
 
-/**
- * The path of the Restore method. A restore calls this method once per backup chunk, so the gate limits how often it
- * logs these calls.
- */
+/** The path of the Restore method. It is called once per backup chunk, so its log messages are rate-limited. */
 const RESTORE = '/decree.v1.Admin/Restore'
 
 /**
@@ -69,7 +66,7 @@ export class Gate {
   readonly #restores = new Map<string, number>()
   #gatekeeper: Gatekeeper | null = null
   #timer: NodeJS.Timeout | undefined
-  /** Whether to warn if the cluster has no tokens. */
+  /** If true, the gate logs a warning when it finds that the cluster has no access tokens. */
   #needsTokens = false
 
   constructor(log: AdminLog) {
@@ -88,8 +85,8 @@ export class Gate {
   }
 
   /**
-   * Makes the gate log a warning if the cluster has no access tokens. Call this if the server does not require client
-   * certificates, because anyone could then connect.
+   * Makes the gate log a warning if the cluster has no access tokens. Intended for servers that do not require client
+   * certificates, where tokens are the only form of authentication.
    */
   warnIfNoTokens(): void {
     this.#needsTokens = true
@@ -198,7 +195,7 @@ export class Gate {
     const holders = new Map<string, Holder | null>()
     for (const call of [...this.#calls]) {
       const { caller, enteredAs } = call
-      // Skip new calls that are still waiting for their token to reach this node.
+      // Skip calls that have not been admitted yet.
       if (enteredAs === null) continue
       const known = holders.get(caller.hash)
       const holder = known === undefined ? gatekeeper.holderOf(caller) : known

@@ -26,9 +26,9 @@ const SESSION = { sent: ClientFrame, received: ServerFrame }
 const WATCH = { sent: WatchRequest, received: WatchResponse }
 
 /**
- * A streaming call between a client and a node in the same process, without sockets. Frames are encoded and decoded as
- * on the network, so that the two ends share no mutable objects and the same limits apply. Each frame arrives in a
- * later turn of the event loop, in order.
+ * A streaming call between a client and a node in the same process, without sockets. Frames are still encoded and
+ * decoded, so the two ends share no mutable objects and are subject to the same limits as a network call. Frames arrive
+ * asynchronously and in order.
  */
 class InProcessStream<Sent, Received> extends PausableCall implements StreamCall {
   /** Resolves when the call is closed in both directions. */

@@ -83,10 +83,7 @@ function sizeOfMap(bytes: Uint8Array, start: number, end: number, depth: number)
   return size
 }
 
-/**
- * Whether a canonical value has more than `levels` levels of non-empty lists and maps. For speed, the check does not
- * look inside an element whose encoding is too short to exceed the limit.
- */
+/** Whether the nesting depth of a canonical value exceeds `levels`. Empty lists and maps do not add to the depth. */
 export function isDeeperThan(levels: number, bytes: Uint8Array, start = 0, end = bytes.length): boolean {
   const tag = bytes[start]
   if ((tag !== ValueTag.list && tag !== ValueTag.map) || end - start <= (levels + 1) * LEVEL_BYTES_MIN) return false

@@ -48,7 +48,7 @@ export class StoreModel {
     return store
   }
 
-  /** Call this before a crash, so that later completions from the store are ignored. */
+  /** Makes the model ignore the results of all writes still in progress. Call this before simulating a crash. */
   abandonPendingWrites(): void {
     this.#generation += 1
   }

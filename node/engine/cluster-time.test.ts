@@ -87,8 +87,8 @@ test('a clock jump counts as an outage, because the machines and their clients w
   expect(uptimeAt(5_000)).toBe(0)
   clockMs += 100
   expect(uptimeAt(5_100)).toBe(100)
-  // This node treated the jump as an outage, but a peer now reports 60 seconds of uptime. The peer may not have noticed
-  // the jump yet, so its report is ignored.
+  // This node treated the clock jump as an outage and reset its uptime. A peer still reports 60 seconds of uptime, but
+  // the node ignores the report, because the peer might not have noticed the jump yet.
   receivePongAt(5_200, 60_000, 5_190)
   clockMs += 100
   expect(uptimeAt(5_200)).toBe(200)

@@ -42,8 +42,8 @@ const REVISIONS_PER_MS = 1_000
  */
 const BACKUP_AGE_MS_MAX = 366 * 86_400_000
 /**
- * The highest revision that a backup may have. Revisions double as session numbers, so they must stay well below
- * `FIRST_UNRECORDED`, where the numbers of read-only sessions begin.
+ * The highest revision allowed in a backup. Revisions are also used as session numbers, and must never reach the range
+ * reserved for read-only sessions, which starts at `FIRST_UNRECORDED`.
  */
 const REVISION_MAX = FIRST_UNRECORDED / 2
 /** Retry delay for a chunk that does not fit into the batch. */
@@ -84,8 +84,8 @@ export function restoreChunk(term: Term, chunk: RestoreChunk, respond: Respond, 
   }
   if (limits.shortage !== null) return answer(overloadedFailure(limits.shortage, RESTORE_RETRY_MS))
   const written = [...patch.entries.keys()].find((key) => !isTokenKey(key) && (layers.get(key)?.value ?? null) !== null)
-  // Older versions of Decree do not block programs during a restore. If such a node has been the leader in the
-  // meantime, a program may have written one of this chunk's keys.
+  // Older versions of Decree do not block programs during a restore. If a leader ran an older version during this
+  // restore, a program may have written one of this chunk's keys.
   if (written !== undefined) return answer(invalid(`a program has written ${JSON.stringify(written)} meanwhile`))
   const isLast = from + patch.entries.size === entries
   let bytes = RECORD_BYTES + (isLast ? restoredTokensBytes(layers, patch) : 0)
@@ -113,8 +113,8 @@ export function restoreChunk(term: Term, chunk: RestoreChunk, respond: Respond, 
     const kept = created === undefined || !isTracked ? entry : { ...entry, created }
     layers.put(key === ACCESS_KEY ? RESTORED_ACCESS_KEY : key, kept)
   }
-  // Restored entries keep their original revisions, but we do not have the whole transactions that wrote them. Watches
-  // and the history must therefore not try to split this batch into transactions.
+  // Restored entries keep their original revisions, but a backup may contain only some of each transaction's writes.
+  // Watches and the history must therefore not try to split this batch into transactions.
   building.isWhole = false
   const restored = from + patch.entries.size
   if (isLast) activateRestoredTokens(term)
@@ -163,7 +163,7 @@ function* restoredKeys(layers: Layers): Iterable<string> {
   for (const [key] of layers.scan('', '')) yield key
 }
 
-/** Returns the failure with which programs are rejected during a restore, or null if no restore is in progress. */
+/** Returns a failure if a restore is in progress, and null otherwise. Programs cannot run during a restore. */
 export function checkNotRestoring({ restore }: Pick<Term, 'restore'>): Failure | null {
   if (restore === null || !isRestoreInProgress(restore)) return null
   const { restored, entries, undoing } = restore

@@ -3,10 +3,7 @@ import { expect, test } from 'vitest'
 import { rounds } from '../../test/support/rounds.ts'
 import { SortedKeys, successorKey } from './sorted-keys.ts'
 
-/**
- * Generates keys from characters of every UTF-8 length. The keys sort differently by UTF-16 code unit than by code
- * point.
- */
+/** Generates keys with characters of every UTF-8 length, including keys whose UTF-8 and UTF-16 sort orders differ. */
 const key = fc
   .array(fc.constantFrom('a', 'é', '\ud7ff', '\ue000', '\uffff', '😀', '\u{10ffff}'), { maxLength: 4 })
   .map((parts) => parts.join(''))

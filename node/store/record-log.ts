@@ -52,8 +52,8 @@ export function recordLog(
     begin: (_, done) => {
       unread = []
       writer.drop(next)
-      // The old records are not actually deleted until the next write. That is soon enough, because a new store
-      // immediately commits its initial state.
+      // The old records are not actually deleted until the next write. That write follows immediately, when the new
+      // store commits its initial state.
       setImmediate(() => done(openLog(writer, next - 1, 0)))
     },
   }

@@ -4,7 +4,7 @@ import { successorKey } from '../shared/sorted-keys.ts'
 import type { Entry, Store } from './index.ts'
 import { describeStores, merge, result } from './testing/conformance.ts'
 
-/** Keys with characters of every UTF-8 length. Some sort differently by UTF-16 code unit than by byte. */
+/** Keys with characters of every UTF-8 length. Their UTF-8 and UTF-16 sort orders differ. */
 const UNICODE_KEYS = [
   'a',
   'a\u0001',

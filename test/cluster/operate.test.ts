@@ -109,7 +109,7 @@ describe('client status of a running cluster', () => {
       const one = ask()
       expect(one.status).toBe(1)
       expect(one.stdout).toContain('1 of 3 nodes is up: no majority')
-      // Commands that need the leader report the same error, without waiting for a leader.
+      // These commands need a leader. Instead of waiting for one, they must fail with the "no majority" error.
       for (const words of [['token', 'list'], ['handoff'], ['member', 'remove', third]]) {
         const beganMs = performance.now()
         const { stderr } = spawnSync(process.execPath, [CLIENT, '--server-ip', first, ...words], { encoding: 'utf8' })

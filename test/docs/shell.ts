@@ -48,10 +48,10 @@ const RUN_ELSEWHERE = [
 ]
 
 /**
- * Options that make slow scripts finish quickly. We append them to the documented command, so they take precedence.
+ * Options that make slow scripts finish quickly. They override the options in the documented command.
  *
- * To save more time, we normally run each of these scripts just once. For later examples, we only check that their
- * options exist.
+ * To save more time, we normally run only the first example of each script. The remaining examples are just checked for
+ * unknown options.
  */
 const QUICK_RUN_OPTIONS: Readonly<Record<string, readonly string[]>> = {
   sim: ['--seeds', '2'],

@@ -132,8 +132,9 @@ class Run {
   readonly #store: NaiveStore
   readonly #world: BuiltinContext
   /**
-   * Counts uses of strings that were concatenated with null. `delete scan` checks this counter to reject such a string
-   * as its prefix. Otherwise, `delete scan ("user/" + id)` would delete every user when `id` is null.
+   * Incremented whenever an expression creates or uses a string that was concatenated with null. `delete scan` fails if
+   * evaluating its prefix increments this counter. Without that check, `delete scan ("user/" + id)` would delete every
+   * user when `id` is null.
    */
   #nullsAdded = 0
   /** For each variable, whether its value came from an expression such as `"user/" + null`. */

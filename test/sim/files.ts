@@ -10,7 +10,7 @@ export type DiskFailure = 'fsync' | 'full'
  */
 export type CrashKind = 'kill' | 'power'
 
-/** The process that uses a disk. */
+/** A simulated process, as seen by its disk. */
 export interface DiskUser {
   /**
    * Runs a function in the process immediately. If the process is paused, the call is deferred. If the process has
@@ -169,8 +169,8 @@ export class SimFiles {
   }
 
   /**
-   * Reports the writes that have reached the disk. Even a failed write counts if a later write stored the same bytes,
-   * so we check the file's contents.
+   * Reports the writes whose bytes are on the disk. This can include a failed write, if a later write stored the same
+   * bytes.
    */
   #notifyDurable(writes: readonly Write[]): void {
     for (const { segment, offset, bytes, landed } of writes) {

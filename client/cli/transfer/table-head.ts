@@ -23,9 +23,9 @@ const DELIMITERS = [',', ';', '\t', '|']
 const ROWS_ABOVE_MAX = 50
 
 /**
- * Detects a table's header and delimiter from `sample`, the beginning of a file. The header is the first row that
- * contains `key` and at least one other non-empty cell. If there is no such row, throws a `UsageError` that refers to
- * the file as `name`.
+ * Detects a table's header and delimiter from `sample`, the beginning of the file called `name`. The header is the
+ * first row that contains the key column's name (`key`) and at least one other non-empty cell. Throws a `UsageError` if
+ * there is no such row.
  */
 export function findHeader(sample: string, name: string, key = KEY): TableHeader {
   const text = Buffer.from(sample)

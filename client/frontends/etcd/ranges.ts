@@ -55,8 +55,8 @@ function spansBetween(from: Buffer, to: Buffer): readonly Span[] {
 /**
  * Whether we can read the range with a prefix scan. For example, the range from `a/` to `a0` is the prefix `a/`.
  *
- * The prefix must not end in the middle of a UTF-8 character. Converting it to a Decree key would escape the leftover
- * bytes, so the scan would miss keys that contain the whole character.
+ * The prefix must not end in the middle of a UTF-8 character. An incomplete character is escaped in a Decree key, so it
+ * would no longer match the start of the complete character.
  */
 function isPrefixRange(from: Buffer, to: Buffer): boolean {
   const last = from.length - 1

@@ -162,9 +162,9 @@ export class EtcdWatch implements FeedConsumer {
   /**
    * Whether a batch may be missing events that the client needs.
    *
-   * A merged batch can lose events, because it keeps only the last change to each key. We still accept the batch if all
-   * of its changes are from the first revision that the client needs. Any lost events are then too old to matter. This
-   * lets a watch start at the oldest readable revision, as in etcd.
+   * A merged batch covers several revisions, but keeps only the last change to each key. That is harmless if no change
+   * is newer than the next revision that the client expects, because any dropped change must be older still. Accepting
+   * such a batch lets a watch start at the oldest readable revision, as in etcd.
    */
   #lacksEvents({ reset, merged, revision }: WatchBatch, changes: readonly KeyChange[]): boolean {
     if (reset && this.after > 0) return true
@@ -206,7 +206,7 @@ export class EtcdWatch implements FeedConsumer {
   #resume(): void {
     const { feed } = this.#context
     if (this.#isClosed) return
-    // Several clients share this feed. If we exceeded its watch limit, the node would close it for all of them.
+    // Exceeding the watch limit would make the node close the whole feed, which other clients are also using.
     if (feed.isFull) this.end(new EtcdError(status.RESOURCE_EXHAUSTED, 'too many watches'))
     else this.#feedId = feed.add(this)
   }

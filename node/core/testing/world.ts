@@ -8,8 +8,7 @@ import { Disk } from './disk.ts'
 import { ballot, formatAccepted, idOf, marks, nameOf, role, TranscriptFormatter } from './transcript-formatter.ts'
 
 /**
- * Default options for scenarios. Leader rotation is disabled, and timeouts are fixed apart from a few short random
- * delays.
+ * Default options for scenarios. Leader rotation is disabled, and the timeout for suspecting the leader is constant.
  */
 const OPTIONS: CoreOptions = {
   heartbeatTicks: 5,
