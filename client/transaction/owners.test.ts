@@ -27,8 +27,8 @@ async function state() {
 }
 
 /**
- * One operation in two equivalent forms: a program statement and a `Transaction` call. Both append what they read to
- * `seen`.
+ * One operation in two equivalent forms: a program statement and a `Transaction` call. In both forms, the result of a
+ * read is appended to `seen`.
  */
 interface Step {
   readonly text: string

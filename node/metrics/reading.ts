@@ -6,7 +6,7 @@ import type { LoadStatus, NodeStatus } from '../api/index.ts'
 export interface ReadableNode {
   status(wantsHash: boolean): Promise<NodeStatus>
   load?(): LoadStatus
-  /** The number of slots between the on-disk state and the latest slot known to be chosen. */
+  /** The number of slots that are known to be chosen but have not yet been durably applied on this node. */
   readonly lagSlots: number
   /** The addresses of the nodes that must respond before this node can form or join a cluster. */
   readonly awaited?: readonly string[]
@@ -74,7 +74,7 @@ export function peerReachability({ peers }: NodeStatus): readonly (readonly [add
   return peers.map(({ address, silentMs }) => [address, silentMs !== null && silentMs < SILENT_MS_MAX])
 }
 
-/** How many members are reachable, including this node if it is a member. */
+/** Counts the reachable members, including this node if it is a member. */
 export function countReachableMembers(status: NodeStatus): number {
   const own = status.members.some(({ id }) => id === status.id) ? 1 : 0
   return own + peerReachability(status).filter(([, isReachable]) => isReachable).length

@@ -8,7 +8,7 @@ import type { FormAnnouncement, Message, NodeId } from '../core/index.ts'
 export interface FormMessage extends FormAnnouncement {
   /** Null while the receiver's id is unknown. */
   readonly to: NodeId | null
-  /** In a response to a join request, the reason why the node cannot join yet, if any. */
+  /** Why the receiver cannot join the cluster yet. Set only when a join request is rejected. */
   readonly refusal?: string
 }
 
@@ -17,7 +17,7 @@ export interface FormMessage extends FormAnnouncement {
  */
 export type PeerReport = Readonly<Partial<Omit<Pong, 'sentAtUs' | 'roundTrips' | 'clockMs' | 'expires' | 'tokens'>>>
 
-/** Measures the round trip to a peer. The same type serves for the request and the response. */
+/** A ping request or response, used to measure the round-trip time to a peer. */
 export interface PingMessage extends PeerReport {
   readonly cluster: string
   readonly from: NodeId

@@ -18,7 +18,7 @@ export type WhenOmitted =
   | { readonly type: 'required' }
   /** The setting has a default. `text` is the default value as a user would type it. */
   | { readonly type: 'default'; readonly text: string }
-  /** The setting stays undefined, and the server decides what to do. `description` explains this in the help text. */
+  /** The setting stays undefined. `description` describes the server's default behaviour for the help text. */
   | { readonly type: 'derived'; readonly description: string }
 
 export interface Setting<T, O extends WhenOmitted = WhenOmitted> {

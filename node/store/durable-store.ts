@@ -17,11 +17,11 @@ export interface DurableStoreOptions extends RecorderOptions {
   /** Whether `close` writes a checkpoint, so that there is no log to replay at the next startup. Default true. */
   readonly checkpointsOnClose: boolean
   /**
-   * Set this callback to let the store recover if someone deletes its files while they are open. The callback receives
-   * null when the deletion is detected, and an error each time a recovery attempt fails.
+   * Set this callback to let the store recover if someone deletes its files. The callback is first called with null,
+   * when the deletion is detected. It is then called with an error after each failed recovery attempt.
    *
-   * Open files remain readable, so the store recovers by copying its data to new files. After a successful copy, the
-   * store stops with a RewrittenError and must be reopened.
+   * Deleted files remain readable while they are open, so the store recovers by copying its data to new files. After a
+   * successful copy, the store stops with a RewrittenError and must be reopened.
    */
   readonly onDeleted: (failure: unknown) => void
   /** The delay between attempts to recover deleted files (see `onDeleted`), in ms. Default 10 s. */
@@ -148,8 +148,8 @@ export class DurableStore {
   }
 
   /**
-   * Whether the storage is slow to write. The leader normally holds a read's response until all pending writes have
-   * committed. On slow storage, it waits only for writes to the data that was read.
+   * Whether the storage has high write latency. Before responding to a read, the leader normally waits for all pending
+   * writes to commit. On slow storage, the leader waits only for the writes that affect the read.
    */
   get isSlow(): boolean {
     return this.#storage.isSlow?.() ?? false
@@ -177,9 +177,9 @@ export class DurableStore {
   /**
    * Returns a snapshot of all data. The caller must release it.
    *
-   * By default, we write a checkpoint first, so the snapshot includes every write made before the call. If an older
-   * state will do, set `slotMin` to the last slot that you need. This can avoid the checkpoint, but later slots may be
-   * only partly included.
+   * By default, we write a checkpoint first, so the snapshot includes every write made before the call. Passing
+   * `slotMin` can avoid the checkpoint. The snapshot then includes every write up to that slot, and possibly some
+   * writes from later slots.
    */
   async snapshot(slotMin = Number.POSITIVE_INFINITY): Promise<StoreSnapshot> {
     if (this.#closing !== null) throw closedError(this.#place)
@@ -235,8 +235,8 @@ export class DurableStore {
   /**
    * Returns whether the store should keep running after a failed write.
    *
-   * A failure is normally fatal. But if someone has deleted our open files, exiting would lose the data. We must stay
-   * up until we have copied the tables to new files. So we retry failed table writes. We ignore failed log writes,
+   * A failure is normally fatal. However, if someone has deleted our open files, we must copy the tables to new files
+   * before exiting, or the data would be lost. In that case, we retry failed table writes. Log failures are ignored,
    * because the copy does not need the log.
    */
   #tolerateFailure(thrown: unknown, again: RetryWrite): boolean {
@@ -380,15 +380,12 @@ export class DurableStore {
   }
 }
 
-/**
- * Wraps an error in a WriteError. A write may need to read first, and a failed read throws a StoreError. We keep that
- * error's message, because "a write failed" would be misleading.
- */
+/** Wraps an error in a WriteError. A StoreError keeps its original message, which is more specific. */
 function writeError(place: string, thrown: unknown): WriteError {
   if (thrown instanceof WriteError) return thrown
   if (thrown instanceof StoreError) return new WriteError(thrown.message, { cause: thrown })
   return new WriteError(`A write to ${place} failed: ${reasonOf(thrown)}.`, { cause: thrown })
 }
 
-/** Retries a failed table write. Null if the failed write was to the log. */
+/** A callback that retries a failed table write. Null for log writes, which are not retried. */
 type RetryWrite = (() => void) | null

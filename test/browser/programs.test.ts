@@ -45,8 +45,7 @@ it('marks a result as coming from an earlier program, and links keys to their va
   await result.getByRole('link', { name: 'links/a' }).waitFor()
   await page.keyboard.type(' // later')
   await result.getByText('Result of an earlier program').waitFor()
-  // Shortly after an edit, the console shows an explanation of the program, and the button moves. A click could miss
-  // the button, so use the keyboard.
+  // Use the keyboard, because the layout shifts shortly after an edit and a click could miss the button.
   await result.getByRole('button', { name: 'Open it again' }).press('Enter')
   await result.getByText('Result of an earlier program').waitFor({ state: 'detached' })
   await result.getByRole('link', { name: 'links/a' }).press('Enter')

@@ -24,10 +24,7 @@ export interface RoundOptions {
   readonly rotate: string | undefined
 }
 
-/**
- * The time reserved for each fault kind, in ms. A round's duration is divided by this value to decide how many kinds to
- * select, so that each kind can be injected at least once.
- */
+/** The time budget for each kind of fault, in ms. A longer test round can include more kinds. */
 const STORM_MS_PER_KIND = 3_000
 const KINDS_MIN = 3
 const KINDS_MAX = 10

@@ -18,7 +18,7 @@ export interface Fault {
    * same as cutting off one node.
    */
   readonly nodesMin?: number
-  /** Injects the fault and then repairs it. Does nothing and returns false if the fault is currently impossible. */
+  /** Injects the fault and then repairs it. Does nothing and returns false if it cannot be injected right now. */
   strike(field: FaultContext): Promise<boolean>
 }
 
@@ -223,10 +223,7 @@ async function flapping(field: FaultContext): Promise<boolean> {
   return true
 }
 
-/**
- * Applies a network condition to the paths for a random duration. The duration ranges from too short for the nodes to
- * notice to long enough to break connections.
- */
+/** Applies a network condition to the paths for a random duration, which may be long enough to break connections. */
 async function degradePaths(field: FaultContext, paths: readonly Path[], condition: Condition): Promise<boolean> {
   const { random } = field
   const heal = field.network.impose(paths, condition)

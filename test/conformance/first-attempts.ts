@@ -1,7 +1,7 @@
 import type { Case } from './case.ts'
 import { parseCases } from './parse-cases.ts'
 
-/** A new user's attempts at one task: programs based on habits from another language, and then the correct program. */
+/** A new user's incorrect attempts at one task, together with the correct program. */
 export interface Lesson {
   /** The correct program and its expected effects. */
   readonly learned: Case

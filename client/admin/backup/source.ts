@@ -148,8 +148,7 @@ export function shiftChunkTimes(piece: BackupPiece, ms: number): BackupPiece {
 
 /** Returns the entry with its expiry shifted by `ms`. */
 export function shiftExpiry<Entry extends { readonly expiresMs: number }>(entry: Entry, ms: number): Entry {
-  // Do not shift the sentinel values: 0 means that the key never expires, and `MARKED_MS` means that the key is being
-  // deleted along with the keys that it owns.
+  // Do not shift the sentinel values 0 (no expiry) and `MARKED_MS` (deletion in progress).
   if (entry.expiresMs <= MARKED_MS) return entry
   return { ...entry, expiresMs: Math.max(MARKED_MS + 1, entry.expiresMs + ms) }
 }

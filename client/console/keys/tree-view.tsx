@@ -52,7 +52,8 @@ export function TreeView({ tree, counts, isSelected, onSelect }: TreeViewProps) 
   }
   /**
    * Handles a click or key press on a row. The first click on a folder only selects it, because expanding it would push
-   * other folders out of view. A second click expands or collapses the folder. Set `toggles` to do so immediately.
+   * other folders out of view. A second click expands or collapses the folder. If `toggles` is true, one click is
+   * enough.
    */
   const activate = (row: Row, toggles = false) => {
     if (row.type === 'more') tree.load(row.parent, true)

@@ -25,8 +25,8 @@ export interface EtcdEndpoint {
 /**
  * Creates etcd's Cluster service.
  *
- * All nodes must serve etcd on the same port, because `memberList` advertises this node's port in every member's client
- * URL.
+ * All nodes must serve the etcd API on the same port, because `memberList` advertises this node's port in every
+ * member's client URL.
  */
 export const cluster = ({ url }: EtcdEndpoint): ServiceHandlers<typeof ClusterDefinition> => ({
   async memberList(call, { linearizable }) {

@@ -71,8 +71,8 @@ export function methodsOf(place: EtcdEndpoint, hasHistory: boolean): ReadonlyMap
 /**
  * Serves a streaming RPC.
  *
- * Pass `leadership` if the etcd client requires a leader. The returned promise then rejects when the node loses its
- * leader. The handler keeps running, however, until you close the RPC.
+ * If `leadership` is not null, the returned promise rejects when this node can no longer find a leader. You must then
+ * close the RPC to stop the handler.
  */
 export function converse(
   method: Method,

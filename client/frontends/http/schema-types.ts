@@ -58,7 +58,7 @@ type RequiredNames<Properties, Schema> =
       [Name in keyof Properties]: Properties[Name] extends { readonly default: unknown } ? Name : never
     }[keyof Properties]
 
-/** Route dependencies other than the cluster connections. */
+/** The limits and the logger that the HTTP routes share. */
 export interface HttpContext {
   readonly limits: HttpLimits
   readonly log: ServingLog

@@ -46,8 +46,7 @@ function misplacedDefault({ operands: [left, right] }: Logic, context: Context):
   context.suspect(at, (literals) => {
     const value = first.type === 'literal' ? literals[first.slot] : first.type === 'constant' ? first.value : undefined
     const isPlain = value !== undefined || (first.type === 'list' && first.items.length === 0)
-    // `n ?? 0 + 1` is surely a mistake, since nobody adds to zero on purpose. But `name ?? "user " + id` and
-    // `isAdmin ?? "admin" in roles` make sense as written.
+    // Do not warn if the whole right-hand side is a plausible default value, as in `name ?? "user " + id`.
     const isPlausible = ['+', '-', 'in'].includes(operator) && Boolean(value)
     if (!isPlain || isPlausible) return undefined
     const [a, b] = [codeOf(left, literals), codeOf(first, literals)]
@@ -110,7 +109,7 @@ function constantComparison({ left, operator, right, at }: Comparison, { scope, 
   suspect(at, (literals) => {
     const [a, b] = [kindOf(left, literals, scope), kindOf(right, literals, scope)]
     if (a === undefined || b === undefined || a === b) return undefined
-    // Outside modules, null equals the empty string, so comparing null with a string can be true.
+    // Null equals the empty string in programs that are not part of a module, so the result is not constant.
     if (scope === undefined && [a, b].every((kind) => kind === 'null' || kind === 'string')) return undefined
     const advice = b === 'null' ? (ABSENCE_TESTS.get(left.type) ?? '') : ''
     return `this is always ${operator === '!='}: ${withArticle(a)} never equals ${withArticle(b)}${advice}`
@@ -132,7 +131,7 @@ function withArticle(kind: Kind): string {
   return kind === 'null' ? kind : `a ${kind}`
 }
 
-/** For each read operator that never returns null, a hint that shows the correct way to test for a missing key. */
+/** Hints on how to test for a missing key with the read operators that never return null. */
 const ABSENCE_TESTS: ReadonlyMap<Expression['type'], string> = new Map([
   ['exists', '; write !exists key'],
   ['revision', '; an absent key has the revision 0'],

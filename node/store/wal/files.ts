@@ -47,8 +47,8 @@ function numberOf(name: string): number | null {
 /** The maximum number of segment files that are kept for reuse after they are removed from the log. */
 const SPARES_MAX = 2
 /**
- * How many zeros to write between syncs when preallocating a segment. Small steps keep the disk available for other
- * writes.
+ * The number of bytes to write between syncs when filling a new segment with zeros. The value is small to avoid
+ * stalling other writes.
  */
 const ZERO_FILL_BYTES = 2 ** 20
 
@@ -67,7 +67,7 @@ export class DirectorySegmentFiles implements SegmentFiles {
   /** The segment that is being written to. */
   #file: ({ readonly segment: number } & SyncedFile) | null = null
   #creating: Promise<void> = Promise.resolve()
-  /** The segments that a restart would need. We track them so that we notice if one is deleted externally. */
+  /** The segments that are needed for crash recovery. `isDeleted` checks that their files still exist. */
   readonly #needed = new Set<number>()
   /** Set after `close` is called or a file operation fails. Prevents any further writes. */
   #isStopped = false
@@ -144,7 +144,7 @@ export class DirectorySegmentFiles implements SegmentFiles {
     return this.#sync.isSlow
   }
 
-  /** Whether a segment that is needed for a restart has been deleted externally. */
+  /** Whether another process has deleted a segment that is needed for crash recovery. */
   isDeleted(): boolean {
     if (this.#file !== null && fstatSync(this.#file.descriptor).nlink === 0) return true
     return [...this.#needed].some((segment) => isMissing(this.#path(segment)))

@@ -90,8 +90,8 @@ export class JudgedClients {
       if (lane === undefined) return false
       const call = this.#random.pick(this.#workloads).next(this.#random)
       const ended = await this.record.run(lane.client.db, lane.process, call, timeoutMs)
-      // Switch to a new process name after an unknown outcome. The history checkers require an operation with an
-      // unknown outcome to be the last operation of its process.
+      // The history checkers do not allow a caller to make more calls after an unknown outcome, so continue under a new
+      // caller id (`process`).
       if (ended.type === 'unknown') lane.process = this.#newProcess()
       await sleep(this.#random.fraction() * this.#behaviour.thinkMs)
       return !this.#isStopping

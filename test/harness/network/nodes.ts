@@ -65,7 +65,7 @@ export class Nodes extends ProcessCluster {
     await waitFor(`${address} to listen`, () => this.#listening.has(address), START_MS_MAX)
   }
 
-  /** Resolves with the leader when all nodes have joined. */
+  /** Waits until all nodes have joined, and returns the leader's address. */
   async settled(): Promise<string> {
     await Promise.all(this.addresses.map((address) => this.waitUntilListening(address)))
     const isSettled = () => this.addresses.every((address) => this.hasJoined(address)) && this.leader
@@ -103,7 +103,7 @@ export class Nodes extends ProcessCluster {
     }
   }
 
-  /** Kills all nodes and opens their stores one at a time. */
+  /** Kills all nodes, then opens each node's store in turn and passes it to `use`. */
   async openDisks(use: (address: string, store: Store) => Promise<void>): Promise<void> {
     this.#hasEnded = true
     await this.killAll()

@@ -21,11 +21,10 @@ export function addNetworkOptions(command: Command): Command {
 }
 
 /**
- * Calls `run` in a process that can reach the selected network. With loopback proxies, that is the current process.
- * With network namespaces, a child process reruns the script with `args` inside a namespace. The child is killed after
- * `msMax`.
+ * Calls `run` inside the test network. In proxy mode, `run` is called directly. In namespace mode, the current script
+ * is rerun with `args` in a child process inside a network namespace. The child is killed after `msMax` milliseconds.
  *
- * Returns the exit status, which is 2 if this machine does not support the selected network.
+ * Returns the exit status, which is 2 if this machine does not support the requested mode.
  */
 export async function runInNetwork(
   { mode, inside }: NetworkOptions,
