@@ -64,7 +64,7 @@ export interface GetStatement extends Node {
   readonly get: Get
 }
 
-/** Calls another program of the module and discards its result. */
+/** Calls another program in the same module and discards the result. */
 export interface CallStatement extends Node {
   readonly type: 'callStatement'
   readonly call: CallExpression
@@ -179,9 +179,8 @@ export interface Literal extends Node {
 }
 
 /**
- * A template string, `$"text {value} text"`. It has at least one interpolated value. `texts` holds the literal segments
- * before, between and after the values, including empty segments. A template with n values therefore has n + 1
- * segments.
+ * A template string with at least one interpolated value, such as `$"text {value} text"`. `texts` contains the literal
+ * segments before, between and after the values, including empty segments.
  */
 export interface Template extends Node {
   readonly type: 'template'
@@ -231,7 +230,7 @@ export interface Parameter extends Node {
   readonly name: string
 }
 
-/** Reads one property of a key: its value, existence, version, revision or time of expiry. */
+/** Reads one property of a key: its value, existence, version, revision or expiry time. */
 export interface Get extends Node {
   readonly type: 'get' | 'exists' | 'version' | 'revision' | 'expires'
   readonly key: Expression

@@ -8,7 +8,7 @@ import { leaderOf, statusOf } from '../../test/support/status.ts'
 import { waitFor } from '../../test/support/wait.ts'
 import { type Counts, type Entry, Watcher } from './watcher.ts'
 
-/** The number of client connections, in total across all nodes. The watchers share these connections. */
+/** The total number of client connections that the watchers share. */
 const CONNECTIONS = 10
 /** The number of key groups. Each group has one writer, and most watchers follow a single group. */
 const GROUPS = 50

@@ -20,7 +20,7 @@ export interface MembersChange {
   readonly summary: string
   /** `host:port` of the members, sorted. */
   readonly members: readonly string[]
-  /** The largest number of members that can fail without making the cluster unavailable. */
+  /** The number of member failures that the cluster can tolerate. */
   readonly tolerates: number
 }
 
@@ -96,8 +96,8 @@ export async function changeMembers(
   let progressedAtMs = askedAtMs
   let before = ''
   /**
-   * The last membership version in which we saw our change pending, or 0 if we have never seen it. A change that
-   * disappears was cancelled, whereas one that never appears may have been lost.
+   * The last membership version in which we saw our change pending, or 0 if we have not seen the change yet. Used to
+   * distinguish a cancelled change from a lost request.
    */
   let seenVersion = 0
   for (;;) {

@@ -22,8 +22,8 @@ export class Liveness {
   readonly #connectionBytes: () => number
   readonly #timer: NodeJS.Timeout | undefined
   /**
-   * The sizes of the requests that may not have reached the node yet, oldest first. Each response removes the oldest
-   * entry: requests arrive in order, so n responses prove that the first n requests have arrived.
+   * The sizes of the requests that might still be in transit, oldest first. Each response removes the oldest size,
+   * because requests reach the node in order.
    */
   readonly #inTransit: number[] = []
   #receivedBytes = 0
@@ -71,8 +71,7 @@ export class Liveness {
     this.#arrivedBytes += otherBytes
     if (!isSilent) this.#silence = new Silence()
     else if (this.#silence.ms < LIMITS.proxyProbeMs) {
-      // Ignore traffic on other streams here, so that a busy connection does not postpone the probe. That traffic can
-      // delay responses, so it does extend the probe's timeout in the next branch.
+      // Pass 0 to ignore traffic on other streams, so that a busy connection does not postpone the probe.
       this.#silence.add(CHECK_MS, 0)
       if (this.#silence.ms >= LIMITS.proxyProbeMs) this.#probe()
     } else {

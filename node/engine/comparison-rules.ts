@@ -49,15 +49,15 @@ export function classifyMismatch({ own, deleted, other }: Slots, merged: Merged)
 export type RecheckVerdict = 'difference' | 'restorable' | 'damaged' | 'pending'
 
 /**
- * Rechecks a row whose first verdict was `unclear`. `bound` is an upper bound on the slots that were chosen or merged
- * before the first check.
+ * Rechecks a row whose first verdict was `unclear`. At the time of the first check, no slot after `bound` had been
+ * chosen or merged.
  *
  * Suppose that node A has the row and node B does not. B may have merged a delete before A did, so we wait for A to
  * merge all slots up to `bound`. If A's row is still unchanged, there was no delete and the mismatch is real.
  *
- * If our own row is unreadable, we wait for both nodes to reach `bound`. We can then take the peer's copy, unless it is
- * newer than `bound`. Taking the copy cannot undo a later write, because that write would have replaced the unreadable
- * row.
+ * If our own row is unreadable, we wait for both nodes to reach `bound`. We can then restore the row from the peer,
+ * provided that the peer's copy was written at or before slot `bound`. This repair cannot undo a newer write: if we had
+ * merged one, our row would be readable again.
  */
 export function recheckMismatch(before: Slots, now: Slots, merged: Merged, bound: number): RecheckVerdict {
   if (before.own !== now.own) return 'pending'

@@ -11,10 +11,7 @@ import { Comparison } from './comparison.ts'
 const IDS = ['1', '2', '3'].map((digit) => digit.repeat(16))
 const REST_TICKS = 2
 
-/**
- * A cluster whose nodes have real stores and compare their data with each other. Every node has accepted and merged
- * `slots` slots.
- */
+/** A cluster whose nodes have real stores and compare their data with each other. */
 class Cluster {
   readonly nodes: readonly Comparison[]
   readonly said: string[] = []
@@ -24,8 +21,8 @@ class Cluster {
   /** Nodes that answer neither requests nor pings. */
   readonly away = new Set<string>()
   /**
-   * If true, ping responses omit the last accepted slot, as in older versions of Decree. This blocks repairs, because a
-   * node waits for a majority to report their accepted slots first.
+   * If true, ping responses omit the last accepted slot, as in older versions of Decree. A node cannot repair its data
+   * until a majority of the nodes have reported that slot.
    */
   areOld = false
   #nowMs = 0

@@ -18,9 +18,9 @@ const REDIRECT: Response = { type: 'redirect', leader: null, proposed: false }
  * Serves requests forwarded by other nodes. Call this before the server is bound. To prevent loops, `handler` must not
  * forward the requests again.
  *
- * A forwarded request can stand in for a heartbeat reply, so we must verify who sent it. We look up the sender's
- * address with `addressOfMember` and check it against the sender's certificate. If TLS is off, pass null for
- * `addressOfMember`.
+ * The leader may count a forwarded request as confirmation of its leadership, so we must authenticate the sender. We
+ * look up the sender's address with `addressOfMember` and check it against the sender's certificate. If TLS is off,
+ * pass null for `addressOfMember`.
  *
  * After `close`, new requests are rejected, and each stream closes after its last response.
  */

@@ -60,7 +60,7 @@ export interface Session {
   readonly results: ReadonlyMap<number, Uint8Array>
 }
 
-// Encoding is deterministic (results sorted, maps in key order), so equal states have equal rows.
+// All encoders in this file are deterministic: the same data always produces the same bytes.
 
 export function entryOfRow({ slot, revision, version, value, expiresMs, created, owner }: EntryRow): Entry {
   const entry = { slot, revision, version, value: value === undefined ? null : trustedValue(value) }
@@ -193,7 +193,7 @@ function fieldOf(bytes: Uint8Array, tag: number): BinaryReader | null {
   return null
 }
 
-/** Throws if the slot is 0. No valid row has that slot, but corrupt bytes often decode to it. */
+/** Throws if the row's slot is 0, which is never valid and is a common symptom of corruption. */
 function requireSlot<T extends { readonly slot: number }>(row: T): T {
   if (row.slot === 0) throw new Error('a row without a slot')
   return row

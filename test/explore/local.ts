@@ -77,13 +77,13 @@ export type NodeEvent =
   | { readonly type: 'stand' }
   /** The leader proposes a decree for the next slot. */
   | { readonly type: 'propose' }
-  /** On a clock tick, the leader merges the chosen decrees. A new leader continues fetching missing data instead. */
+  /** On a clock tick, the leader merges the chosen decrees, or fetches missing data if it is still catching up. */
   | { readonly type: 'tick' }
   /** A read arrives at a leader. Writes up to slot `answered` have been acknowledged, so the read must see them. */
   | { readonly type: 'read'; readonly answered: number }
   /** A follower that has lagged for a long time requests the missing data from its leader. */
   | { readonly type: 'catchUp' }
-  /** The node drops the tombstones of all slots up to its `complete` watermark, even if other nodes still need them. */
+  /** The node drops as many tombstones as it can, even if other nodes still need them. */
   | { readonly type: 'collect' }
 
 /** The effects of an event. */
@@ -95,9 +95,7 @@ export interface Outcome {
    * check anything else.
    */
   readonly votes: readonly Vote[]
-  /**
-   * Each batch of writes, with the node's resulting data. The writes and the data must agree with the chosen decrees.
-   */
+  /** The write batches, and the node's data after each batch. Both are checked against the chosen decrees. */
   readonly merges: readonly { readonly view: Disk; readonly writes: readonly Write[] }[]
   readonly wins: readonly Win[]
   /** The highest slot whose results the node may have sent to clients, or 0 if there is none. */
@@ -154,7 +152,7 @@ function start(
   }
 }
 
-/** Applies an event to a node. Throws a `Violation` if the event alone violates an invariant. */
+/** Applies an event to a node. Throws a `Violation` if one of the node's local invariants is violated. */
 export function applyEvent(local: NodeModel, happening: NodeEvent, bounds: Bounds, rules: Rules): Outcome {
   return new EventRunner(local, bounds, rules).run(happening)
 }
@@ -287,10 +285,9 @@ class EventRunner {
   /**
    * Raises the node's tombstone floor, the slot up to which it may drop tombstones.
    *
-   * A real node waits for the leader's permission. Safety must not depend on that, so we raise the floor as far as
-   * possible without asking.
+   * A real node waits for the leader's permission. We skip that step, because the protocol must be safe without it.
    *
-   * We persist the new floor immediately, because losing it in a crash is the same as never raising it.
+   * We persist the new floor immediately, because losing the update in a crash is equivalent to never making it.
    */
   #collect(): void {
     if (this.#local.pending.length > 0) return
@@ -355,8 +352,8 @@ class EventRunner {
           const { to, nonce, after, cursor, upTo } = notice
           const { chunk, cursor: next } = this.#local.view.chunk(after, cursor, ROWS_PER_CHUNK)
           const { floor } = this.#local.view.marks
-          // Skip a chunk that would only force the requester to start over. That happens if we may have dropped
-          // tombstones newer than the snapshot's slot, `upTo`, because the requester could then miss those deletions.
+          // If tombstones have been dropped beyond the snapshot's slot (`upTo`), the requester could miss deletions and
+          // would have to start over. Do not send the chunk in that case.
           if (this.#rules.isBelowFloor(after, floor) && !this.#rules.mayEnd(upTo, floor)) break
           this.#effects.sent.push({
             cluster: CLUSTER,
@@ -412,8 +409,8 @@ class EventRunner {
 }
 
 /**
- * Clears the heartbeat fields that control tombstone collection, because the explorer triggers collection itself. Keeps
- * `complete` if the leader needs it for a membership change.
+ * Clears the heartbeat fields that control tombstone collection, because the explorer triggers collection itself. The
+ * follower's progress is kept if the leader needs it for a membership change.
  */
 function withoutCollectionFields(message: Message, bounds: Bounds): Message {
   const { body } = message

@@ -57,8 +57,7 @@ export interface MachineOptions {
   /** How long parsing a large program typically takes, in ms. The actual time is random, and can be much longer. */
   readonly parseMs: number
   /**
-   * How much time appears to pass between clock readings when the node times its own work, in ms. A large value makes
-   * the work look slow, so the node spreads it over many event loop turns.
+   * The simulated duration of one step of work, in ms. A large value makes the node yield to the event loop more often.
    */
   readonly workStepMs: number
   /** The delay between event loop turns, in ms. Messages can arrive during this delay. */
@@ -99,7 +98,7 @@ export class Machine {
   #resting: RestingTicks | null = null
   /** The store, or null until it has been opened. */
   #store: DurableStore | null = null
-  /** Writes given to the store that are not yet in the log, in order. */
+  /** The submitted writes that have not reached the log yet, oldest first. */
   #unwritten: Writes[] = []
   /** Writes that are in the log but have not been synced. A power cut can lose them. */
   readonly #unsynced = new Set<readonly Writes[]>()
@@ -204,8 +203,8 @@ export class Machine {
     // data in the operating system's cache.
     if (!this.#isRunning && kind === 'kill') return
     if (!this.disk.isDeleted) return this.#crash(kind)
-    // After `deleteFiles`, a crash loses all of this node's data. Crash only if a majority of the nodes would still
-    // have their data.
+    // The node's files have been deleted, so a crash is equivalent to wiping the disk. Allow the crash only if a
+    // majority of the nodes would still have their data.
     if (this.#world.mayLoseDisk(this)) this.wipe()
   }
 
@@ -221,7 +220,7 @@ export class Machine {
     this.#actionsLeft = actions
   }
 
-  /** Cuts the power during the next write to the log. */
+  /** Schedules a power cut to interrupt the next write to the log. */
   cutPowerInWrite(): void {
     this.#losesPower = true
   }
@@ -320,8 +319,8 @@ export class Machine {
   }
 
   /**
-   * Called when the store has recovered from `deleteFiles` by saving its data to new files. `writes` lists the writes
-   * that were pending when the save began. They are now durable.
+   * Called when the store has recovered from `deleteFiles` by saving its data to new files. The given writes were
+   * pending when the save began, and are now durable.
    */
   #onFilesRewritten(writes: readonly Writes[]): void {
     const { truth, witness } = this.#world
@@ -741,8 +740,8 @@ export class Machine {
     const { body } = message
     if (body.type === 'heartbeat' && this.#heartbeats.has(message)) this.#world.witness.record('heartbeat repeated')
     if (body.type === 'heartbeat') this.#heartbeats.add(message)
-    // Count a heartbeat as uptime, as followers do, even if the leader dies right afterwards. Key expiry is delayed
-    // after an outage, so the checker and the nodes must agree on when the cluster was up.
+    // Key expiry is delayed after an outage, so the checker and the nodes must agree on when the cluster was up.
+    // Followers treat a heartbeat as proof that the cluster is up, and the checker must do the same.
     if (body.type === 'heartbeat' && body.chosen > 0) {
       this.#world.truth.decrees.uptime.recordLeader(this.#world.schedule.now)
     }
@@ -799,20 +798,17 @@ export class Machine {
   }
 }
 
-/** Writes that a node has given to its store. */
+/** A batch of writes that a node has submitted to its store. */
 interface Writes {
   readonly id: string
   readonly writes: Parameters<Ledger['apply']>[0]
   readonly view: ReadView
 }
 
-/** How long a store waits before it retries a failed attempt to recreate its deleted files. */
+/** The delay between attempts to recreate a store's deleted files, in ms. */
 const SAVE_RETRY_MS = 200
 
-/**
- * The probability of checking recovery after a log write. The check verifies that a restart would restore exactly what
- * was written.
- */
+/** The fraction of log writes after which we check that a restart would restore exactly what was written. */
 const RECOVERY_CHECK_PROBABILITY = 0.05
 
 /**

@@ -23,8 +23,9 @@ interface Group {
 }
 
 /**
- * Tests keys that own other keys. Programs renew the owners, delete them or let them expire. An owner and its keys must
- * disappear together: once a call shows that one of them was deleted, no later call may find any of them.
+ * Tests keys that own other keys. Programs renew the owners, delete them or let them expire. An owner and its keys form
+ * a group that must disappear atomically: once a call sees that one key was deleted, later calls must not find any key
+ * in the group.
  */
 export function ownersWorkload(): Workload {
   const recent: Group[] = []

@@ -92,7 +92,7 @@ export const nonMembers: Rule = (view) => {
   })
 }
 
-/** Reports a member that forces the other members to retain tombstones. */
+/** Reports a member that is delaying tombstone cleanup, for example because it is unreachable. */
 export const keptTombstones: Rule = (view) =>
   runningMembers(view).flatMap(({ held }) => {
     const remark = held === undefined ? '' : delayRemark(held, held.delay)

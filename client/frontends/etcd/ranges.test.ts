@@ -16,8 +16,8 @@ const SHORT = [...PARTS, ...PARTS.flatMap((first) => PARTS.map((second) => Buffe
 const ZERO = Buffer.of(0)
 
 /**
- * Returns the keys that are wrongly placed inside or outside the range [`from`, `to`). A plain byte comparison provides
- * the right answer, which we check against `isIn`, the range's scans and the range's common prefix.
+ * Returns the keys that our range functions wrongly place inside or outside [`from`, `to`). A plain byte comparison
+ * serves as the reference.
  */
 function misplaced(keys: readonly string[], from: Buffer, to: Buffer): readonly string[] {
   const range = rangeOf(from, to)

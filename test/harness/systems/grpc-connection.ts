@@ -88,9 +88,8 @@ export class GrpcConnection {
    * Calls the method at `path` with an encoded message, and returns the encoded response. Throws `GrpcFailure` if the
    * call fails.
    *
-   * Keep the message below 32 KiB (half the default flow-control window), or the call may deadlock. We send nothing
-   * until the whole message fits in the window. The server, however, might refill the window only after we have used
-   * half of it.
+   * Keep the message below 32 KiB, which is half the default flow-control window. A larger message can cause a
+   * deadlock: we wait for the window to grow, while the server waits for more data before enlarging the window.
    */
   call(path: string, message: Uint8Array): Promise<Uint8Array> {
     if (this.#failure !== null) return Promise.reject(this.#failure)
