@@ -33,7 +33,7 @@ export interface Run {
 export type MeasuredTask = Task & { readonly workload: Workload }
 
 export interface Times {
-  /** The length of the warm-up, in seconds. The `seconds` field is the length of the measurement that follows. */
+  /** How long to warm up before measuring, in seconds. */
   readonly warmUp: number
   readonly seconds: number
 }

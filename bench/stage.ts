@@ -66,7 +66,7 @@ export class Stage {
   /** Notes explaining why systems were skipped. */
   readonly absent: string[] = []
   readonly #options: Options
-  /** One promise per started resource, resolving to its cleanup function. */
+  /** The cleanup function of each resource. Each promise resolves once the resource has started. */
   readonly #cleanups: Promise<() => Promise<void>>[] = []
 
   constructor(options: Options) {
@@ -156,7 +156,7 @@ export class Stage {
   async #startComparison(name: Peer): Promise<readonly Contestant[]> {
     switch (name) {
       case 'etcd': {
-        // The `etcd-clients` comparison already includes plain etcd, so do not start it twice.
+        // Avoid starting etcd twice: the `etcd-clients` comparison also calls `this.etcd()`.
         const light = this.#options.compare.includes('etcd-clients') ? null : await this.etcd()
         return light === null ? [] : [light]
       }

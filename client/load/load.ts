@@ -31,7 +31,7 @@ export async function load(
   const writer = openWriter(request, progress, options, stop)
   const release = signal && onAbort(signal, () => stop.abort(writer.failure(cancelled(signal))))
 
-  /** Encodes an entry. Returns null if it is rejected. */
+  /** Encodes an entry. If its key, value or expiry time is invalid, calls `writer.reject` and returns null. */
   const itemOf = (entry: LoadEntry, index: number): Item | null => {
     if (!Array.isArray(entry) || entry.length < 2) {
       throw writer.failure(invalid(`entry ${index + 1} must be a [key, value] pair`))
@@ -95,9 +95,8 @@ function cancelled(signal: AbortSignal): DecreeError {
 }
 
 /**
- * Returns an iterator over the entries to load. Its `next` returns a promise only if the source is asynchronous,
- * because awaiting every element of an array would be slow. Aborting `stop` rejects a pending `next`. Call `close` to
- * release the source early.
+ * Returns an iterator over the entries to load. For speed, the iterator is synchronous whenever the source is. A
+ * pending `next()` call fails when the `stop` signal is aborted. Call `close()` to release the source early.
  */
 function sourceOf(entries: LoadEntries, stop: AbortSignal) {
   const source = Object(entries) as Partial<AsyncIterable<LoadEntry> & Iterable<LoadEntry>>
@@ -106,7 +105,7 @@ function sourceOf(entries: LoadEntries, stop: AbortSignal) {
   const close = async () => void (await iterator.return?.())
   if (source[Symbol.asyncIterator] === undefined) return { next: () => iterator.next(), close }
   let endWaiting = (_reason: unknown) => {}
-  // Register one abort listener for the whole load. A listener per entry would usually cost more than the read itself.
+  // Register one abort listener for the whole load, because adding a listener for each entry would be slow.
   onAbort(stop, () => endWaiting(stop.reason))
   const next = () =>
     new Promise<IteratorResult<LoadEntry, unknown>>((resolve, reject) => {

@@ -36,8 +36,8 @@ export interface Bounds {
   /** Exclusive upper bound on the part of the key after the prefix. */
   readonly to?: string | undefined
   /**
-   * Return only the keys that follow this key in scan order: greater keys, or smaller keys if `reverse` is set. This is
-   * a full key, including the prefix, and it need not exist.
+   * Start the scan just past this key, in the direction of the scan. Pass the full key, including the prefix. The key
+   * does not have to exist.
    */
   readonly after?: string | undefined
   /** Scan in descending key order. */
@@ -155,7 +155,7 @@ export function checkRange(prefix: unknown, { from, to, after, reverse, limit }:
 }
 
 /**
- * Scans a prefix page by page. Requests fewer entries per page if the entries are large, or if a request fails with
+ * Scans a prefix page by page. The page size shrinks if the entries are large, or if a request fails with
  * `limit_exceeded`.
  *
  * `text` is the program that fetches one page. It must return the entries and their revisions, and may also return

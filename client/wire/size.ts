@@ -3,8 +3,8 @@ import type { WireValue } from '../../proto/wire/wire-value.ts'
 import { ValueReader } from './reader.ts'
 
 /**
- * Estimates the size that the server checks against its limits, erring on the high side. The server adds a fixed
- * overhead per element, so the result can be several times the value's encoded length. Visits every element.
+ * Estimates a value's size as the server counts it when enforcing limits. The estimate errs on the high side. It
+ * includes a fixed overhead per element, so it can be several times the encoded length.
  */
 export function countedBytes(wire: WireValue | undefined): number {
   return wire === undefined ? SCALAR_BYTES : count(new ValueReader(wire), 0)

@@ -17,11 +17,11 @@ import { receiveMessage } from './unary.ts'
 type Result = NonNullable<WireResponse['result']>
 
 /**
- * Serves the LattiStore API (`client.KV`) for LattiStore's clients and test harness. Large requests are decoded in the
- * `intake` queue, so they do not block the node.
+ * Serves the LattiStore API (`client.KV`) for LattiStore's clients and test harness. Large requests wait in the
+ * `intake` queue, so that decoding them does not block the node.
  *
- * The request id determines the session, so a retry runs in the same session and receives the original response. An id
- * of 0 means "no id", and always gets a new session.
+ * The request id determines the session, so a retry runs in the same session and receives the original response. A
+ * request with id 0 (meaning "no id") always runs in a new session.
  */
 export function serveLattiStore(server: Server, handler: ApiHandler, intake: Intake): void {
   const execute: handleUnaryCall<Buffer, WireResponse> = (call, send) => {

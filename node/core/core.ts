@@ -86,11 +86,11 @@ export class Core {
   }
 
   /**
-   * Whether we can skip the heartbeat round for a read that the member `node` forwarded to us.
+   * Whether we can skip the heartbeat round for a read that another member forwarded to us.
    *
-   * Before we serve a read, a majority must confirm that we are still the leader (rule E). Forwarding the read counts
-   * as a confirmation, unless the sender has promised a higher ballot than ours. In a three-node cluster, for example,
-   * the leader and the sender already form a majority.
+   * Before we serve a read, a majority must confirm that we are still the leader (rule E in protocol.md). Forwarding
+   * the read counts as a confirmation, unless the sender has promised a higher ballot than ours. In a three-node
+   * cluster, for example, the leader and the sender already form a majority.
    */
   isBackedBy({ node, promised }: Backing): boolean {
     const { id, phase } = this.#state
@@ -193,9 +193,9 @@ function receive(step: Step, { cluster, from, to, body }: Message): void {
   const { state } = step
   if (cluster !== state.config.cluster) return
   if (to !== state.id) {
-    // The message is for a node that used to have our address. The sender may have been removed during a long absence,
-    // and all the members it knows may have been replaced. Reply with the configuration, because the sender has no
-    // other way to learn of its removal.
+    // The message is for a node that used to have our address, so the sender's member list is out of date. If the
+    // sender has been removed from the cluster, send it the current configuration, because it may have no other way to
+    // find out.
     const needsConfig = body.type === 'preVote' || body.type === 'config'
     if (needsConfig && !membersAndLearner(state.config).some(({ id }) => id === from)) sendConfig(step, from)
     return

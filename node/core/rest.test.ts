@@ -7,7 +7,7 @@ import { World } from './testing/world.ts'
 
 /**
  * Creates a three-node cluster with an elected leader. The returned `pass` function advances every node by one tick and
- * then delivers all messages. `pass(true)` drops the messages instead.
+ * then delivers all messages. `pass(true)` drops the messages instead of delivering them.
  */
 function cluster(options: Partial<CoreOptions> = {}) {
   const world = new World(3, options, 10, RULES)

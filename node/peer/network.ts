@@ -46,7 +46,7 @@ export interface Link {
 
 /**
  * The two traffic classes. `liveness` covers heartbeats and election messages, which are at most a few KiB, and `bulk`
- * covers everything else. Give each class its own connection or queue, because a heartbeat that waits behind a large
- * message looks like a failed leader.
+ * covers everything else. Use a separate connection or queue for each class. Otherwise a large message could delay
+ * heartbeats, and the leader would appear to have failed.
  */
 export type Traffic = 'liveness' | 'bulk'

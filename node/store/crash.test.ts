@@ -11,7 +11,7 @@ import type { LmdbStoreOptions } from './lmdb/store.ts'
 const DEADLINE_MS = 60_000
 const BUILT_STORE = new URL('../../dist/node/store/index.js', import.meta.url).href
 
-/** Builds a store write that merges `entries` as the decree for `slot`. */
+/** Builds a store write that applies a decree containing `entries` at the given slot. */
 function merge(slot: number, entries: Patch['entries']): Parameters<Store['write']>[0] {
   const config = { cluster: 'c0ffee', version: 1, members: [{ id: '0123456789abcdef', address: '127.0.0.1:50051' }] }
   const body = encodePatch({ revision: slot, timeMs: slot, entries, sessions: new Map() })
@@ -187,7 +187,7 @@ describe('a killed process', () => {
 describe('a full disk', () => {
   it.each([
     ['the log', {}],
-    // Small segments and frequent checkpoints make the data file exceed the file size limit before the log does.
+    // Keep the log segments small and checkpoint often, so that the data file reaches the size limit first.
     ['the data file', { checkpointBytes: 10 ** 6, segmentBytes: 10 ** 6, firstSegmentBytes: 10 ** 6 }],
   ])(
     'fails all writes once %s cannot grow, but keeps the durable data',
@@ -211,8 +211,7 @@ describe('a full disk', () => {
         expect(failed).toBeGreaterThan(10)
 
         const store = await openLmdbStore(directory)
-        // A write can reach the log and still be rejected, if a checkpoint fails at the same time. So the failed write
-        // may have survived.
+        // The failed write may have survived, because a checkpoint error can fail a write that is already in the log.
         expect([failed - 1, failed]).toContain(store.view.revision)
         await store.close()
       } finally {

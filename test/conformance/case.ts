@@ -21,7 +21,7 @@ export interface Case {
 
 /** A key's state. */
 export interface Entry extends Write {
-  /** The revision of the transaction that wrote the entry, starting at 1. */
+  /** The revision of the transaction that wrote the entry. Revisions start at 1. */
   readonly revision: number
 }
 
@@ -56,7 +56,7 @@ export interface Effects {
   readonly state: ReadonlyMap<string, Entry>
 }
 
-/** Returns the revision of a store that contains `entries`, which is the highest revision of any entry. */
+/** Computes a store's revision by taking the highest revision among its entries. */
 export function revisionOf(entries: ReadonlyMap<string, Entry>): number {
   return Math.max(0, ...[...entries.values()].map(({ revision }) => revision))
 }

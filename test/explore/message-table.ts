@@ -8,8 +8,8 @@ export class MessageTable {
   readonly #all: Message[] = []
   readonly #to: number[] = []
   /**
-   * The message hashes, with one array for each permutation of the node names. A hash has 64 bits, so message n takes
-   * two elements: 2n and 2n + 1.
+   * The message hashes, with one array for each permutation of the node names. The 64-bit hash of message n is stored
+   * in two halves, at indexes 2n and 2n + 1.
    */
   readonly #hashes: number[][] = RENAMED.map(() => [])
   readonly #byText = new Map<string, number>()

@@ -87,8 +87,8 @@ export const LEADER_CRASH_DURING_CATCH_UP: Fault = {
       const leader = machines.find(({ leads, isPaused }) => leads && !isPaused)
       if (leader === undefined) return
       const running = machines.filter((machine) => machine.isRunning && machine !== leader && machine !== returned)
-      // `lost` is the group of nodes that will crash. It includes the leader and is one node short of a majority. We
-      // cut the group off from the other followers, so that the leader needs the returning member's vote.
+      // Choose the nodes that will crash: the largest possible minority, including the leader. We cut them off from the
+      // other followers, so that the leader needs the vote of the member that is catching up.
       const lost = [leader, ...running.splice(0, Math.ceil((running.length + 2) / 2) - 2)]
       for (const late of running) {
         late.pause()
@@ -155,8 +155,8 @@ export const FAULTS: readonly Fault[] = [
     },
   },
   {
-    // Crashes the whole cluster, for long enough that keys expire and every node notices the outage. This happens at
-    // most once per run, so that the cluster has time to make progress.
+    // Crashes the whole cluster. The downtime is long enough for keys to expire, and for each node to detect the outage
+    // when it restarts. We inject this fault at most once per run, so that the cluster has time to make progress.
     name: 'outage',
     strike: (world, random) => {
       if (!world.isSetUp || world.hasHadOutage) return false
@@ -250,8 +250,8 @@ export const FAULTS: readonly Fault[] = [
       machines.flatMap((one, index) =>
         machines.flatMap((other, at) => {
           const apart = Math.abs(index - at)
-          // Keep only the links between neighbours in a ring. A ring of three nodes is still fully connected, so cut
-          // one link in that case.
+          // Keep only the links between neighbours in a ring. With three nodes, a ring would be fully connected, so use
+          // a chain instead.
           const isLink = machines.length === 3 ? index + at !== 2 : apart === 1 || apart === machines.length - 1
           return at <= index || isLink ? [] : bothWays(one, other)
         }),
@@ -308,7 +308,7 @@ export const FAULTS: readonly Fault[] = [
       }
       clog(lateMs)
       world.schedule.after(random.between(1, 12), () => {
-        // Hold back messages from the other nodes until after the pause, so that client reads arrive first.
+        // Delay peer messages to the nodes that we pause, so that client reads arrive first when those nodes resume.
         clog(lateMs + 100)
         for (const one of late) one.pause()
       })
@@ -356,8 +356,8 @@ export const FAULTS: readonly Fault[] = [
     },
   },
   {
-    // Deletes the data files of one running node, or of all of them. Each node notices within a second, and saves its
-    // data to new files.
+    // Deletes the data files of either one running node or all running nodes. Each affected node notices within a
+    // second, and saves its data to new files.
     name: 'files deleted',
     strike: (world, random) => {
       const running = world.machines.filter(({ engine }) => engine !== null)

@@ -7,8 +7,8 @@ import type { World } from './world.ts'
 /** The backup's last revision. It is higher than any revision that the new cluster reaches before the restore. */
 const REVISION = 5_000
 /**
- * The last revision of the original cluster, which kept running after the backup was taken. One watcher tries to resume
- * from this revision on the restored cluster.
+ * The last revision of the original cluster, which kept running after the backup was taken. The simulation tries to
+ * resume a watch from this revision on the restored cluster.
  */
 export const LOST_REVISION = 6_000
 /** Timeout in ms after which the client resends the chunk to another node. */
@@ -38,13 +38,13 @@ export class SimBackup {
 }
 
 /**
- * Restores a backup by sending its chunks to arbitrary nodes. Calls `begun` once the first entries are restored, so
- * that clients can try to run programs during the restore.
+ * Restores a backup by sending its chunks to arbitrary nodes. The `begun` callback runs after the first entries are
+ * restored, so that clients can try to run programs during the restore.
  */
 export function restoreInSim(world: World, backup: SimBackup, random: Random, begun: () => void): void {
   let restored = 0
   let target = random.pick(world.machines).name
-  /** Number of the latest attempt. Responses to earlier ones are ignored. */
+  /** Identifies the latest attempt, so that we can ignore responses to earlier attempts. */
   let turn = 0
   const attempt = (): void => {
     if (restored === backup.entries.size) return
@@ -64,8 +64,8 @@ export function restoreInSim(world: World, backup: SimBackup, random: Random, be
         return again(0)
       }
       if (response.type === 'failed' && response.code !== 'overloaded') {
-        // A chunk may be retried after the restore has finished. If a clock runs fast, the cluster may have forgotten
-        // the restore by then and reject the chunk. This is harmless.
+        // A rejection is harmless if the restore has already finished. The cluster's record of a restore eventually
+        // expires, and late retries are then rejected.
         if (world.truth.decrees.restore?.isFinished === true) {
           if (restored === 0) begun()
           restored = backup.entries.size

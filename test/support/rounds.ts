@@ -1,7 +1,4 @@
-/**
- * Whether to run the short versions of the tests, which every code change must pass. `npm run test:all` runs the
- * full-length versions instead.
- */
+/** Whether to run the short versions of the tests. `npm run test:all` runs the full-length versions. */
 export const IS_SHORT = process.env.MODE === 'quick' || process.env.MODE === 'slow'
 
 /** The number of repetitions: `long` with `npm run test:all`, `short` with `npm test` and `.ci/run`. */

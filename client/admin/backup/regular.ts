@@ -9,7 +9,7 @@ import { LossDetector } from './loss.ts'
 import { openBackup } from './reader.ts'
 import { backupName, backupTimes, isInFuture, outdatedBackups, removePartial, writeMetricsFile } from './series.ts'
 
-/** The delay before retrying a failed backup, in ms. If the backup interval is shorter, we use that instead. */
+/** The delay before retrying a failed backup, in ms. The actual delay is capped at the backup interval. */
 const RETRY_DELAY_MS = 60_000
 
 interface ScheduleOptions extends Pick<SaveOptions, 'guard'> {

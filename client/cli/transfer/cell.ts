@@ -59,8 +59,8 @@ export function formatCell(value: WireValue | undefined, isUnsafe: (text: string
 }
 
 /**
- * Formats a string as a table cell that `parseText` can read back. Quotes the string if `isUnsafe` flags it, e.g. as a
- * spreadsheet formula. Numbers such as `-1` are harmless, so they stay unquoted even if flagged.
+ * Formats a string as a table cell that `parseText` can read back. The string is quoted if `isUnsafe` returns true.
+ * Numbers such as `-1` are exempt: they start like spreadsheet formulas, but are harmless.
  */
 export function formatText(text: string, isUnsafe: (text: string) => boolean): string {
   const needsQuotes = breaksRoundTrip(text) || (isUnsafe(text) && typeof parseCell(text) === 'string')
@@ -80,8 +80,8 @@ function breaksRoundTrip(text: string): boolean {
 }
 
 /**
- * Undoes the quoting that an export applies to unsafe or ambiguous strings, so `"=1+1"` becomes `=1+1`. If an export
- * would not have quoted the string, as with `"a title"`, the quotation marks are part of the text and are kept.
+ * Removes the quotes that an export adds around unsafe or ambiguous strings, so `"=1+1"` becomes `=1+1`. Quotes around
+ * an ordinary string, as in `"a title"`, are kept as part of the text.
  */
 function unquoted(text: string, isAmbiguous: (inner: string) => boolean): string {
   const inner = text.startsWith('"') ? parseJson(text) : undefined

@@ -1,8 +1,7 @@
 /** Limits on etcd requests. Sizes are in bytes, times in ms. */
 export const LIMITS = {
   /**
-   * The maximum request size. It is higher than etcd's limit of 1.5 MiB, so that a request can carry as much data as a
-   * Decree program accepts in its parameters.
+   * The maximum request size. It exceeds etcd's limit of 1.5 MiB, because Decree can accept more data per transaction.
    */
   requestBytesMax: 3 * 1024 * 1024,
   /**
@@ -11,8 +10,8 @@ export const LIMITS = {
    */
   connectionMbMax: 256,
   /**
-   * The maximum number of concurrent gRPC calls on one connection. The limit is high because every client that is
-   * waiting for a lock keeps a call open.
+   * The maximum number of concurrent gRPC calls on one connection. The limit is high because each pending lock request
+   * keeps a call open.
    */
   callsMax: 10_000,
   /**

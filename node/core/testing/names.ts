@@ -32,9 +32,9 @@ export function pairsOf(world: World, route: string): readonly string[] {
 }
 
 /**
- * Returns the matching messages in transit, in the order they were sent. The `which` pattern is a route followed by the
- * opening words of a message, such as `C->A accept`. If the pattern starts with `first`, only the first match is
- * returned. Throws an Error if nothing matches.
+ * Returns the in-transit messages that match a pattern, in the order they were sent. For example, `C->A accept` matches
+ * every `accept` message from C to A, and `first C->A accept` matches only the earliest. Throws an Error if nothing
+ * matches.
  */
 export function messagesOf(world: World, which: string): readonly Message[] {
   const words = which.split(' ')

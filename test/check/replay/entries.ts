@@ -51,7 +51,7 @@ export function entriesOf(operations: readonly Operation[], programs: Programs):
   return { groups: groupsOf(byRevision), unknown, aborted, opaque }
 }
 
-/** Conservatively judges whether an operation may have written anything, without replaying it. */
+/** Whether an operation may have written anything. Always true for a program, because we do not replay it here. */
 export function mayHaveWritten({ program, ops }: Operation): boolean {
   return (
     program !== null || ops.some((op) => op[0] === 'append' || op[0] === 'w' || (op[0] === 'cas' && op[3] !== false))
@@ -83,8 +83,8 @@ function groupsOf(byRevision: ReadonlyMap<number, readonly Entry[]>): readonly G
       if (!entry.program.canWrite) readers.push(entry)
       else if (!isCertain(entry)) uncertain.push(entry)
       else if (writesOf(entry, viewFromReads(entry)).size > 0) writers.push(entry)
-      // The program wrote nothing here, but our view contains only the keys that it read. In the real store, it may
-      // still have deleted some other key.
+      // The replay wrote nothing, but it ran against only the keys that the program read. The real run may still have
+      // deleted some other key.
       else uncertain.push(entry)
     }
     const group = { revision, writers, uncertain, readers, firstFree, lastFree: revision - Math.min(writers.length, 1) }

@@ -49,7 +49,7 @@ export class Kubernetes extends Processes {
     return client
   }
 
-  /** Waits for `work`, but rejects as soon as a Kubernetes or store process exits unexpectedly. */
+  /** Waits for `work`, but rejects as soon as a Kubernetes process or one of the store's nodes exits unexpectedly. */
   unlessDied<T>(work: Promise<T>): Promise<T> {
     return Promise.race([work, this.died, this.store.nodes.died])
   }

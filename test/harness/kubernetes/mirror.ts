@@ -12,7 +12,7 @@ const RETRY_MS = 200
 export class Mirror {
   /** The mirrored objects, keyed by name. */
   readonly objects = new Map<string, KubeObject>()
-  /** A description of each incorrect event or list. */
+  /** Descriptions of the inconsistencies that the mirror has detected. */
   readonly problems: string[] = []
   events = 0
   /** The number of 410 Gone responses, which mean that the requested resource version has expired. */
