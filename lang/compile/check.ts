@@ -83,8 +83,8 @@ export interface Facts {
    */
   readonly computedKeys: ReadonlySet<KeyUse['right']>
   /**
-   * The keys of map literals, one list per map. `bind` checks each list for duplicates later. We cannot check here,
-   * because a quoted key such as `"a"` is a literal, and its value is not known yet.
+   * The keys of map literals, one list per map. The check for duplicate keys runs later, in `bind`, because static
+   * analysis has no access to the contents of string literals.
    */
   readonly mapKeys: readonly (readonly MapKey[])[]
   /** Whether there is a statement that writes, even in a branch that never runs. */
@@ -295,8 +295,7 @@ class Checker {
 
   #ttl(ttl: Expression): void {
     this.#facts.usesExpiry = true
-    // `keep` in `ttl keep` is a keyword, unless the program has a variable with that name. The parser always treats it
-    // as a variable, so skip the check for unassigned variables.
+    // The parser treats `keep` in `ttl keep` as a variable. Skip it, so that we do not report it as unassigned.
     if (!isKeep(ttl)) this.#expression(ttl)
   }
 

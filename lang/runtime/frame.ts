@@ -229,8 +229,8 @@ export class Frame implements CallContext {
   /**
    * Adds a key to the read set and charges for one `get`.
    *
-   * This is called after the run for each key that is known in advance, as in `get "k"` or `get $key`. The language
-   * guarantees that such keys are in the read set even if the `get` is never reached.
+   * The language guarantees that a key known in advance, as in `get "k"` or `get $key`, is in the read set even if the
+   * `get` is never reached. We use this method to add such keys after the program has run.
    */
   addToReadSet(key: string): void {
     if (this.#keys.get(key)?.isRead === true) return
@@ -281,7 +281,7 @@ export class Frame implements CallContext {
     return this.#ownershipOf(owner)?.of(owner) ?? NONE
   }
 
-  /** Returns the ownership tracker, or undefined if `owner` is known to have no keys. */
+  /** Returns the ownership tracker, or undefined if we already know that no keys belong to `owner`. */
   #ownershipOf(owner: string): Ownership | undefined {
     if (this.#view.owned === undefined && this.#ownership === undefined) return undefined
     if (this.deferred?.has(owner) === true) return undefined
@@ -324,8 +324,8 @@ export class Frame implements CallContext {
         if (isBeyondMax)
           throw new TokenError('limit_exceeded', `the deleted keys own more than ${this.#ownedMax} keys`, at)
       } else if (isBeyondMax || count > CASCADE_KEYS_PER_OWNER_MAX || this.ownedDeleted > CASCADE_KEYS_TOTAL_MAX) {
-        // The owner has too many keys. If the owner existed before this transaction, later transactions can delete the
-        // rest. Otherwise the owner never reaches the store, so we must delete all of its keys now.
+        // The cascading delete is too large, so leave the remaining keys to later transactions. This works only if the
+        // owner is already in the store. If this transaction created the owner, we must delete all of its keys now.
         if (this.#lookUp(owner).before !== undefined) return void this.deferred.add(owner)
       }
       this.#write(key, null, at, null)
@@ -364,7 +364,6 @@ export class Frame implements CallContext {
     const isNew = latest === undefined || latest.value === null
     const created = isNew ? undefined : this.#createdOf(latest)
     const version = isNew ? 0 : latest.version + 1
-    // Add `expiresMs` only when it is needed, because most entries never expire.
     const written = created === undefined ? { value, version } : { value, version, created }
     if (lifetime === null) return written
     if (typeof lifetime === 'number') return { ...written, expiresMs: Math.trunc(this.nowMs) + lifetime }
@@ -467,7 +466,7 @@ export class Frame implements CallContext {
     // `decodedBytes` is slow, so call it only if the value might exceed the limit.
     const size = bytes * DECODED_RATIO_MAX > limits.valueBytesMax ? decodedBytes(value, limits.valueBytesMax) : bytes
     if (size > limits.valueBytesMax) {
-      // `decodedBytes` stops measuring a list or map once it passes the limit, so the true size may be larger.
+      // For a list or map, `size` is only a lower bound, because `decodedBytes` stops once the limit is exceeded.
       const what = `a value of ${size} bytes${typeof value === 'string' ? '' : ' or more'}`
       throw exceeded('valueBytesMax', what, size, at)
     }
@@ -476,8 +475,8 @@ export class Frame implements CallContext {
 }
 
 /**
- * How many owned keys a transaction deletes before it leaves the rest to later transactions. Both values apply only
- * when a program is rerun after exceeding a limit (see `RunOptions.ownedMax`).
+ * These two constants cap how many owned keys a transaction deletes before it leaves the rest to later transactions.
+ * The caps apply only when a program is rerun after exceeding a limit (see `RunOptions.ownedMax`).
  */
 const CASCADE_KEYS_PER_OWNER_MAX = 100
 const CASCADE_KEYS_TOTAL_MAX = 1_000

@@ -37,10 +37,8 @@ export function updateCollectable(step: Step, phase: Leading): number {
 }
 
 /**
- * Lets an idle node continue to drop tombstones.
- *
- * A node may drop tombstones only up to a slot called its floor. It normally raises the floor when it persists its
- * progress. An idle node makes no progress, so it raises the floor on a timer instead.
+ * Lets an idle node continue to drop tombstones. A busy node drops them as it persists its progress, but an idle node
+ * makes no progress and needs this periodic check instead.
  */
 export function tickCollecting(step: Step): void {
   const { state } = step
@@ -51,7 +49,7 @@ export function tickCollecting(step: Step): void {
 /** Describes a member that is holding back tombstone removal, because it may still need the tombstones to catch up. */
 export interface CollectingDelay {
   readonly member: NodeId
-  /** Why tombstones are being kept for this member. An `outdated` member runs a version that needs all of them. */
+  /** Why the member needs tombstones. `outdated` means that it runs an old release that relies on every tombstone. */
   readonly why: 'away' | 'behind' | 'outdated'
   /** Number of slots that the member is missing; null if it has not reported its progress yet. */
   readonly slots: number | null
@@ -93,7 +91,7 @@ function delayCausedBy(
   const since = awaySince(state, options, id, follower)
   if (since !== null) {
     const awayTicks = state.tick - since
-    // We do not know this member's version. It may be an old one that needs every tombstone, so wait indefinitely.
+    // The member may be running an old release that needs every tombstone, so wait indefinitely.
     if (isUnknown) return { member: id, why: 'away', slots, awayTicks, leftTicks: null }
     const leftTicks = options.absentTicks - awayTicks
     return leftTicks < 0 ? null : { member: id, why: 'away', slots, awayTicks, leftTicks }

@@ -29,10 +29,7 @@ export interface ConnectorOptions {
   readonly connectMs?: number | undefined
   /** Receives warnings for operators, as complete sentences. */
   readonly warn?: (warning: string) => void
-  /**
-   * For tests only. `revisions` overrides how many revisions each database transaction reserves. `engine` overrides the
-   * detected database engine.
-   */
+  /** Test-only overrides for the number of revisions reserved per database transaction, and for the database engine. */
   readonly revisions?: number
   readonly engine?: Engine
 }
@@ -49,9 +46,9 @@ const RETRY_DELAY_MS = 100
 /** The connection is dropped if the server takes longer than this to respond. */
 const QUERY_TIMEOUT_MS = 10_000
 /**
- * A safety margin for the revision counter, measured in database transactions. When the data moves to a new database
- * server, we advance the counter past every revision that we know of. We add the margin because other Decree processes
- * may have seen higher revisions.
+ * When the data moves to a new database server, we advance the revision counter past every revision that we know of.
+ * Other Decree processes may have seen higher revisions, so we also skip this many database transactions' worth of
+ * revisions.
  */
 const COUNTER_MARGIN = 100_000
 /** The timeout in ms for the extra connection that `#isShared` opens to test a connection pooler. */
@@ -236,8 +233,8 @@ export class Connector {
    * pooler, because we would lose our settings and prepared statements.
    */
   async #isShared(client: Client): Promise<boolean> {
-    // Some poolers dedicate a connection to a client as soon as it changes a session setting. Those are safe to use, so
-    // change a setting before we check for sharing.
+    // Change a session setting first, because some poolers then stop sharing the connection. Such poolers are safe to
+    // use.
     await client.query(`SET application_name = 'decree'`)
     const other = this.#newClient(POOLER_MS_MAX, POOLER_MS_MAX)
     const processOf = async (one: Client) => (await one.query('SELECT pg_backend_pid() AS pid')).rows[0]?.pid
@@ -246,7 +243,7 @@ export class Connector {
       await other.connect()
       return (await processOf(other)) === own
     } catch (error) {
-      // `other` could not get a connection even though ours was idle, so the pooler does not share connections.
+      // The second client got no connection even though the first client was idle, so connections are not shared.
       if (sqlStateOf(error) === null) return false
       throw error
     } finally {
@@ -270,8 +267,8 @@ export class Connector {
       try {
         for (const text of statements.create) await connection.run({ text, query_timeout: SCHEMA_CHANGE_MS_MAX })
       } catch (error) {
-        // Another process may be creating the tables too. Some database engines report that race with many different
-        // errors, so retry everything except a permission error.
+        // Another process may be creating the tables at the same time. Such a race can cause many different errors, so
+        // retry unless permission was denied.
         if (sqlStateOf(error) === INSUFFICIENT_PRIVILEGE || tries === CREATE_ATTEMPTS_MAX) throw error
         await pause(Math.random() * CREATE_RETRY_DELAY_MS_MAX)
       }

@@ -52,7 +52,7 @@ export class ServerRun {
   readonly #cleanups: (() => unknown)[] = []
   /** Resolves when the HTTP and etcd frontends are serving. See `start`. */
   #httpReady: Promise<void> = Promise.resolve()
-  /** Stops the node. The initial value is a stub, because there is nothing to stop yet. `start` replaces the stub. */
+  /** Stops the node. `start` replaces this stub with the real function. */
   #stopNode = async () => this.#log.info({}, 'stopped')
   #stopping: Promise<void> | null = null
   #deletedFiles: DeletedFiles | null = null

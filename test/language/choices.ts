@@ -90,7 +90,7 @@ class ChoicesArbitrary<T> extends fc.Arbitrary<T> {
       }),
     )
     while (taken.length > 0 && taken.at(-1) === 0) taken.pop()
-    // A replay may turn out no simpler than the original. Do not shrink such a value further, or we could loop forever.
+    // Allow further shrinking only if the new choices are simpler than the old ones. Otherwise we could loop forever.
     return new fc.Value(value, isSmaller(taken, before) ? ({ taken, left } satisfies Shrinkable) : undefined)
   }
 }

@@ -54,10 +54,7 @@ const ENTRIES = `
   return found;
 `
 
-/**
- * Returns the entries under `prefix`. Omits the test entry that expires immediately, because it may or may not have
- * been deleted yet.
- */
+/** Returns the entries under `prefix`. Omits the short-lived key `u/short`, which could be deleted at any moment. */
 async function entries(prefix = ''): Promise<readonly (readonly [string, unknown, unknown])[]> {
   await using db = await openLocal({ directory })
   return (await db.run(ENTRIES, { prefix })).value as unknown as readonly (readonly [string, unknown, unknown])[]

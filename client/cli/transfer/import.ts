@@ -180,8 +180,8 @@ const SHOWN_MAX = 20
 const REASONS_MAX = 10
 
 /**
- * Creates a log of the input lines that could not be imported. The log calls `notify` to tell the user about them. If
- * `file` is given, the log also saves the lines there as UTF-8. Throws `UsageError` if the file cannot be written.
+ * Creates a log for input lines that could not be imported. The lines are reported to the user through `notify`. If
+ * `file` is given, they are also saved there as UTF-8. Throws `UsageError` if the file cannot be written.
  */
 function createRejectLog(notify: (line: string) => void, file: string | undefined) {
   const trying = <T>(act: () => T): T => {
@@ -215,8 +215,8 @@ function createRejectLog(notify: (line: string) => void, file: string | undefine
       lastHead = head
     },
     /**
-     * Closes the log, and returns the total number of rejected lines. If more than `SHOWN_MAX` lines were rejected,
-     * prints a summary of the rest, grouped by reason.
+     * Closes the log, and prints a summary of any rejected lines that were not reported individually. Returns the total
+     * number of rejected lines.
      */
     end(): number {
       for (const [reason, more] of others) notify(`${formatCount(more)} more lines: ${reason}`)

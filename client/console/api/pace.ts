@@ -1,7 +1,6 @@
 /**
- * The maximum pause between the requests of a long scan, in ms. To limit the load on the cluster, we pause longer after
- * slower requests. But a very slow request usually indicates a slow network rather than a busy cluster, so we cap the
- * pause.
+ * The maximum pause between the requests of a long scan, in ms. Each pause normally lasts as long as the preceding
+ * request, so without this cap a slow network would cause needlessly long pauses.
  */
 const PAUSE_MS_MAX = 50
 

@@ -8,8 +8,8 @@ import { LEASE_KEY_PREFIX } from './keys.ts'
 // operation that ran: the number of matching keys, followed by a list of `[key, entry]` pairs.
 
 /**
- * The reasons that the programs pass to `abort`. There is one more case: if a read at a specific revision fails, the
- * program aborts with the index of that operation.
+ * The reasons that the programs pass to `abort`. If a read at a specific revision fails, the program passes the index
+ * of the failed operation instead.
  */
 export const ABORTS = { key: 'key', lease: 'lease', rights: 'rights', large: 'large' } as const
 
@@ -17,11 +17,11 @@ export const ABORTS = { key: 'key', lease: 'lease', rights: 'rights', large: 'la
 const SCAN = 'scan (s[0]) from (s[1]) to (s[2])'
 
 /**
- * A program fragment that sets `v` to the property of entry `e` that is being compared. `e` is empty for a missing key.
+ * A program fragment that sets `v` to the property being compared. `e` is the key's entry, or an empty map if the key
+ * does not exist.
  *
- * etcd compares values as bytes, but a Decree value can have any type. Detecting the type requires `text()`, which
- * fails on large values, so the first attempt skips the detection. If the value turns out to be a number or a map, for
- * example, the program raises a type error. The caller then retries with `$comparesAnyType` set.
+ * Comparing a stored number or map raises a type error, and the caller then retries with `$comparesAnyType` set. That
+ * mode supports every type, but is off by default because it fails on large values.
  */
 const PROPERTY = `
   if c.property == "revision" { v = e.revision ?? 0; }
@@ -79,16 +79,16 @@ const INLINE = 'found += [[k, entry(k)]];'
  * Like `INLINE`, but for deeply nested values, which would exceed the nesting limit inside our result lists. This
  * fragment calls `get` instead, so the value arrives separately in the response's `reads` field.
  *
- * If this transaction has overwritten the key, `reads` would hold the old value, so the new value stays inline. That is
- * safe, because etcd clients never write nested values.
+ * A value written by this transaction stays inline, because `reads` holds only values from before the transaction. This
+ * is safe, since etcd clients never write nested values.
  */
 const BY_READS = 'e = entry(k); if !contains(replaced, k) { get k; e.value = null; } found += [[k, e]];'
 
 /**
  * Builds the program fragment that reads the entries for the operation `o`.
  *
- * Decree and etcd may sort non-ASCII keys differently, so the program cannot know which of them fall within `o.limit`.
- * It returns them all, and counts only ASCII keys towards the limit. The caller must sort and truncate the result.
+ * Decree and etcd may sort non-ASCII keys differently. The program therefore returns every non-ASCII key in the range,
+ * and applies `o.limit` only to ASCII keys. The caller must sort and truncate the result.
  */
 const read = (addEntry: string) => `
   k = o.key;

@@ -56,8 +56,8 @@ redis.call('HSET', '${HEAD}', 'owner', ARGV[1], 'replid', ARGV[3])
 return 1`
 
 /**
- * Records Redis's current replication id (ARGV[2]) after a reconnect, because a restart may have changed it. Does
- * nothing unless the node's token (ARGV[1]) still owns the store.
+ * Records the current replication id (ARGV[2]) after a reconnect, because the id changes when Redis restarts. Does
+ * nothing unless the store's owner is still ARGV[1].
  */
 export const RESUME_OWNERSHIP = `
 if redis.call('HGET', '${HEAD}', 'owner') == ARGV[1] then redis.call('HSET', '${HEAD}', 'replid', ARGV[2]) end`
@@ -138,8 +138,8 @@ ${markDamagedLua('damage')}
 return damage`
 
 /**
- * Marks the replicas by setting `copy` in their `decree:head`. The master and its append-only file are unchanged. A
- * node that later finds the mark is talking to a promoted replica, which may be missing acknowledged writes.
+ * Sets the `copy` field of `decree:head` on the replicas, but not on the master or in its append-only file. The field
+ * lets a node detect a promoted replica, which may be missing acknowledged writes.
  */
 export const MARK_REPLICAS = `
 redis.set_repl(redis.REPL_REPLICA)

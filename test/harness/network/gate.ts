@@ -110,8 +110,7 @@ class Connection {
     const far = connect({ host: hostOf(this.#target), port: portOf(this.#target), allowHalfOpen: true, noDelay: true })
     this.#upstream = far
     far.on('error', () => {
-      // The node is not listening, so the incoming connection should be refused. We have already accepted it, so reset
-      // it instead.
+      // The node is not listening. It is too late to refuse the incoming connection, so reset the connection instead.
       if (this.#flows === null) this.reset()
     })
     far.on('connect', () => {
