@@ -83,5 +83,5 @@ function rounded(value: number): number {
   return Number(value.toPrecision(4))
 }
 
-/** The palette of Okabe and Ito, which is suitable for colour-blind readers. */
+/** The Okabe-Ito palette, which is suitable for colour-blind readers. */
 const COLORS: readonly string[] = ['#000000', '#d55e00', '#e69f00', '#0072b2', '#56b4e9', '#009e73', '#cc79a7']

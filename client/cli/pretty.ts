@@ -80,8 +80,7 @@ function formatIndented(value: WireValue | undefined, columns: number, used: num
     label + formatIndented(item, columns - INDENT.length, label.length + 1)
   const items = asList(value)?.map((item) => element(item))
   if (items !== undefined) return group('[]', items)
-  // Keep scalars on one line, including byte strings, which are printed as `{"$bytes": "…"}`. A map whose first key is
-  // `$bytes` also stays on one line.
+  // Never split a scalar, or a map that looks like an encoded byte string (`{"$bytes": "…"}`).
   const pairs = asPairs(value)
   if (pairs === undefined || pairs[0]?.key === '$bytes') return flat
   const fields = pairs.map((pair) => element(pair.value, `${quoted(pair.key)}: `))

@@ -11,7 +11,7 @@ import type { Session } from '../session/session.ts'
  */
 const REGISTRY = Symbol.for('opentelemetry.js.api.1')
 
-/** These constants copy two enum values from `@opentelemetry/api`: `SpanKind.CLIENT` and `SpanStatusCode.ERROR`. */
+/** The values of `SpanKind.CLIENT` and `SpanStatusCode.ERROR`, copied from `@opentelemetry/api`. */
 const CLIENT = 2
 const ERROR = 2
 

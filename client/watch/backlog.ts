@@ -85,8 +85,7 @@ export class Backlog {
   /**
    * Switches this reader to `list` when two subscriptions are combined. The reader keeps its unread batches.
    *
-   * We link the end of the old list to the end of the new one. That redirects every reader of the old list, so they
-   * must all call `join` together.
+   * The first call redirects every reader of the old list, so all those readers must call `join` together.
    */
   join(list: BatchList): void {
     this.#list.end.forward = list.end
@@ -95,8 +94,8 @@ export class Backlog {
   }
 
   /**
-   * Moves this reader and its unread batches to `list`, which must be empty. We copy the links, because a reference
-   * into the old list would keep every later batch in memory.
+   * Moves this reader and its unread batches to `list`, which must be empty. The reader keeps no reference to the old
+   * list, so that list's batches can be garbage-collected.
    */
   moveTo(list: BatchList): void {
     const first = list.end
@@ -136,7 +135,7 @@ function mergeFrom(first: Link, nowMs: number): Span | undefined {
     link = follow(link.span.next)
     const more = link.span !== undefined && (!link.isBoundary || isOverdue(link, nowMs))
     if (count === 1 && !more) break
-    // A reset batch is a full snapshot, so earlier changes are obsolete. The `again` flag discards them.
+    // A reset batch is a full snapshot, so we set `again` to make `parts` discard the changes collected so far.
     const batch = parts.add({ revision, changes, merged: true, reset, more, again: reset })
     if (batch === undefined) continue
     link.isBoundary = true

@@ -46,8 +46,8 @@ export function serveRows(
   }
   const read = (revisionMin: number): void =>
     ifAllowed(() => history.read({ query, revisionMin, deadlineMs, respond: finish }))
-  // A past revision never changes, so we can serve it without asking the leader. This shortcut is unsafe with access
-  // tokens: only the leader knows whether a token has just been revoked.
+  // A past revision never changes, so we can serve it without asking the leader. If access tokens are in use, we still
+  // have to ask, because only the leader knows whether a token has just been revoked.
   const isMerged = query.revision > 0 && query.revision <= history.window.revision
   if (query.local || (isMerged && holderNow() === UNRESTRICTED_HOLDER)) return read(0)
   confirm((response, encoded) => {

@@ -57,8 +57,7 @@ export type Result =
       readonly reads: ReadonlyMap<string, Value>
       readonly value: Value
       /**
-       * False if `reads` and `value` are missing. This happens when a retried request gets the stored result, and those
-       * fields were too large to store.
+       * Whether `reads` and `value` are included. The response to a retry omits them if they were too large to store.
        */
       readonly complete: boolean
       /** True if the read may also reflect writes that are newer than `revision`. This happens only with PostgreSQL. */
@@ -117,5 +116,8 @@ function writeReads(writer: BinaryWriter, reads: ReadonlyMap<string, Value>): vo
 type Committed = Extract<Result, { type: 'committed' }>
 type Aborted = Extract<Result, { type: 'aborted' }>
 
-/** A request number of 0 makes protobuf omit the field. We prepend the real number when we send the response. */
+/**
+ * A placeholder request number, which protobuf omits when encoding. We prepend the real number when we send the
+ * response.
+ */
 const NO_NUMBER = 0

@@ -13,8 +13,8 @@ const CONFIG: Config = {
 const LOG = { debug: () => undefined, info: () => undefined, warn: () => undefined, error: () => undefined }
 
 /**
- * Creates the engine for node `a`. In this scenario, `a` agreed to form a cluster and then went offline. It now learns
- * from node `b` that the cluster has been formed.
+ * Creates the engine for node `a`, which has already agreed to form a cluster. Node `b` then notifies `a` that the
+ * cluster has been formed.
  */
 async function open(holdsStorage = () => true) {
   const { restored, merged, view } = await openMemoryStore()

@@ -9,8 +9,8 @@ type State = Core['state']
 type Options = Pick<EngineOptions, 'merged' | 'view' | 'restored' | 'watches' | 'retention' | 'history'>
 
 /**
- * Serves watches and reads of past revisions on this node. Both rely on tombstones, so this class also decides how long
- * to keep tombstones for clients anywhere in the cluster.
+ * Serves watches and historical reads on this node. Both rely on tombstones, so this class also decides how long to
+ * keep tombstones.
  */
 export class Watching {
   readonly watches: Watches
@@ -65,8 +65,8 @@ export class Watching {
   }
 
   /**
-   * Returns the number of stored tombstones. Counting would block while the store is merging decrees, so we return the
-   * previous count during a merge.
+   * Returns the number of stored tombstones. While the store is merging decrees, returns a cached count to avoid
+   * blocking.
    */
   #countTombstones(): number {
     if (this.#view.isMerging !== true) this.#tombstones = this.#view.held.tombstones
@@ -90,8 +90,8 @@ export class Watching {
     // a new leader catches up from a snapshot.
     if (this.#view.isMerging !== true && window.slot < (this.#state()?.marks.complete ?? 0)) window.close()
     if (!window.isOpen) {
-      // The history must start from the exact state at slot `complete`. While a snapshot is arriving, the store may
-      // already contain newer rows. So also check that the store's revision matches that slot's revision.
+      // The history must start from the exact state at the last complete slot. We compare revisions because an incoming
+      // snapshot may already have added newer rows to the store.
       const { complete, shown, body, isKnown } = this.#merged()
       const revision = body === null ? 0 : revisionOf(body)
       if (isKnown && shown === complete && revision === this.#view.revision) history.open(complete, revision)
@@ -149,7 +149,7 @@ class RemoteWatchers {
   }
 }
 
-/** Watchers should switch to another node once this one has been behind or cut off for this long (one second). */
+/** How long a node can lag or be disconnected before its watchers should switch to another node (one second). */
 const LAG_TICKS_MAX = 100
 
 /** Determines whether this node learns of new decrees quickly enough to serve watchers. */
@@ -159,7 +159,7 @@ export class ContactMonitor {
   /** The latest heartbeat round that a majority confirmed while this node was the leader. */
   #confirmed = 0
   /**
-   * The slot that this node must reach next. It was the latest chosen slot at tick `at`, so the time since `at` is the
+   * The slot that this node must reach next, and the tick at which that target was set. The target's age measures the
    * node's lag. Null while the node is cut off.
    */
   #target: { readonly slot: number; readonly at: number } | null = null

@@ -23,8 +23,8 @@ const RETRY_DELAY_MS = 50
  * Lists, adds or revokes tokens, and responds with the resulting token list (see `Tokens.encode`). A change applies to
  * all requests executed afterwards.
  *
- * Repeating a request changes nothing. A repeated addition (same name and hash) succeeds, and a repeated revocation
- * fails with `invalid_argument`.
+ * Adding an existing token (same name and hash) is a no-op. Revoking a token a second time fails with
+ * `invalid_argument`.
  */
 export function changeTokens(
   term: Term,

@@ -45,14 +45,14 @@ export class Layer implements Patch {
   count = 0
   /**
    * An upper bound on the number of sessions that the batch opened. The higher the count, the faster we clean up idle
-   * sessions. Some sessions open implicitly, so we count every request in such a session as a new session.
+   * sessions.
    */
   opened = 0
-  /** Upper bound for the size of the encoded patch. */
+  /** Upper bound on the size of the encoded patch. */
   bytes = 2 * NUMBER_BYTES + FIELD_BYTES
   /**
-   * The number of reads that arrived before we proposed the batch. Getting the batch chosen proves that we were still
-   * the leader, so those reads can skip the heartbeat round.
+   * The number of reads that arrived before we proposed the batch. Once the batch is chosen, we know that we were still
+   * the leader when those reads arrived, so they need no separate leadership check.
    */
   readsBefore = 0
   revision: number
@@ -64,13 +64,13 @@ export class Layer implements Patch {
   isWatched = false
   /**
    * Whether every member receives the votes for this batch. If so, a follower may report a commit to a client before
-   * the leader learns that the batch is chosen. The client's next read must see that commit, so all reads wait for the
-   * batch.
+   * the leader knows the outcome. The client's next read must see that commit, so the leader delays all reads until it
+   * learns that the batch is chosen.
    */
   isLearnedByAll = false
   /**
-   * Whether the layer changes access tokens, stored modules or the status of a restore. These can affect any program,
-   * so all reads must wait for the layer to be chosen.
+   * Whether the layer modifies any access token, any stored module or the status of a restore. Such a change can affect
+   * any program, so all reads must wait for the layer to be chosen.
    */
   changesRules = false
   readonly replaced: ReplacedEntry[] = []
@@ -219,7 +219,7 @@ export class Layers implements ProgramView {
     for (const [key, entry] of this.#flight?.entries ?? []) this.#trackMark(key, entry)
   }
 
-  /** The owner keys whose deletion spans several transactions and is still in progress; see `owner-deletion.ts`. */
+  /** The owner keys that are currently being deleted over several transactions; see `owner-deletion.ts`. */
   get markedOwners(): ReadonlySet<string> {
     return this.#markedOwners
   }
@@ -229,7 +229,7 @@ export class Layers implements ProgramView {
     else if (this.#markedOwners.size > 0) this.#markedOwners.delete(key)
   }
 
-  /** The layer that we have proposed in our current ballot, until it is chosen. Null if no proposal is pending. */
+  /** The layer that has been proposed in our current ballot but not yet chosen, or null if there is none. */
   get flight(): Layer | null {
     return this.#flight
   }
@@ -305,8 +305,8 @@ export class Layers implements ProgramView {
   }
 
   /**
-   * Returns the view for a program whose access is restricted by `guard`. If the program may not read a key, the view
-   * looks up only that key's metadata. That is enough for the program to overwrite the key.
+   * Returns the view for a program whose access is restricted by `guard`. For keys that the program is not allowed to
+   * read, the view looks up only the metadata.
    */
   guardedBy(guard: Guard): ProgramView {
     return {

@@ -8,10 +8,7 @@ export type WriteBytes = (bytes: Uint8Array, offset: number) => number
 /** If the output pipe is full, a write waits up to this many ms for space. After that, the line is dropped. */
 const WAIT_MS_MAX = 100
 const WAIT_MS = 5
-/**
- * After log lines have been dropped, the node logs how many. If that message is dropped too, the node tries again after
- * this many ms.
- */
+/** The delay between attempts to report the number of dropped log lines. */
 const REPORT_RETRY_MS = 1_000
 
 /**
@@ -100,8 +97,8 @@ function reopenNonBlocking(descriptor: number): number {
   try {
     return openSync(`/dev/fd/${descriptor}`, constants.O_WRONLY | constants.O_NONBLOCK | constants.O_NOCTTY)
   } catch {
-    // Reopening fails for sockets (e.g. systemd's journal) and for other users' pipes. Instead, rely on a side effect
-    // of accessing `process.stdout`: Node makes the descriptor non-blocking until the process exits.
+    // Reopening fails for sockets (e.g. systemd's journal) and for other users' pipes. As a fallback, access
+    // `process.stdout`, which causes Node.js to make standard output non-blocking until the process exits.
     void process.stdout
     return descriptor
   }

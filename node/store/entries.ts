@@ -88,8 +88,8 @@ export class Entries extends MergedTable<Entry> {
   merge(key: string, arriving: Entry, observer?: MergeObserver): void {
     const held = this.getIncludingDeleted(key, observer?.isOpen === true ? decodeEntry : decodeEntryMetadata)
     if (held !== undefined && held.slot >= arriving.slot) {
-      // If the same entry is merged again, add it to the expiry index again. A checkpoint interrupted by a crash may
-      // have written the entry but not its index row.
+      // Update the expiry index even if the entry is already stored. A checkpoint interrupted by a crash may have
+      // written the entry but not its index row.
       if (held.slot === arriving.slot) this.expiries.changed(key, undefined, lifetimeOf(held), held.slot)
       return
     }

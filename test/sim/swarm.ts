@@ -124,8 +124,8 @@ function withNewMembers(swarm: Swarm, fault: Fault): Swarm {
 }
 
 /**
- * A scenario in which a node becomes the leader right after a restart, often before its first tick. Fast disks and a
- * light load ensure that it sees few requests beforehand.
+ * A scenario in which a node becomes the leader right after a restart, often before its first tick and before it has
+ * seen many requests.
  */
 function withEarlyLeaders(swarm: Swarm): Swarm {
   const faults = [{ fault: HANDOFF_TO_RESTARTED, everyMs: 300 }]
@@ -221,8 +221,8 @@ function drawAny(random: Random, hasModules: boolean): Swarm {
   // Some runs try to provoke stale reads. Clients read often, from random nodes and with short timeouts, so they are
   // likely to reach a leader that does not know it has been deposed.
   const isStale = random.chance(0.15)
-  // Some runs let a session hold only two unacknowledged results. Clients acknowledge in order, so one lost response
-  // soon fills the session. Runs that provoke stale reads need many calls, so they keep the high limit.
+  // Some runs limit each session to two unacknowledged results, so that sessions fill up. We skip this when testing for
+  // stale reads, because those runs need to make many calls.
   const sessionResultsMax = isStale ? 8_192 : random.stream('sessions').pick([8_192, 8_192, 2])
   const executor = { ...bounds, sessionResultsMax }
   const absence = random.stream('absence')

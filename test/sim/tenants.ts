@@ -20,8 +20,8 @@ const REQUESTS = [
 ] as const
 
 /**
- * The state of a tenant's token. `asked` means that the operator has requested a change, which may or may not have
- * taken effect. `reader` means that the token is now read-only.
+ * The state of a tenant's token. `reader` means that the token is read-only. `asked` means that the operator has asked
+ * to restrict or revoke the token, and the outcome is not yet known.
  */
 type State = 'valid' | 'reader' | 'asked' | 'revoked'
 

@@ -30,7 +30,7 @@ export interface StartOptions {
   readonly nodeIps?: readonly string[]
   /** Extra command-line options for the server. They are appended to `Launch.options`. */
   readonly options?: readonly string[]
-  /** Starts the node with the data directory of the node at this address. By default, each node uses its own. */
+  /** The address of the node whose data directory should be used. By default, each node uses its own directory. */
   readonly dataOf?: string
 }
 

@@ -13,11 +13,11 @@ const HINT = /^.* If no token was required before, the backup has probably been 
 const refusal = (message: string, outcome: Outcome) => new DecreeError('not_allowed', message, { outcome })
 
 /**
- * Restores `count` entries to a fake cluster, 1,000 per request. Requests that start at index `failFrom` or later fail
- * with `error`.
+ * Restores `count` entries to a fake cluster, 1,000 per request. A request fails with `error` if the index of its first
+ * entry is at least `failFrom`.
  *
- * By default, the backup's first entry holds access tokens. Pass an ordinary key as `first` for a backup without
- * tokens.
+ * By default, the backup's first entry holds access tokens. To simulate a backup without tokens, pass an ordinary key
+ * as `first`.
  */
 function restore(count: number, failFrom: number, error: DecreeError, first = '\0access'): Promise<void> {
   const entries = Array.from({ length: count }, (_, index): PatchEntry => {
@@ -62,7 +62,7 @@ it('adds no hint to other rejections', async () => {
   // case, the last chunk was never sent. In the second, the backup has no tokens.
   await expect(restore(MANY, 0, error)).rejects.toBe(error)
   await expect(restore(MANY, 1_000, error, 'a')).rejects.toBe(error)
-  // This restore takes a single request, which is known to have had no effect. So the restore cannot have completed.
+  // This restore cannot have completed, because its only request was rejected and had no effect.
   const first = refusal(NO_TOKEN, 'none')
   await expect(restore(2, 0, first)).rejects.toBe(first)
   const invalid = new DecreeError('invalid_argument', 'the access tokens are damaged')

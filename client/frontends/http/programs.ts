@@ -34,8 +34,7 @@ export function addProgramRoutes(app: Api, sessions: SessionPool): void {
   }
   app.post('/v1/run', { schema, config: { valueDepth: 2 } }, async (request, reply) => {
     const { program: text, parameters = {}, reads = true } = request.body
-    // A retry must have the same `name` as the original request. Include the `reads` option in the name, so that a
-    // retry cannot change that option.
+    // `name` is used to check that a retry matches the original request, so it must also reflect the `reads` option.
     const name = reads ? text : `without reads: ${text}`
     const answer = await runCall(sessions, request, reply, { name, text, parameters, reads, isOfClient: true })
     return reply.type('application/json').send(answerJson(reads ? answer : withoutReads(answer)))

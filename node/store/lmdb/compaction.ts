@@ -24,7 +24,7 @@ export const DATA_FILE = 'data.mdb'
 export const COPY_DIRECTORY = 'compacted.tmp'
 
 const MIB = 1024 ** 2
-/** Compaction must reclaim at least this much space. A smaller saving would be lost again within a few commits. */
+/** Compaction must reclaim at least this much space. Otherwise the file would grow back within a few commits. */
 const REUSABLE_BYTES_MIN = 4 * MIB
 /** Files with up to this much data take only a fraction of a second to copy, so we compact them more eagerly. */
 const SMALL_FILE_BYTES_MAX = 128 * MIB

@@ -1,6 +1,6 @@
 /**
- * A write-ahead log, which holds a store's writes as a sequence of records. Nothing may depend on a write until its
- * record is durable. The store updates its main tables later. If it crashes first, it recovers the writes from the log.
+ * A write-ahead log, which holds a store's writes as a sequence of records. A write must not be acknowledged until its
+ * record is durable. After a crash, the store replays the log to recover any writes that are missing from its tables.
  */
 export interface WriteAheadLog {
   /**
