@@ -96,9 +96,8 @@ export async function startCluster(options: ClusterOptions = {}): Promise<Cluste
   const used = directory === undefined ? initial : addressesIn(directory)
   const isStored = directory !== undefined || storage !== undefined
   const addresses = isStored ? ((await storedMembers(used, placeOf, storage !== undefined)) ?? initial) : initial
-  // A new node must not reuse the address of a removed node, whose data may still exist. If the data is in a directory,
-  // `used` already includes the removed nodes. Custom storage cannot be listed, so we check each new address for
-  // existing data.
+  // A new node must not reuse the address of a removed node, whose data may still exist. With a data directory, `used`
+  // already includes those addresses. With custom storage, we have to check each new address for existing data.
   const isUsed = async (address: string) =>
     storage !== undefined && (await storedMembers([address], placeOf, false)) !== null
   const { network = createMemoryNetwork(), history = false } = options

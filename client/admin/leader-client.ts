@@ -71,7 +71,7 @@ export function routeToLeader(
   return { why: `${leader} leads, but cannot be reached from here${why.join('')}.` }
 }
 
-/** The per-request timeout, in ms. If a request takes this long, the leader may have changed. */
+/** The per-request timeout, in ms. */
 const REQUEST_TIMEOUT_MS = 5_000
 
 /** The cluster rejected the request permanently. Retrying will not help. */
@@ -95,7 +95,9 @@ export interface Failure {
 
 export type AdminRpc<R> = (client: AdminClient, ...rest: Parameters<UnaryCall<R>>) => ReturnType<UnaryCall<R>>
 
-/** The gRPC errors that are not worth retrying, either later or on another node, with their Decree error codes. */
+/**
+ * Maps permanent gRPC errors to Decree error codes. Retrying after these errors will not help, even on another node.
+ */
 const PERMANENT_ERRORS: ReadonlyMap<codes, ErrorCode> = new Map([
   [codes.INVALID_ARGUMENT, 'invalid_argument'],
   [codes.PERMISSION_DENIED, 'not_allowed'],
@@ -156,8 +158,8 @@ export class LeaderClient {
         )
         // A leader that rejects our token looks unreachable. Report that case as `not_allowed`.
         //
-        // The followers may still respond and report a healthy cluster (`standstill` is null), because the leader is
-        // the first node to enforce newly enabled tokens.
+        // When authentication is turned on, the leader is the first node to enforce it. The followers may therefore
+        // still respond and report a healthy cluster (`standstill` is null).
         const isLocked = standstill === 'no-access' || standstill === null
         const lock = isLocked ? refusal : undefined
         const code = lock === undefined ? 'unreachable' : 'not_allowed'
@@ -193,7 +195,7 @@ export class LeaderClient {
 
 /**
  * Converts a rejection to a `Failure`, and returns any other response unchanged. Set `outcome` to `unknown` if an
- * earlier attempt may have taken effect. It is ignored for permanent rejections.
+ * earlier attempt may have taken effect. For permanent rejections, `outcome` is ignored.
  */
 export function checkAdminResponse<R extends Response>(response: R, outcome: Outcome = 'none'): R | Failure {
   const { why, temporary } = response

@@ -13,7 +13,10 @@ export function nodeOf(servers: readonly ServerStatus[], { id, address }: Member
   return node ?? servers.find((server) => !server.reached && server.address === address)
 }
 
-/** Whether this member is running as part of the cluster, even if only the other nodes can reach it. */
+/**
+ * Whether this member is running as part of the cluster. If we cannot reach the member, we rely on reports from the
+ * other nodes.
+ */
 export function isUp(servers: readonly ServerStatus[], member: MemberStatus): boolean {
   return (
     isReached(servers, member) || (nodeOf(servers, member)?.reached === false && hasRecentPeerContact(servers, member))

@@ -15,7 +15,7 @@ const STOP_MS_MAX = 5_000
 /** How many lines of output to show when a server dies. */
 const RECENT_OUTPUT_LINES = 15
 
-/** A log file larger than this is rotated at the next start, replacing the previously rotated file. */
+/** When a server starts, its log file is rotated if it exceeds this size. Only one old log is kept. */
 const LOG_BYTES_MAX = 10 * 1024 * 1024
 
 export interface LocalServer {

@@ -14,12 +14,12 @@ interface Chunk {
 /**
  * Tracks all unsettled calls.
  *
- * The cluster must retain every result from our lowest unsettled sequence number onwards. To let it discard results
- * sooner, calls have no number while they wait to be sent. However, a retry keeps its number if a server may already
- * have executed the call.
+ * The cluster must retain every result from our lowest unsettled sequence number onwards. To let the cluster discard
+ * results sooner, we do not number a call until we send it. A call that is waiting for a retry keeps its number if a
+ * server may already have executed the call.
  *
- * Calls mostly settle in order, so we keep them in arrays indexed by number. A `Map` would rehash every few hundred
- * calls, and its discarded tables would keep settled calls alive through minor garbage collections.
+ * Calls mostly settle in order, so we keep them in arrays indexed by number. A `Map` would rehash frequently and create
+ * more work for the garbage collector.
  */
 export class Calls implements Iterable<SessionCall> {
   readonly #chunks = new Map<number, Chunk>()

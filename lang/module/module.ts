@@ -79,7 +79,7 @@ const HEADER: TokenRange = [0, 2]
 
 /**
  * Returns a declaration's token range for `extract`. The extracted source must export only its entry point, so we skip
- * the `export` keyword of every other declaration.
+ * the `export` keyword on all other declarations.
  */
 function rangeOf({ at, end, isExported }: Declaration, isEntry: boolean): TokenRange {
   return [isExported && !isEntry ? at + 1 : at, end]

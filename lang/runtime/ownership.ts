@@ -63,9 +63,9 @@ export class Ownership {
   }
 
   /**
-   * Whether the owner has a key that matches none of `prefixes`.
+   * Whether `owner` owns a key that matches none of `prefixes`.
    *
-   * An owner can have too many keys to read. So once a key matches a prefix, we seek past all other keys with that
+   * Reading every owned key could be too slow, so once a key matches a prefix, we seek past all other keys with that
    * prefix. `onSeek` lets the caller charge the program for each seek.
    */
   hasKeyOutside(owner: string, prefixes: readonly string[], onSeek: () => void): boolean {

@@ -29,7 +29,7 @@ export interface Span {
 }
 
 /**
- * Splits a text into styled spans, in order and without whitespace. Never throws.
+ * Splits source text into styled spans, in source order. Whitespace between tokens is skipped. Never throws.
  *
  * The text may be invalid, since the user may still be typing. An unterminated string or comment extends to the end of
  * the text. If the text is too large or nested too deeply, the spans stop where the limit is exceeded.
@@ -107,8 +107,8 @@ class Spans implements ScanListener {
     if (kind === 'string' && depthChange(written) < 0) this.#quotes.pop()
     if (written === 'scan') for (const word of scanWords) this.#clauses.add(word)
     if (written === 'put') this.#clauses.add('ttl')
-    // Words such as `ttl` and `limit` are keywords only within their `put` or `scan`, which ends at a `;` or a block. A
-    // `{` after an operand starts a block rather than a map.
+    // Words such as `ttl` and `limit` stop being keywords at the end of the statement or the start of a block. A `{`
+    // after an operand starts a block rather than a map.
     if (written === ';' || (written === '{' && this.#isAfterOperand)) this.#clauses.clear()
     // `ttl` is a keyword when it follows an operand, as in `put k v ttl 5`. But `put k ttl` stores a variable named
     // `ttl`, so the key of a `put` must not count as an operand.
@@ -204,7 +204,7 @@ const LOOKAHEAD_UNITS = 20
 const STRING = /^\$?(["'])(?:(?!\1)[^\\]|\\[\s\S]?)*(\1?)/
 const COMMENT = /^\/(?:\/.*|\*[\s\S]*?(?:\*\/|$))/
 
-/** The words that are followed by a key. */
+/** The keywords that take a key as their operand, such as `get`. */
 export const KEY_WORDS: ReadonlySet<string> = new Set([...wordsBeforeKey, 'expires'])
 /** The punctuation that a key can begin with. */
 const KEY_SIGNS: ReadonlySet<string> = new Set(['"', "'", '$', '('])

@@ -19,7 +19,9 @@ const SOON_MS = 200
 export class KeyExpiry {
   /** The expiry cutoff: the next decree deletes the keys that have expired by this time. Null if there are none. */
   #dueMs: number | null = null
-  /** The store's revision at the last `findExpired` call, or null if a key may expire soon. */
+  /**
+   * If the last `findExpired` call found no key about to expire, this is the revision that it checked. Otherwise null.
+   */
   #quietRevision: number | null = null
 
   /** Whether the leader should propose a decree to delete expired keys, even if there are no requests. */
@@ -57,8 +59,8 @@ export class KeyExpiry {
    */
   delete(layers: Layers, options: ExecutorOptions, budget: TimeBudget): boolean {
     const dueMs = this.#dueMs
-    // The store merges chosen decrees into its rows in the background. Listing the expired keys would force all pending
-    // merges to run now, which could block the event loop. So first work through that backlog, a little on each call.
+    // The store merges chosen decrees in the background. Listing the expired keys would force all pending merges to run
+    // now, which could block the event loop. To avoid that, we first clear the backlog in small steps.
     if (dueMs === null || layers.view.mergePending?.(budget.renew()) === false) return false
     this.#dueMs = null
     const { building, markedOwners } = layers
@@ -114,10 +116,10 @@ function deleteExpired(
 }
 
 /**
- * Marks `owner` as being deleted. Returns false if the mark does not fit in the batch.
+ * Marks `owner` as being deleted. Returns false if the batch is too full for this write.
  *
- * Deleting all of the owner's keys may take several decrees. Programs must not see a partial deletion, so the mark
- * makes them wait. Call this before deleting any of those keys.
+ * Deleting all of the owner's keys may take several decrees. Programs must not see a partial deletion, so they wait
+ * while the owner is marked. Call this function before deleting any of the keys.
  */
 function markOwner(owner: string, layers: Layers, revision: number, batchBytesMax: number): boolean {
   const { building } = layers

@@ -32,8 +32,8 @@ export interface StreamEvents {
   /** Called with the leader's response. `encoded` is its wire form, which can be copied to a client's stream. */
   answered(passed: PendingRequest, response: Response, encoded: Uint8Array): void
   /**
-   * The stream has ended, and no further event follows. Requests in `unsent` were not executed; those in `sent` may
-   * have been.
+   * Called when the stream closes. This is always the last event. Requests in `unsent` were not executed; those in
+   * `sent` may have been.
    */
   ended(sent: readonly PendingRequest[], unsent: readonly PendingRequest[]): void
 }
@@ -127,7 +127,7 @@ export class LeaderStream {
     const all = [...this.#pending.values()]
     const unsent = this.#queue.takeWaiting().length
     this.#pending.clear()
-    // Requests are sent in order, so the unsent ones are the last in `all`.
+    // Requests are sent in order, so the unsent ones are at the end of `all`.
     this.#events.ended(all.slice(0, all.length - unsent), all.slice(all.length - unsent))
   }
 

@@ -4,7 +4,7 @@ import { FetchedView, type FetchSet, NotFetched } from './fetched-view.ts'
 
 const entryOf = (revision: number) => ({ slot: 1, revision, version: 0, value: 'v' })
 
-/** Runs `use`. If it fails on missing data, returns what `view` needs to fetch. Otherwise returns null. */
+/** Runs `use`. Returns null if it succeeds, or what `view` needs to fetch if `use` throws `NotFetched`. */
 function missingDataOf(view: FetchedView, use: () => unknown): FetchSet | null {
   try {
     use()

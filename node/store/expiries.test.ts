@@ -25,8 +25,8 @@ class Node {
   readonly tables = new MemoryTables('the test')
   entries = this.#open()
   /**
-   * The writes since the last checkpoint started, which are replayed after a crash. Earlier writes stay in
-   * `#previousLog` until that checkpoint completes.
+   * The writes to replay after a crash. When a checkpoint starts, they move to `#previousLog`, where they stay until
+   * the checkpoint completes.
    */
   #log: Parameters<Entries['merge']>[] = []
   #previousLog: Parameters<Entries['merge']>[] = []
@@ -151,7 +151,7 @@ test.each([3, 600])('with %i owners, all owned keys are found after many lookups
   own(2, 'o0')
   const scan = vi.spyOn(node.tables, 'scan')
   for (let index = 0; index < 2_000; index++) expect([...node.entries.expiries.ownedBy(`k${index}`)]).toEqual([])
-  // The owner cache lets most lookups skip the scan. With 600 owners, the cache is over its limit and is disabled.
+  // With 3 owners, the owner cache avoids most scans. With 600, there are too many owners to cache.
   expect(scan.mock.calls.length < 600).toBe(count === 3)
   own(3, 'late')
   for (const owner of [...owners, 'late']) expect([...node.entries.expiries.ownedBy(owner)]).toEqual([`of ${owner}`])

@@ -31,7 +31,7 @@ const CALM_ROUNDS = 600
 
 interface Node {
   readonly id: NodeId
-  /** The data that a restart after a crash would find. */
+  /** The data that would survive a crash. */
   disk: Disk
   /** The data visible to reads: the disk contents with all pending writes applied. */
   view: Disk
@@ -60,7 +60,7 @@ export interface Witnesses {
   handoffs: number
   crashes: number
   readsConfirmed: number
-  /** How often a follower counted the votes itself and found that a decree was chosen. */
+  /** The number of times that a follower counted the votes itself and found that a decree was chosen. */
   learned: number
   membersAdded: number
   membersRemoved: number

@@ -10,7 +10,7 @@ import { renewIdentity } from '../shared/renew-identity.ts'
 import { LIMITS } from './limits.ts'
 import { HttpError } from './problem.ts'
 
-/** How long a response may continue after its client's certificate becomes invalid, in ms. */
+/** When a client's certificate becomes invalid, a request in progress gets this many ms to finish. */
 const GRACE_PERIOD_MS = 5_000
 
 /**

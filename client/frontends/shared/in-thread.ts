@@ -4,10 +4,10 @@ import type { CallNode } from './node-channel.ts'
 import type { FrontendMessage, ServingLog, ServingOptions } from './options.ts'
 
 /**
- * Runs the HTTP or etcd server in the current worker thread. A separate thread keeps large requests from delaying the
- * node, and keeps server errors from crashing the node.
+ * Runs the HTTP or etcd server in the current worker thread. Using a separate thread protects the node from large
+ * requests and from server crashes.
  *
- * `serve` must start the server, wait until the server is listening, and resolve with a shutdown function.
+ * `serve` must start the server, wait until it is listening, and resolve with a shutdown function.
  */
 export async function serveInThread(
   serve: (options: ServingOptions, log: ServingLog, callNode: CallNode) => Promise<() => Promise<unknown>>,
