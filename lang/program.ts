@@ -22,9 +22,9 @@ export interface Program {
   readonly shapeKey: string
   /** False if the program can never write, regardless of the stored data and the parameters. */
   readonly canWrite: boolean
-  /** Whether the text uses `ttl` or `expires`, which older servers do not support. */
+  /** Whether the program uses `ttl` or `expires`, which older servers do not support. */
   readonly usesExpiry: boolean
-  /** The names of the parameters that the text uses, without `$`. */
+  /** The names of the parameters that the program uses, without `$`. */
   readonly parameters: ReadonlySet<string>
   /** Warnings about probable mistakes in the program. */
   readonly notes: readonly Note[]
@@ -39,9 +39,8 @@ export interface Program {
    */
   checkArguments(parameters: ReadonlyMap<string, Value>): void
   /**
-   * Returns the keys that are known before execution, so that the caller can prefetch them. These are literal keys,
-   * keys passed as parameters, and keys that a module builds from its arguments. The program might not use all of them,
-   * because some may be in branches that do not run. It may also compute other keys at run time.
+   * Returns the keys that are known before execution, so that the caller can prefetch them. The list is only a hint:
+   * the program may skip some of these keys, and may compute other keys at run time.
    */
   knownKeys(parameters: ReadonlyMap<string, Value>): readonly string[]
   /**

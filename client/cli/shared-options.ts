@@ -54,7 +54,7 @@ export function rejectOptions(command: string, given: SharedOptions, names: read
   throw new UsageError(`--${name} cannot be used with ${command}.`)
 }
 
-/** Adds a command to its group. `run` receives the options and the arguments, and returns the exit status. */
+/** Defines a command. `run` receives the options and the arguments, and returns the exit status. */
 export type Define = <G extends SharedOptions>(
   usage: string,
   description: string,
@@ -86,8 +86,8 @@ export function createCommandDefiner(
 }
 
 /**
- * Returns the servers and the credentials. The servers come from `--server-ip`, or else from that option's environment
- * variable. If neither is set, the client connects to this machine.
+ * Returns the servers and the credentials. The servers come from `--server-ip`, with the environment as a fallback. By
+ * default, the client connects to this machine.
  */
 export function clusterOf({ serverIp, credentials = PLAIN_CREDENTIALS }: SharedOptions): ClusterAccess {
   const from = serverIp === undefined ? VARIABLES.serverIp : '--server-ip'

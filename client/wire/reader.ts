@@ -6,8 +6,8 @@ import { DecreeError, missingKind } from '../errors.ts'
 export type Kind = ValueTag
 
 /**
- * Reads an encoded value in place, without allocating. The reader always has one byte range selected, from `start` to
- * `end`. `kind`, `item` and `pair` move the selection, and the other methods decode it.
+ * Reads an encoded value in place, without allocating. The bytes from `start` to `end` are the current selection. The
+ * methods `kind`, `item` and `pair` move the selection, and the other methods decode it.
  *
  * As protobuf requires, the reader skips unknown fields and uses the last occurrence of a duplicate field. Methods
  * throw `protocol_error` for malformed data.
@@ -60,8 +60,8 @@ export class ValueReader {
   }
 
   /**
-   * Selects the first list item between the offsets `from` and `limit`. Returns the offset after the item, or 0 if
-   * there is none. This also works for map entries, which have the same protobuf tag.
+   * Selects the first list item between the offsets `from` and `limit`. Returns the item's end offset, or 0 if no item
+   * is found. Also works for map entries, which have the same protobuf tag as list items.
    */
   item(from: number, limit: number): number {
     for (let at = from; at < limit; at = this.end) if (this.#field(at, limit) === ValueListTag.items) return this.end

@@ -1,8 +1,8 @@
 import { unitsOf } from './characters.ts'
 
 /**
- * Linear-time substring search (Knuth, Morris, Pratt 1977). `String.indexOf` and the functions based on it take O(text
- * length × pattern length) in the worst case, which means seconds for a megabyte of text.
+ * Linear-time substring search (Knuth, Morris, Pratt 1977). By contrast, `String.indexOf` is quadratic in the worst
+ * case, and can take seconds for a megabyte of text.
  *
  * The search compares UTF-16 code units. If the text and the pattern are well-formed, a match never splits a surrogate
  * pair.

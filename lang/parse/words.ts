@@ -26,10 +26,7 @@ export const wordsBeforeKey: ReadonlySet<string> = new Set([
 /** The clause keywords that can follow a scan's prefix, in order. */
 export const scanWords: ReadonlySet<string> = new Set(['from', 'to', 'after', 'reverse', 'limit'])
 
-/**
- * The words that begin a clause of a statement. They are not reserved, so they can be used as names elsewhere. The word
- * `expires` is not reserved either: it is a keyword only when a key follows it.
- */
+/** The words that begin a clause of a statement. They are not reserved, so they can be used as names elsewhere. */
 export const clauseWords: ReadonlySet<string> = new Set(['after', 'limit', 'ttl'])
 
 /** All keywords used in statements. The unreserved keywords can also be used as names. */

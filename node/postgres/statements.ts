@@ -45,9 +45,8 @@ const DISTRIBUTED_REVISION_OFFSET = 520
 /**
  * An upper bound on how many transactions can begin during the lifetime of a single transaction.
  *
- * After a restore, reads must report a higher revision than any restored entry. But reads lag behind the revision
- * counter, because they take their revision from the oldest running transaction. To compensate, a restore advances the
- * counter by this many extra transactions.
+ * A read takes its revision from the oldest running transaction, so it can lag this far behind the revision counter. A
+ * restore adds this margin to the counter, so that every later read reports a higher revision than any restored entry.
  */
 const CONCURRENT_MAX = 1_000_000
 
@@ -93,9 +92,10 @@ export type Statements = ReturnType<typeof statementsFor>
  * On PostgreSQL, `n` is the transaction id plus `meta.base`. Transactions can commit out of order, so readers must ask
  * the database which ones are still running.
  *
- * The other engines cannot answer that question, so each writer increments `meta.base` to keep `n` in commit order.
- * Taking `n` from an SQL sequence would be unsafe: a write could commit at revision 5 after a client had read at
- * revision 6. The client's `transact` would then miss the conflict. We maintain a sequence only for older releases.
+ * The other engines cannot answer that question, so each writer increments `meta.base` to keep `n` in commit order. We
+ * also advance an SQL sequence, for compatibility with older releases. The sequence alone would be unsafe: a write
+ * could commit at revision 5 after a client had read at revision 6, and the client's `transact` would miss the
+ * conflict.
  */
 export function statementsFor(engine: Engine, schema: string, revisions: number) {
   const name = (table: string): string => `${quoteIdentifier(schema)}.${table}`
@@ -107,7 +107,8 @@ export function statementsFor(engine: Engine, schema: string, revisions: number)
   // The offset of a transaction's first write within its block of revisions. Read-only transactions use offset 0.
   const first = Math.min(revisions - 1, isPostgres ? 1 : DISTRIBUTED_REVISION_OFFSET)
   const ms = `${millisecondsOf('clock_timestamp()')} AS ms`
-  // `statement_timestamp()` is constant during a statement, so it can bound an index scan. `clock_timestamp()` cannot.
+  // Unlike `clock_timestamp()`, `statement_timestamp()` is constant during a statement, so comparisons with it can use
+  // an index.
   const now = millisecondsOf('statement_timestamp()')
   const isOldTombstone = `expires <= ${now} AND value IS NULL`
   const reading = `current_setting('default_transaction_read_only') = 'on' AS reading`
@@ -154,11 +155,11 @@ export function statementsFor(engine: Engine, schema: string, revisions: number)
       ? `SELECT 1 FROM pg_indexes WHERE schemaname = ${literal(schema)} AND tablename = 'entries' AND indexdef LIKE '%(key HASH)%'`
       : null,
     /**
-     * Returns `missing`, the amount to add to `meta.base` so that revisions do not go backwards. New revisions must
-     * exceed `$1` and every revision already used for an entry or a session id.
+     * Returns the amount to add to `meta.base` so that revisions do not go backwards. New revisions must exceed `$1`
+     * and every revision already used for an entry or a session id.
      *
-     * On PostgreSQL, revisions come from transaction ids, and the data may have been copied from a server with higher
-     * ids. The other engines keep their counter in a table, so it moves with the data.
+     * Only PostgreSQL needs this check. There, revisions come from transaction ids, and the data may have been copied
+     * from a server with higher ids.
      */
     behind: onlyPostgres(
       prepared(`SELECT greatest(
@@ -224,9 +225,8 @@ export function statementsFor(engine: Engine, schema: string, revisions: number)
     /**
      * Begins a serializable transaction.
      *
-     * On a single PostgreSQL primary, we also get strict serializability: if A commits before B begins, A is ordered
-     * first. B's snapshot includes A, so B can be treated as if it had read A's writes. PostgreSQL's serializability
-     * proof then applies unchanged.
+     * On a single PostgreSQL primary, we also get strict serializability. If A commits before B begins, then B's
+     * snapshot includes A's writes, and A is ordered before B.
      */
     begin: 'BEGIN ISOLATION LEVEL SERIALIZABLE',
     beginReading: BEGIN_READ_ONLY,
@@ -252,8 +252,8 @@ export function statementsFor(engine: Engine, schema: string, revisions: number)
             RETURNING ${ms}, store, restoring, base * ${revisions} + ${first} AS revision`,
     ),
     /**
-     * The read-only variant of `head`. The transaction sees every write that will ever commit with a revision below the
-     * returned `revision`.
+     * The read-only variant of `head`. The transaction sees all writes below the returned `revision`, and no further
+     * writes can commit below that revision.
      */
     readingHead: prepared(
       isPostgres
@@ -299,8 +299,8 @@ export function statementsFor(engine: Engine, schema: string, revisions: number)
      * - `unassigned`: the lowest revision that a future transaction can get.
      * - `running`: the first revision of each running transaction.
      *
-     * A snapshot does not include the next unused transaction id, so we compute that id with `age()`. Do not run this
-     * in a transaction that already has an id, or `age()` will count from that id instead.
+     * The query uses `age()` to find the next unused transaction id. This works only if the calling transaction has not
+     * been assigned an id.
      */
     horizon: onlyPostgres(
       prepared(`SELECT store, ${reading}, (base + pg_snapshot_xmin(pg_current_snapshot())::text::int8) * ${revisions} AS revision,
@@ -310,10 +310,11 @@ export function statementsFor(engine: Engine, schema: string, revisions: number)
           FROM ${meta}, pg_snapshot_xmax(pg_current_snapshot()) AS next_id WHERE id = 1`),
     ),
     /**
-     * Returns the lowest revision that a running Decree transaction could use. Revisions are derived from PostgreSQL's
-     * transaction ids, so the query looks for the oldest running transaction. It skips transactions that have not
-     * locked the `meta` table. Those belong to other applications, because Decree locks `meta` before it gets an id. If
-     * a transaction ends while the query runs, we cannot see its locks, so we count it as ours to be safe.
+     * Returns the lowest revision that a running Decree transaction could use.
+     *
+     * The query ignores other applications' transactions. We recognize ours by their lock on the `meta` table, which
+     * they take before they are assigned a transaction id. If a transaction ends during the query, we cannot see its
+     * locks, so we count it as ours to be safe.
      */
     floor: onlyPostgres(
       prepared(`WITH held AS MATERIALIZED (SELECT * FROM pg_locks WHERE granted), foreigners AS (

@@ -33,7 +33,7 @@ export class CollectedRevision {
     return this.#revision
   }
 
-  /** Records that the store has applied the decree in `slot`, which ends at `revision`. */
+  /** Records that the store has applied the decree in `slot`. The decree's last revision is `revision`. */
   merged(slot: number, revision: number): void {
     this.#latest = Math.max(this.#latest, revision)
     // It is safe to skip slots. If a slot has no sample, `raise` uses the revision of a later slot.

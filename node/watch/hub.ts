@@ -19,7 +19,7 @@ export interface MergeProgress {
   readonly shown: number
   /** The body of the decree in slot `complete`. Null if the node does not have it, e.g. after a snapshot. */
   readonly body: Uint8Array | null
-  /** Whether we know the revision at slot `complete`. True if `body` is available or `complete` is still 0. */
+  /** Whether the current revision is known. True if `body` is available, or if `complete` is 0. */
   readonly isKnown: boolean
 }
 
@@ -178,7 +178,7 @@ export class WatchHub {
     while (this.recent.slot < this.#merged.complete) {
       const slot = this.recent.slot + 1
       const body = this.#pendingDecrees.get(slot)
-      // The decree is missing if the slot arrived in a snapshot, or if `add` dropped the queue. Skip to the node's
+      // The decree is missing if the node caught up from a snapshot, or if our queue overflowed. Skip to the node's
       // current slot.
       if (body === undefined) return this.#restart(this.#merged)
       const decree = yield* DecreeChanges.read(
@@ -188,8 +188,8 @@ export class WatchHub {
       )
       if (this.#pendingDecrees.delete(slot)) this.#pendingBytes -= body.length
       this.recent.add(decree)
-      // Waking the watches can take several event loop turns. A watch that starts or catches up in the meantime must
-      // not miss this decree, which is why we added the decree to `recent` first.
+      // Waking the watches can take several event loop turns. The decree must already be in `recent`, or a watch that
+      // starts or catches up in the meantime would miss it.
       yield* this.#wake(decree)
       this.revision = decree.revision
       this.#wakeWaiting()
@@ -230,8 +230,8 @@ export class WatchHub {
     this.shown = Math.max(this.shown, shown)
     const { slot, revision } = this.recent
     const wasReady = this.isReady
-    // We read the current revision from the latest decree. After a snapshot, the node may have only the data and not
-    // that decree. The hub must then wait for the next one.
+    // We read the current revision from the latest decree. That decree may be missing after a snapshot, in which case
+    // the hub must wait for a new decree.
     this.isReady = isKnown
     for (const early of this.#pendingDecrees.keys()) {
       if (early > complete) continue

@@ -18,9 +18,8 @@ import { randomCase, randomCases } from './random-tree.ts'
  * The grammars of earlier releases. Existing programs must keep their meaning, so if an old grammar accepts a program,
  * the current grammar must produce the same tree.
  *
- * An old program may use a name that has since become a keyword. To test this, we rename identifiers to such keywords:
- * - `newer` lists keywords that were added after the release. They serve as the new names.
- * - `words` lists keywords that the release already had. They are never renamed.
+ * An old program may use a name that has since become a keyword. To test this, we replace identifiers with the keywords
+ * in `newer`, which were added after the release. The release's own keywords (`words`) are left unchanged.
  */
 const RELEASES = [
   { file: '1.ohm', newer: ['ttl', 'expires'], words: ['after', 'limit'] },
@@ -75,9 +74,7 @@ function parserFor(of: ohm.Grammar): (text: string) => Tree | null {
 }
 
 const parseCurrent = parserFor(grammar)
-/**
- * Caches the current grammar's parse trees by program text, because the tests for different releases share some texts.
- */
+/** Caches the current grammar's parse trees, because the tests parse some programs more than once. */
 const currentTrees = new Map<string, Tree | null>()
 
 /**

@@ -21,7 +21,7 @@ export interface RangeState {
   readonly count: bigint
   /** The store's current revision at the start of the read. */
   readonly current: number
-  /** Whether any entry has a lease that the access token has no permission to read. */
+  /** Whether any entry is attached to a lease that the caller is not allowed to read. */
   readonly hasHiddenLeases: boolean
 }
 
@@ -34,8 +34,8 @@ const CATCH_UP_MS = 500
 const ENTRY_BYTES = 200
 
 /**
- * etcd reports the number of remaining keys with every page of a range read. We cache that number by revision and
- * range, to avoid recounting for each page. Session pools may connect to different clusters, so each has its own cache.
+ * etcd reports the number of remaining keys with every page of results. We cache that number to avoid recounting for
+ * each page. There is one cache per session pool, because pools may connect to different clusters.
  */
 const remainingCounts = new WeakMap<EtcdCall['sessions'], Lru<number>>()
 const REMAINING_COUNTS_BYTES = 1024 * 1024
@@ -115,9 +115,8 @@ export class History {
       const lastRead = page.entries.at(-1)?.key
       if (!page.more || lastRead === undefined) continue
       let rest = subtract(spans, [isReverse ? [lastRead, END] : ['', afterKey(lastRead)]])
-      // Decree and etcd sort some keys differently (see byte-order.ts). For example, Decree returns "a\0" after "ab",
-      // but etcd sorts it first. So a full page may still be missing keys. Keep reading the spans that etcd would
-      // return before the page's last key.
+      // Decree and etcd sort some keys differently (see byte-order.ts), so even a full page may be missing keys. Keep
+      // reading any key ranges that etcd would return before the page's last key.
       const last = entries[limit - 1]?.key
       if (last !== undefined)
         rest = subtract(rest, spansOf(isReverse ? rangeOf(ZERO, successorOf(last)) : rangeOf(last, ZERO)))
