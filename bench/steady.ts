@@ -164,7 +164,7 @@ export async function overload(stage: Stage, options: Options, say: ReportProgre
 export function judgeOverload(done: Overload): readonly string[] {
   const { peakPerSecond, periods, unknownOutcomes, leaderChanged } = done
   const wrong: string[] = []
-  // Use `!(a >= b)` instead of `a < b`, so that NaN counts as a failure. The peak is NaN if it was not measured.
+  // Use `!(a >= b)` instead of `a < b`, so that NaN counts as a failure. `peakPerSecond` is NaN if it was not measured.
   if (!(goodput(periods) >= peakPerSecond * GOODPUT_MIN)) {
     wrong.push(`Less than ${GOODPUT_MIN * 100} % of the peak was answered: ${formatShareOfPeak(done)}.`)
   }

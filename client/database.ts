@@ -188,8 +188,8 @@ export class Database implements AsyncDisposable {
   /**
    * Sets the value of a key; null deletes the key. Returns the revision of the write. Throws `DecreeError`.
    *
-   * With `ttlMs`, the key is deleted after that time, unless it is put again first. With `owner`, it is deleted
-   * together with the owner key. A put with neither option makes the key permanent.
+   * With `ttlMs`, the key is deleted after that time, unless it is overwritten in the meantime. With `owner`, it is
+   * deleted together with the owner key. A put with neither option makes the key permanent.
    */
   put<T>(key: string, value: Storable<T>, options?: PutOptions): Promise<{ readonly revision: bigint }>
   put(key: string, value: Input, options?: PutOptions): Promise<{ readonly revision: bigint }>
@@ -198,8 +198,8 @@ export class Database implements AsyncDisposable {
   }
 
   /**
-   * Deletes a key, and returns whether it existed. Deleting a missing key is not an error. `existed` is absent if the
-   * access token may write the key but not read it. Throws `DecreeError`.
+   * Deletes a key, and returns whether it existed. Deleting a missing key is not an error. The result omits the
+   * `existed` field if the access token does not grant read access to the key. Throws `DecreeError`.
    */
   delete(key: string, options?: CallOptions): Promise<{ readonly revision: bigint; readonly existed?: boolean }> {
     return this.#call('delete', () => this.#entries.delete(key, options))

@@ -56,9 +56,10 @@ export interface Line<Frame = ClientFrame> {
   /** Closes the stream. Pending responses are lost. */
   cancel(): void
   /**
-   * Returns the number of bytes received on this stream, as opposed to the whole connection. Behind an HTTP/2 proxy,
-   * only these bytes prove that the node is alive, because other data on the connection may come from the proxy or from
-   * another node. Returns undefined if the connection is direct or is not ready yet.
+   * Returns the number of bytes received on this stream through an HTTP/2 proxy. Returns undefined if the connection is
+   * direct or is not ready yet.
+   *
+   * Liveness checks need this count, because other data on the connection may come from the proxy or from another node.
    */
   proxiedBytes?(): number | undefined
 }

@@ -29,11 +29,11 @@ export function unary<R>(
 }
 
 /**
- * Converts a proxy's UNIMPLEMENTED error to UNAVAILABLE. The error only means that the proxy has no route to the node,
- * which may be temporary.
+ * Converts a proxy's UNIMPLEMENTED error to UNAVAILABLE. The error means that the proxy currently has no route to the
+ * node.
  *
- * A node's own UNIMPLEMENTED is always a gRPC status with a message. A proxy sends either a plain HTTP 404 or, like
- * Envoy, a status without a message.
+ * We assume that the error came from a proxy if it is a plain HTTP 404 or has no message. A node always sends a gRPC
+ * status with a message.
  */
 export function correctMissingRoute(error: ServiceError): ServiceError {
   if (error.code !== status.UNIMPLEMENTED || (error.details !== '' && isGrpcRejection(error))) return error

@@ -22,10 +22,11 @@ export function compileScan(scan: Scan, compile: Compile): Evaluate {
 }
 
 /**
- * Compiles a scan's clauses into a function that returns the key range and the maximum number of entries to read.
+ * Compiles a scan's clauses into a function that returns the key range and the maximum number of entries to read
+ * (`most`).
  *
- * That maximum, `most`, is normally the scan's `limit` (null if there is none). For `to ""` it is 0, because the scan
- * must select nothing and `ScanRange` would treat "" as unbounded.
+ * `most` normally equals the scan's `limit`, or null if there is no limit. It is 0 for a scan with `to ""`, which
+ * selects nothing.
  */
 export function compileRange(
   scan: Scan,

@@ -120,8 +120,8 @@ export function onUnreachable(step: Step, node: NodeId): void {
   if (state.phase.type === 'leading' && state.phase.handoff?.to === node) abandonHandoff(step, state.phase)
   if (node !== state.leader || state.phase.type !== 'follower') return
   state.leaderHeardAt = Number.NEGATIVE_INFINITY
-  // Start an election on the next tick, without a random delay. If several nodes start at once, the pre-vote breaks the
-  // tie in favour of the most up-to-date node.
+  // Start an election on the next tick, without a random delay. If several nodes do so at the same time, the pre-vote
+  // breaks the tie in favour of the most up-to-date node.
   state.electionAt = Math.min(state.electionAt, state.tick + 1)
 }
 

@@ -50,12 +50,13 @@ export function collectSettings(
     { rank: 3, label: variableOf, texts: (name) => variableTexts(environment, name) },
     ...(file === undefined || file === '' ? [] : [fileSource(read(PATH, [file], fileFrom))]),
   ]
-  // A server that keeps its data in PostgreSQL has no peers, so supply defaults for `my-ip` and `node-ips`.
+  // `my-ip` and `node-ips` are normally required. Make them optional for a server that keeps its data in PostgreSQL,
+  // because such a server has no peers.
   const store = own.map(({ texts }) => texts('store')?.[0]).find((text) => text !== undefined)
   if (store !== undefined && isPostgresUrl(store)) own = [...own, gatewayDefaults(own)]
-  // Decree can stand in for DKV, another key-value store, so it accepts DKV's environment variables. We ignore those
-  // variables if Decree's own settings supply both `my-ip` and `node-ips`. Otherwise we might take the ports and data
-  // path of a real DKV server on this machine.
+  // Decree can stand in for DKV, another key-value store, so it accepts DKV's environment variables. However, those
+  // variables could be meant for a real DKV server on this machine. Ignore them if Decree's own settings supply both
+  // `my-ip` and `node-ips`.
   const isClusterConfigured = REQUIRED_SETTINGS.every((name) => own.some(({ texts }) => texts(name) !== undefined))
   const dkv = isClusterConfigured ? null : readDkvVariables(environment)
   const sources = dkv === null ? own : [...own, { ...dkv.source, rank: 1 }]

@@ -17,7 +17,7 @@ export interface MergedReader {
   readonly slot: number
   /**
    * Returns the next part of the batch, and adds the cost of building it to `work`. Returns `'later'` if the work
-   * budget ran out first. Returns null if the batch cannot be completed from memory.
+   * budget runs out before the part is ready, or null if the changes are no longer available.
    */
   read(work: { rows: number }): EncodedBatches | 'later' | null
   /** Releases the batch. Must be called exactly once. */
@@ -54,7 +54,7 @@ export class MergedBatches {
     this.#latest.set(prefix, batch)
     this.#all.add(batch)
     batch.readers += 1
-    /** The number of parts left to send. Null until the batch has been built all the way back to `from`. */
+    /** The number of parts left to send. Null until the batch contains all the parts that this reader needs. */
     let left: number | null = null
     return {
       slot: batch.slot,
@@ -170,8 +170,8 @@ class MergedBatch {
   }
 
   /**
-   * Adds a block's changes to the batch. We work from newest to oldest, so we skip keys that the batch already has. If
-   * a value is no longer available, adds nothing and returns false.
+   * Adds a block's changes to the batch, skipping keys for which the batch already contains a newer change. If any
+   * required value is no longer available, adds nothing and returns false.
    */
   #addPart(decree: DecreeChanges, block: ChangeBlock, position: Position, work: { rows: number }): boolean {
     const found = new Map<string, Uint8Array>()
@@ -197,8 +197,8 @@ class MergedBatch {
   }
 
   /**
-   * Reads a key's last change from the store. Used when the value is no longer in memory. Returns null if the key was
-   * written again after this batch's slot, or if its tombstone has been dropped.
+   * Reads a change from the store when its value is no longer in memory. Returns null if the key was overwritten after
+   * this batch's slot, or if the key's tombstone has been dropped.
    */
   #readRow(key: string): Uint8Array | null {
     const row = this.#hub.rows.entry(key)

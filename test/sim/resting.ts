@@ -50,8 +50,8 @@ export class RestingTicks {
   sent({ body }: Message): void {
     if (!this.#isTicking || !URGENT.has(body.type)) return
     this.#urgent = body.type
-    // The node must set its timer to wake up for an urgent message. If the timer is not due yet, the node is awake only
-    // by luck and could have sent this message late.
+    // The node must set its timer so that urgent messages are sent on time. If the timer is not due yet, this message
+    // is on time only because another event happened to wake the node.
     if (this.#restMs > ROUNDING_MS) this.#fail(`had set no timer for its ${body.type}`)
   }
 
@@ -71,8 +71,8 @@ export class RestingTicks {
 
   #tick(engine: Engine): void {
     const { now } = this.#world.schedule
-    // If two ticks run at the same instant, the first one is late. That is a bug if the late tick sent an urgent
-    // message. Skip the check if the timer itself fired late, which means that the process was paused.
+    // If the previous tick ran at this same instant, it had been deferred. A tick that sends an urgent message must
+    // never be deferred. Skip this check if the timer is overdue, because then the process was paused.
     if (now === this.#tickedAt && now <= this.#timerDueAt) {
       this.#world.witness.record('tick postponed')
       if (this.#urgent !== null) this.#fail(`deferred the tick for its ${this.#urgent}`)
@@ -93,7 +93,7 @@ export class RestingTicks {
 
 /**
  * The messages that an idle node must still send on time. A tick can also cause an `accept` or a `handoff`, but those
- * may be late.
+ * are allowed to be late.
  */
 const URGENT: ReadonlySet<Message['body']['type']> = new Set(['heartbeat', 'preVote', 'prepare'])
 

@@ -12,7 +12,7 @@ const MiB = 2 ** 20
 
 /** The maximum line length. A value can be up to 2 MiB, and JSON escaping can make it six times as large. */
 const LINE_BYTES_MAX = 16 * MiB
-/** How much text is decompressed and parsed at once. */
+/** How much text is decompressed and parsed at a time. */
 const CHUNK_BYTES = 256 * 1024
 const LINE_BREAK = 10
 
@@ -26,8 +26,8 @@ export interface BackupFile {
 }
 
 /**
- * Opens a backup and reads all of it. Throws a DecreeError with a one-sentence message if the file is unreadable, not a
- * backup, in an unsupported format, truncated or corrupt.
+ * Opens a backup and validates the whole file. Throws a DecreeError with a one-sentence message if the file cannot be
+ * read or is not an intact backup in a supported format.
  */
 export async function openBackup(path: string): Promise<BackupFile> {
   let file: FileHandle

@@ -59,10 +59,7 @@ function isFromConsul(text: string): boolean {
   return first !== undefined && isComplete(first.text) && isConsulEntry(Object(JSON.parse(first.text)))
 }
 
-/**
- * Whether the text looks like JSON Lines. It is enough for most of the lines to be valid JSON, so a file with one
- * malformed line is still recognized.
- */
+/** Whether the text looks like JSON Lines. Malformed lines are tolerated as long as most lines are valid JSON. */
 function isJsonLines(text: string, format: ImportFormat | undefined): boolean {
   const lines = text.split('\n', SAMPLE_LINES + 1).filter((line) => line.trim() !== '')
   // The sample may have been cut off mid-line, so do not count its last line as malformed.

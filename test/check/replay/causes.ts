@@ -5,13 +5,11 @@ import type { Mismatch, Sequence } from './sequence.ts'
 /** The possible causes of a mismatch between a replayed result and the reported result. */
 export interface Causes {
   /**
-   * For each key that may have the wrong value, the positions in the replay where a write may be missing. The checker
-   * tries inserting unknown-outcome programs there, in the listed order.
-   *
-   * Null if the write could be missing anywhere before the mismatch.
+   * Maps each suspect key to the positions in the replay where a write may be missing, most likely first. Null if a
+   * write could be missing anywhere before the mismatch.
    */
   readonly places: ReadonlyMap<string, readonly number[]> | null
-  /** The unknown-outcome programs that are already in the replay sequence and may have caused the mismatch. */
+  /** The programs with unknown outcomes that were inserted into the replay and may have caused the mismatch. */
   readonly placed: ReadonlySet<Entry>
 }
 
@@ -42,8 +40,8 @@ class CauseTracer {
   }
 
   trace({ at, entry, keys, groupWrites }: Mismatch): Causes {
-    // We may have guessed that some programs ran just before the mismatch. One of them may have taken a committed
-    // program's revision, so they are all suspects, even if they use unrelated keys.
+    // Any program that we inserted just before the mismatch is a suspect, whichever keys it uses. Its writes may have
+    // used up a revision number that belongs to a committed program.
     for (const placed of this.#sequence.placed[at] ?? []) this.#placed.add(placed)
     const looked = keys ?? entry.reach.keys
     const rival = this.#sequence.writers[at]
@@ -85,7 +83,7 @@ class CauseTracer {
     const { groups, placed, wrote } = this.#sequence
     const recent: number[] = []
     const earlier: number[] = []
-    // Becomes true when we reach the last committed program that may have used the key.
+    // The loop walks backwards, and sets this flag on finding a committed program that may have used the key.
     let hasReachedLastUse = false
     for (let at = last; at >= 0; at -= 1) {
       const group = groups[at]
@@ -105,9 +103,8 @@ class CauseTracer {
     }
     const places = this.#places.get(key) ?? new Set()
     this.#places.set(key, places)
-    // Record the positions where a write to this key may be missing, most likely first. The key looked correct when a
-    // committed program last used it, so start with the positions after that program (`recent`). Try the earliest of
-    // them first, to leave the later ones free for other missing writes.
+    // The key looked correct when a committed program last used it, so the missing write probably came later. List
+    // those later positions (`recent`) first.
     for (const at of [...recent.reverse(), ...earlier]) places.add(at)
   }
 }
