@@ -42,9 +42,8 @@ export interface FeedEvents {
 interface ActiveWatch {
   readonly consumer: FeedConsumer
   /**
-   * The sequence number of the response that completed this watch's latest batch. The watch may advance to any revision
-   * reported in that response or a later one. The value is Infinity while the watch is waiting for its first batch or
-   * the rest of a batch.
+   * The sequence number of the response that completed this watch's latest batch. Infinity while the watch is waiting
+   * for its first batch or for the rest of a batch.
    */
   idleSince: number
   /** How many times the watch has been rejected since its last batch. */
@@ -196,17 +195,17 @@ export function openFeed(connection: Pick<Connection, 'routes' | 'renewed'>, eve
     credit(watch)
     watch.refusals = 0
     watch.idleSince = part.more ? Number.POSITIVE_INFINITY : responses
-    // A revision is meaningful only in the cluster that assigned it. The watch's revision does not advance until the
-    // end of the batch, so its cluster id must not change earlier.
+    // A revision is meaningful only in the cluster that assigned it. The watch's revision changes at the end of a
+    // batch, so update the cluster id at the same point.
     if (!part.more) watch.consumer.cluster = latestCluster
     watch.consumer.received(part)
   }
 
   /**
-   * Advances a watch to the latest revision that the server has reported. A report does not count if it arrived while
-   * the watch was waiting for a batch. Using such a report could make the watch skip changes.
+   * Advances a watch to the latest revision that the server has reported. To avoid skipping changes, ignores a revision
+   * that was reported before the watch's latest batch was complete.
    *
-   * This runs on demand, since updating every watch on every response would be slow.
+   * This function runs on demand, since updating every watch on every response would be slow.
    */
   const credit = ({ consumer, idleSince }: ActiveWatch): void => {
     if (progress.response >= idleSince) consumer.progressed(progress.revision)

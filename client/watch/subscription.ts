@@ -161,7 +161,7 @@ export class Subscription implements FeedConsumer {
     if (!isNextAwaited && leastBytes + this.#parts.bytes >= LIMITS.watchBytesMax) this.#pause()
   }
 
-  /** Moves a slow subscriber to a paused subscription of its own, so that its backlog stops growing. */
+  /** Moves a slow subscriber to a separate, paused subscription, so that the subscriber's backlog stops growing. */
   #detach(subscriber: Subscriber): void {
     const own = new Subscription(this.#feed, this.#pacer, this, undefined)
     own.after = this.after

@@ -103,8 +103,8 @@ class Estimator {
    */
   readonly #readSetKeys = new Set<string>()
   /**
-   * The key accesses that have definitely happened by this point in the program. Every access adds the string `touch
-   * <key>`. A `get` also adds `get <key>`.
+   * The key accesses that have definitely happened by this point in the program. Every access is recorded as `touch
+   * <key>`. A `get` is also recorded as `get <key>`.
    */
   #certainAccesses = new Set<string>()
   /** The keys that a `get` may already have read at this point in the program. */
@@ -118,11 +118,9 @@ class Estimator {
   hasNonLiteralGets = false
 
   /**
-   * If `isPlain` is set, each `get` is charged where it runs. Otherwise the first read of each literal key is charged
-   * up front (see `#readSetKeys`).
-   *
-   * Set `isPlain` if any `get` has a non-literal key. For example, `get $key` and `get "a"` may read the same key, so
-   * charging for "a" up front could overstate the minimum cost.
+   * `isPlain` selects a more conservative estimate of the minimum cost. Set it if any `get` has a non-literal key. For
+   * example, `get $key` and `get "a"` may refer to the same key, and the normal estimate could then count one read too
+   * many.
    */
   constructor(literals: readonly Value[], isPlain: boolean, module?: ModuleCosts) {
     this.#module = module
@@ -224,8 +222,8 @@ class Estimator {
     const reached = new Set<string>()
     for (const branch of branches) {
       conditions = sumCosts(costs.step, conditions, this.#expression(branch.condition))
-      // Everything after the first condition may be skipped. Save the accesses made so far, and restore that set after
-      // the last branch.
+      // Only the first condition is guaranteed to run. Save the set of certain accesses here, and restore it after the
+      // last branch to exclude accesses that might be skipped.
       certain ??= new Set(this.#certainAccesses)
       const maybe = new Set(this.#possiblyRead)
       const inside = this.#conditionally(() => taken(branch))
@@ -374,8 +372,8 @@ class Estimator {
     if (name === null || key.type === 'parameter') this.hasNonLiteralGets = true
     const inner = this.#expression(key)
     this.#touch(name)
-    // `program()` charges one read for each key in `#readSetKeys`. That set excludes computed keys and is not used in
-    // modules, so in those cases we charge for the read here.
+    // If the key is computed or the program is in a module, charge for the read here. All other keys go into
+    // `#readSetKeys`, and `program()` charges one read for each of them.
     if (name === null || this.#module !== undefined) return sumCosts(costs.get, inner)
     const isPlain = this.#isPlain || key.type === 'parameter'
     const least = isPlain || this.#certainAccesses.has(`get ${name}`) ? costs.get : 0

@@ -23,8 +23,8 @@ export const CAPACITY = {
    */
   reliefShare: 0.8,
   /**
-   * The disk space that the write-ahead log needs to keep working. Two segments are enough: when storage is full, the
-   * node frees old segments by checkpointing every second.
+   * The disk space that the write-ahead log needs to keep working. A small amount is enough, because a node whose
+   * storage is full frees old log segments every second.
    *
    * The value is capped at 1/16 of the file system's size.
    */
@@ -32,8 +32,8 @@ export const CAPACITY = {
 } as const
 
 /**
- * The normal number of ticks between disk usage measurements (1 s). When less than `LOW_SPACE_BYTES` is left, fast
- * writers could use up the space within a second, so the interval drops to `LOW_SPACE_MEASURE_TICKS` (100 ms).
+ * Disk usage is normally measured every 100 ticks (1 s). When space is low, it could run out within a second, so we
+ * measure more often.
  */
 const MEASURE_TICKS = 100
 const LOW_SPACE_MEASURE_TICKS = 10
@@ -131,8 +131,8 @@ export class Capacity {
       this.#isMeasuring = false
       this.#measureTicks = room.bytes - usage.usedBytes < LOW_SPACE_BYTES ? LOW_SPACE_MEASURE_TICKS : MEASURE_TICKS
       this.#usage = usage
-      // A warning about `maxBytes` could be a false alarm, because deleted rows still count until the next checkpoint.
-      // So checkpoint and measure again first. If the disk itself is filling up, we report that immediately.
+      // Deleted rows count towards `maxBytes` until the next checkpoint. To avoid a false alarm about that limit, force
+      // a checkpoint and repeat the measurement.
       if (!forcesCheckpoint && room.leftBytes === null && SEVERITY[fill] > SEVERITY[this.#fill]) {
         if (this.#ticks - this.#checkpointedAt >= MEASURE_TICKS) this.#checkUsage(true)
         return

@@ -98,7 +98,7 @@ export class EventLog {
     if (isLeaderless === this.#isLeaderless) return
     this.#isLeaderless = isLeaderless
     if (!isLeaderless) return this.#log.info({}, 'there is a leader again')
-    // Report only current members. The set of lost peers may also contain members that have been removed.
+    // Report only current members. The set of lost peers may also contain former members.
     const addresses = config.members.map(({ address }) => address).sort()
     const lost = addresses.filter((address) => this.#lost.has(address)).join()
     this.#log.warn({ lost }, 'there is no leader, so calls fail; a majority of the nodes must run and reach each other')

@@ -100,12 +100,12 @@ export interface Tables {
    */
   scanBack?(table: Table, prefix: Uint8Array, to: Uint8Array): Iterable<Row>
   /**
-   * Applies the changes atomically, even across a crash. Calls `done` asynchronously, with null once the changes are
-   * durable, or with the failure. After a failure the contents of the disk are unknown, and no further calls are
-   * allowed.
+   * Applies the changes atomically, even across a crash. Calls `done(null)` once the changes are durable, or
+   * `done(failure)` if the commit fails. `done` is always called asynchronously. After a failure, the contents of the
+   * disk are unknown, and the tables must not be used again.
    *
-   * By the time `done` is called, `get`, `scan` and new snapshots reflect the changes. The caller must not modify the
-   * changes' bytes until then. Commits may overlap, and may become durable in any order.
+   * The changes are visible to `get`, `scan` and new snapshots by the time `done` is called. The caller must not modify
+   * the changes' bytes until then. Commits may overlap, and may become durable in any order.
    */
   commit(changes: readonly RowChange[], done: (failure: unknown) => void): void
   snapshot(): Snapshot

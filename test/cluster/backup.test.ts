@@ -292,9 +292,9 @@ describe('client restore', () => {
   it('makes the cluster reject programs until it completes, and can be undone', () =>
     withCluster([], async (cluster, db) => {
       await beginRestore(cluster, file)
-      // After an `overloaded` error, the client may fail a queued call without sending it, e.g. a write that had to
-      // wait for a session. We want the server's error for both calls, so make them one at a time, starting with the
-      // write.
+      // We want both errors to come from the server. After an `overloaded` error, the client may reject queued calls
+      // without sending them, so make the calls one at a time. The write goes first, because it may be queued while a
+      // session opens.
       const options = { timeoutMs: 500 }
       for (const call of [() => db.put('k', 1, options), () => db.get('key 000000001', options)]) {
         const why = `^no program can run until the restore of a backup is completed, 1000 of ${COUNT} entries are restored`
@@ -342,7 +342,7 @@ describe('client restore', () => {
     ))
 })
 
-/** Waits until `count` entries are restored or the restore finishes. Returns the leader. */
+/** Waits until `count` entries have been restored or the restore has finished. Returns the leader's address. */
 function waitForRestoredEntries(cluster: ProcessCluster, count: number, restoring: ChildProcess): Promise<string> {
   const look = async (): Promise<string | false | undefined> => {
     const [leader] = await leaders(cluster.addresses)

@@ -80,8 +80,8 @@ it('a node that reads a damaged entry exits, and refuses to restart with the sam
       const [address = ''] = cluster.addresses
       const data = cluster.dataDirectory(address)
       await db.put('a', 'A')
-      // Get `a` into the data file so that we can damage it. Writes are applied lazily, so write `b` to make the node
-      // apply `a`. `statusOf` then forces a checkpoint by asking for the state hash.
+      // Key `a` must be in the data file before we can damage it. A second write makes the node apply the first one,
+      // and `statusOf` then forces a checkpoint.
       await db.put('b', 'B')
       await statusOf(address)
       await cluster.kill(address)

@@ -58,8 +58,8 @@ export interface Transition {
   /** Whether the node's state is unchanged. */
   readonly isPure: boolean
   /**
-   * The ids of the newly queued messages, which the node will send once a pending disk write completes. Null if the
-   * event queued nothing, or if it also changed the node's state in some other way.
+   * The ids of the newly queued messages, which the node will send once a pending disk write completes. Null unless
+   * queuing these messages was the only change to the node's state.
    */
   readonly queuedMessageIds: readonly number[] | null
 }
@@ -176,8 +176,8 @@ export class Nodes {
     if (known !== undefined) return known
     const message = this.#messages.at(messageId)
     const transition = this.#run(state, { type: 'deliver', message })
-    // Ignore a heartbeat response unless a read or a membership change may need it. In production, these responses also
-    // keep the leader from stepping down, but the explorer makes that decision itself.
+    // Ignore a heartbeat response unless a read or a membership change may need it. Unlike in production, the leader
+    // does not need these responses to remain the leader.
     const isIrrelevant =
       !needsFollowerProgress(this.#bounds) &&
       message.body.type === 'heartbeatAck' &&
@@ -201,9 +201,8 @@ export class Nodes {
     const what = happening()
     const transition = this.#run(state, what)
     const { core, firstNonce } = transition.next.local
-    // A new leader may request missing data from its peers on every tick, which would make the search infinite. So
-    // after `bounds.questions` requests, we ignore any tick that would send another. Other ticks still run, because the
-    // leader needs a tick to proceed after receiving the data.
+    // A new leader can ask its peers for missing data on every tick, which would make the search infinite. Ignore any
+    // tick that would take the number of such requests above `bounds.questions`.
     const asks = core.state.nonce > state.local.core.state.nonce
     const isTooMuch = what.type === 'tick' && asks && core.state.nonce - firstNonce > this.#bounds.questions
     const allowed = isTooMuch && transition.violation === null ? asNoOp(state, transition) : transition

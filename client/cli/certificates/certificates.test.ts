@@ -116,7 +116,7 @@ describe('certificates issued by `client cert`', () => {
     await cert('init')
     const validDays = (name: string) => {
       const { validFrom, validTo } = new X509Certificate(read(`${name}.pem`))
-      // Add one second, because the certificate is still valid during the second given by `validTo`.
+      // Add one second, because `validTo` is inclusive.
       return (Date.parse(validTo) - Date.parse(validFrom) + 1_000) / DAY_MS
     }
     await cert('node', '127.0.0.1', '--days', '825')

@@ -6,8 +6,7 @@ import { SERVER_OPTIONS } from '../../shared/limits.ts'
 const NODE = '0000000000000001'
 
 /**
- * Adapts the gRPC peer transport to `Network`. The transport cannot send raw bytes, so we wrap them in a peer message:
- * either a sync chunk or a handoff.
+ * Adapts the gRPC peer transport to `Network`. The transport cannot send raw bytes, so we wrap them in a peer message.
  */
 export function grpcNetwork(): Network {
   return {

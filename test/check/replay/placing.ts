@@ -7,11 +7,14 @@ import { type Mismatch, Sequence } from './sequence.ts'
 import { toJson } from './values.ts'
 
 export type Outcome =
-  /** The replay reproduced all reported results. `sequence` shows where the unknown-outcome programs were inserted. */
+  /**
+   * The replay reproduced all reported results. `sequence` shows where the programs with unknown outcomes were
+   * inserted.
+   */
   | { readonly type: 'agrees'; readonly sequence: Sequence }
   /**
-   * No placement of the unknown-outcome programs reproduces the reported results. `mismatch` comes from the attempt
-   * that got furthest.
+   * The replay contradicts the reported results, no matter where the programs with unknown outcomes are inserted.
+   * `mismatch` comes from the attempt that got furthest.
    */
   | { readonly type: 'disagrees'; readonly mismatch: Mismatch; readonly sequence: Sequence }
   /** The search gave up before it could explain `mismatch`, because it had run the maximum number of programs. */
@@ -67,8 +70,9 @@ class PlacementSearch {
   }
 
   /**
-   * Replays up to the next mismatch, tries to fix it by inserting an unknown-outcome program, and recurses. Returns
-   * undefined on success. On failure, returns the previously inserted programs that may be to blame.
+   * Runs the replay until it finds a mismatch. Then tries to fix the mismatch by inserting a program whose outcome is
+   * unknown, and recurses. Returns undefined on success. On failure, returns the previously inserted programs that may
+   * be to blame.
    */
   #solve(): Conflict | undefined {
     const mismatch = this.#sequence.run()
