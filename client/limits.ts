@@ -47,8 +47,8 @@ export const LIMITS = {
   reconnectFirstMs: 100,
   reconnectLastMs: 500,
   /**
-   * How late a response may be before the client considers the server silent. The client then sends a copy of the
-   * request to another server. This time is added to the silent server's fastest recent response time.
+   * How late a response may be before the client considers the server silent and sends a copy of the request to another
+   * server. Lateness is measured against the server's fastest recent response time.
    */
   silenceMs: 100,
   /**
@@ -69,13 +69,13 @@ export const LIMITS = {
   /** The slowest upload rate that timeouts allow for: 1 Mbit/s. */
   slowBytesPerMs: 125,
   /**
-   * How long a call waits for a response before trying another server. Other data from the current server does not
-   * extend the wait, because that server may be partitioned from the rest of the cluster.
+   * How long a call waits for a response before trying another server. This limit applies even if the current server is
+   * still sending data, because a reachable server may be partitioned from the rest of the cluster.
    */
   patienceMs: 2_000,
   /**
-   * When connected through a proxy, the client probes the stream if requests are pending and the node has sent nothing
-   * for this long.
+   * How long a node behind a proxy may stay silent before the client probes the stream. Applies only while requests are
+   * pending.
    */
   proxyProbeMs: 1_000,
   /**
@@ -115,10 +115,7 @@ export const LIMITS = {
   /** The first backoff before a call is sent again. It doubles up to `retryLastMs` and is randomized. */
   retryFirstMs: 10,
   retryLastMs: 100,
-  /**
-   * Maximum backoff while the leader is unknown. During that time, a single call searches for the leader on behalf of
-   * all calls.
-   */
+  /** Maximum backoff between attempts to find the leader. A single call makes these attempts on behalf of all calls. */
   searchLastMs: 20,
   /**
    * A call that failed with no effect is retried only if at least this much time remains before its deadline. With less
@@ -146,19 +143,16 @@ export const LIMITS = {
    */
   retainedResultBytesMax: 16 * KiB,
   /**
-   * How long a batch of `change` calls waits for a slow callback before proceeding without that call. The wait doubles
-   * with each write conflict, up to 32 times this value.
+   * Concurrent `change` calls on the same key are batched. If a call's callback takes longer than this limit, the batch
+   * proceeds without that call. The limit doubles with each write conflict, up to 32 times its initial value.
    */
   changeWaitMs: 10,
   /**
-   * If a `change` call produces a value above this size, no more calls are added to its batch. The server may reject
-   * the value as too large, and the other calls must not fail as a result.
+   * If a `change` callback returns a value above this size, later calls go into a separate batch. That way, they do not
+   * fail if the server rejects the value as too large.
    */
   changeBytesShared: 16 * KiB,
-  /**
-   * How long one transaction's retry may block the next. Transactions that conflict on the same key normally retry one
-   * at a time.
-   */
+  /** Transactions that conflict on the same key take turns to retry. This is the maximum length of a turn. */
   turnMsMax: 100,
   /**
    * Maximum backoff after a conflict. The backoff is random. Its upper bound is proportional to the response time and
@@ -212,8 +206,8 @@ export const LIMITS = {
    */
   noteWarningsMax: 100,
   /**
-   * Maximum number of stored programs that a connection remembers as writers. Any other stored program is first tried
-   * as a read, which wastes a round trip if the program writes.
+   * A connection remembers which stored programs perform writes, up to this many programs. Any other stored program is
+   * first sent as a read-only request, which wastes a round trip if the program does write.
    */
   knownWritersMax: 10_000,
 } as const

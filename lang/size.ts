@@ -87,9 +87,8 @@ function addMapBytes(
 }
 
 /**
- * Charges the program for reading `value` from the store. An encoded list or map initially costs as much as a string of
- * the same size. Each nesting level costs extra when it is decoded. Only the returned value tracks that extra cost, so
- * callers must use it in place of `value`.
+ * Charges the program for reading `value` from the store. An encoded list or map is decoded lazily, so part of its cost
+ * is charged later. For those later charges to apply, callers must use the returned value in place of `value`.
  */
 export function spendRead(value: Value, spend: Spend): Value {
   if (!(value instanceof Encoded)) {

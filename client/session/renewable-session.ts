@@ -74,8 +74,8 @@ export class RenewableSession implements Connection {
   /** Runs a program, and retries with a new token if the current one is rejected. `renewals` counts those retries. */
   async execute(program: Program, mayWrite: boolean, options: CallOptions = {}, renewals = 0): Promise<ProgramResult> {
     const beganMs = performance.now()
-    // Fetch a new token in the background, before the current one expires. It is safe to ignore a failure here. Once
-    // the server rejects the old token, the client fetches a token again and reports any error then.
+    // Refresh the token in the background before it expires. It is safe to ignore a failure here, because we try again
+    // when the server rejects the old token.
     if (beganMs - this.#tokenRequestedAtMs > LIMITS.tokenMs) this.#refreshToken().catch(() => {})
     const { routes } = this
     try {

@@ -196,8 +196,8 @@ class Formatter {
     for (const { at, condition, body } of branches) {
       const isFirst = end === -1
       const layouts = new ExpressionLayouts(this.#lexemes, this.#literals)
-      // The `}` in `} else if` counts toward the line width, so include it in the layout. Then strip it, because the
-      // previous block has already written it.
+      // The `}` in `} else if` counts toward the line width, so include it in the layout. Strip the brace afterwards,
+      // because the previous block already ends with one.
       const head = renderLine([isFirst ? 'if ' : '} else if ', indent(layouts.of(condition)), ' {'], level)
       text += isFirst ? head : head.trimStart().slice(1)
       const open = this.#findOpeningBrace(layouts.last + 1)
@@ -324,7 +324,7 @@ function joined(items: readonly Item[]): string {
 }
 
 const WHITESPACE = ' \t\r\n'
-/** Finds an empty line in a run of whitespace. */
+/** Matches an empty line in a run of whitespace. */
 const EMPTY_LINE = /\n[ \t]*\r?\n|\r[ \t]*\r/
 
 /** The maximum line width. Longer lines are hard to read when two files are shown side by side. */

@@ -10,8 +10,8 @@ const KEYS = ['a', 'b', 'c', 'd']
 const REVISION = 50
 const TIME_MS = 1_800_000_000_000
 /**
- * The revision of the first restored chunk. A restore skips ahead, so that clients of the original cluster never see
- * revisions go backwards. For a fresh backup, it skips exactly `LIMITS.restoreRevisions` revisions.
+ * The revision of the first restored chunk. A restore skips at least `LIMITS.restoreRevisions` revisions, so that
+ * clients of the original cluster never see revisions go backwards.
  */
 const FIRST_REVISION = REVISION + LIMITS.restoreRevisions + 1
 

@@ -58,13 +58,13 @@ export class Ticker {
 
   /**
    * Sets the timer for the next tick that cannot be deferred. Call this after handling an event, because the event may
-   * have changed that deadline.
+   * affect which ticks can be deferred.
    */
   rest(): void {
     if (this.#isTicking) return
     const ticks = this.#target.restTicks()
-    // An overdue tick may mean that the event loop has stalled. If we started deferring ticks now, the missed ticks
-    // would look deferred, and we would deliver them all instead of dropping them.
+    // Do not start deferring ticks while one is overdue, because the event loop may have stalled. Ticks missed during a
+    // stall must be dropped, but we would mistake them for deferred ticks and deliver them.
     this.#restFor(ticks > 1 && this.#restTicks === 1 && this.#dueTicks() > 0 ? 1 : ticks)
   }
 

@@ -72,7 +72,10 @@ export class Watches implements WatchService {
     return this.#hub.size
   }
 
-  /** Whether the node must report its changes by calling `merged`. May become false after a period without watches. */
+  /**
+   * Whether the node must report its changes by calling `merged`. This flag can become false when there have been no
+   * watches for a while.
+   */
   get isActive(): boolean {
     return this.#hub.isActive
   }
@@ -112,8 +115,8 @@ export class Watches implements WatchService {
     this.#unavailableReason = unavailableReason
     if (unavailableReason !== null) return this.refuse(unavailableReason)
     if (this.#hub.isActive && !this.#hub.isReady) {
-      // Poll for the latest decree, because watches need its revision. After catching up from a snapshot, a node
-      // fetches that decree separately, and may not notify us when it arrives.
+      // Poll for the latest decree, because watches need its revision. After catching up from a snapshot, the node
+      // fetches that decree separately, and we are not always notified when the decree arrives.
       const merged = this.#host.merged()
       if (merged.isKnown) this.#hub.proceed(merged)
     }

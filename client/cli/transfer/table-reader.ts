@@ -8,11 +8,11 @@ const LINE_FEED = 10
 const SPACE = 32
 const TAB = 9
 /**
- * How many bytes to search for a cell's closing quote. A longer cell would be too large to store anyway, so we treat it
- * as malformed.
+ * How far to look ahead for a cell's closing quote, in bytes. A longer cell would be too large to store anyway, so we
+ * treat it as malformed.
  */
 const OPEN_BYTES_MAX = 2 ** 21
-/** The maximum length of a line in a table. A file with a longer line is rejected. */
+/** The maximum line length. A file with a longer line is rejected. */
 const LINE_BYTES_MAX = 2 ** 24
 
 /** Reads the rows after a table's header. `name` is the file name. */

@@ -10,8 +10,8 @@ export interface TableRow {
   /** The beginning of the value's JSON text. */
   readonly json: string
   /**
-   * If the value is a map, its fields as pairs of name and truncated JSON text. Empty for other values, and for maps
-   * with more than `COLUMNS_MAX` fields.
+   * The name and truncated JSON text of each field in the value. Empty if the value is not a map or contains more than
+   * `COLUMNS_MAX` fields.
    */
   readonly fields: readonly (readonly [name: string, json: string])[]
   /** The value's size in bytes, or null if the value was too large to load into the table. */

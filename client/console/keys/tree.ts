@@ -226,8 +226,8 @@ export class Tree {
   }
 
   /**
-   * Returns the scans needed to load a folder. A text search tries the text as a prefix first, because a prefix scan is
-   * fast even in a large store. Slower scans then find the text elsewhere in a key.
+   * Returns the scans needed to load a folder. A search first looks for keys that start with the search text, because a
+   * prefix scan is fast even in a large store. Slower scans then look for keys that contain the text anywhere.
    */
   #searchesOf(folder: string): readonly Search[] {
     const { text } = this

@@ -97,8 +97,8 @@ export class TestNode {
   }
 
   /**
-   * Simulates the node learning a decree, but does not merge the decree into the store. After a snapshot, watches
-   * cannot start until the node learns the last slot's decree, which contains the current revision.
+   * Makes a decree known to the node without merging it into the store. A node that has caught up from a snapshot needs
+   * the latest decree before it can serve watches.
    */
   learn({ slot, body }: { readonly slot: number; readonly body: Uint8Array }): void {
     this.#bodies.set(slot, body)

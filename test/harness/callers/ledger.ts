@@ -17,10 +17,11 @@ export const INCREMENTED = -4
 export const UNCHANGED = -5
 
 /**
- * Checks the consistency of the results that the callers received. The ledger sorts the transactions by revision, and
- * verifies that each read returned the latest value written to its key. This detects lost and duplicated writes. The
- * ledger does not check real-time order, so a stale read passes if its value is correct for the revision that it
- * reports. Each value is represented by the number embedded in it (see `Keys`).
+ * Detects lost and duplicated writes. The ledger sorts the callers' transactions by revision, and verifies that each
+ * read returned the latest value written to its key. Real-time order is not checked, so a read at an outdated revision
+ * goes undetected.
+ *
+ * Each value is represented by the number embedded in it (see `Keys`).
  */
 export class Ledger {
   /** For each key, the number that its value should contain after the operations checked so far. */
