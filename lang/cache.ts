@@ -146,8 +146,8 @@ export class ProgramCache {
   /**
    * Creates a program by filling in a compiled shape with literal values.
    *
-   * Most program texts are sent only once and are not worth caching. So we wait until a shape is used with the same
-   * text twice in a row. Modules are cached on first use.
+   * Most program texts are sent only once, so a text is not cached until it is repeated. Modules are cached on first
+   * use.
    */
   #bind(text: string, known: CachedShape, { literals }: Scanned): Program {
     const program = new BoundProgram(text, known.key, known.shape, literals)
@@ -174,9 +174,8 @@ interface CachedShape {
 /** A cached compile error. It does not depend on literal values, so it applies to every program with the same shape. */
 type CachedError = Pick<TokenError, 'code' | 'message' | 'at'>
 
-// Parsing blocks the event loop, and after 150 ms of silence, followers suspect that the leader has failed. The limits
-// below keep a `prepare` call to about 50 ms. They allow for a cold parser, which is several times slower than a warm
-// one.
+// Parsing blocks the event loop, which delays the leader's heartbeats. Followers suspect a failure after 150 ms without
+// a heartbeat. The limits below keep a `prepare` call to about 50 ms, even before the parser has warmed up.
 
 /**
  * A program with at most this many tokens is cheap to parse on the current thread, even if it turns out to be invalid.
@@ -184,15 +183,11 @@ type CachedError = Pick<TokenError, 'code' | 'message' | 'at'>
  */
 const SMALL_TOKENS_MAX = 50
 /**
- * The token budget for programs longer than `SMALL_TOKENS_MAX`. We try to parse them on the current thread, but switch
- * to another thread if we exceed the budget or find a syntax error. Repeated statements use little of the budget (see
- * `COPIED_PER_PARSED_TOKEN`).
+ * The maximum number of tokens to parse on the current thread. If a program needs more, another thread parses it.
+ * Repeated statements count as fewer tokens (see `COPIED_PER_PARSED_TOKEN`).
  */
 const INLINE_PARSED_TOKENS_MAX = 150
-/**
- * The number of tokens that can be copied and compiled in the time it takes to parse one token. Used to estimate the
- * cost of repeated statements, which are copied rather than parsed again.
- */
+/** Repeated statements are copied rather than parsed again. Copying is about this many times faster than parsing. */
 const COPIED_PER_PARSED_TOKEN = 32
 /** Programs nested deeper than this are parsed on another thread, because nested brackets make the parser backtrack. */
 const INLINE_NESTING_MAX = 12

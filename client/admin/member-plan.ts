@@ -13,8 +13,8 @@ export type RequestedChange =
   | { readonly type: 'remove'; readonly address: string }
 
 /**
- * The goal of a membership change: the ID of the node that must join (`comes`), and the IDs of the nodes that must
- * leave (`goes`).
+ * The goal of a membership change. `comes` is the id of the node to add, and `goes` lists the ids of the nodes to
+ * remove.
  */
 export interface Target {
   readonly comes: string | null
@@ -24,8 +24,8 @@ export interface Target {
 interface Plan {
   readonly request: ChangeMembersRequest
   /**
-   * The goal that the member list must meet for the change to be complete. Null if the operator is removing a node that
-   * is not a member. We still send that request, so the leader can confirm that there is nothing to do.
+   * The intended result of the change. Null if the operator is removing a node that is not a member. We still send that
+   * request, so that the leader can confirm that there is nothing to do.
    */
   readonly target: Target | null
   /** The message to show on completion. */

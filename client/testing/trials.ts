@@ -4,8 +4,8 @@ import { join, serve } from './connections.ts'
 import { Store } from './store.ts'
 
 /**
- * A test scenario that calls library functions and checks their results. Each run gets a unique `name` from which to
- * build its keys.
+ * A test scenario that calls the client library and checks the results. Each run gets a unique `name` to use in its
+ * keys.
  */
 export type Trial = (db: Database, name: string) => Promise<unknown>
 
@@ -16,7 +16,7 @@ export async function withLostResponses(trial: Trial): Promise<void> {
   for (let round = 0; round < 3; round += 1) await trial(db, `lost ${round}`)
 }
 
-/** Runs the trials concurrently, over and over, and meanwhile kills the leader twice. */
+/** Runs the trials in concurrent loops. Kills the leader twice while they are running. */
 export async function withNewLeader(trials: readonly Trial[]): Promise<void> {
   await using cluster = await startCluster()
   await using db = await cluster.connect()

@@ -10,8 +10,8 @@ export function failureOf(match: MatchResult): { readonly offset: number; readon
   const expected = new Set(failed.getRightmostFailures().map(String))
   const offset = failed.getRightmostFailurePosition()
   if (expected.has('not a wordPart')) {
-    // The parser mistook the start of a word for a keyword, e.g. `bool` in `boolean`, and failed mid-word. We want the
-    // error at the start of the word. So hide the keyword (`boo_ean`) and parse again.
+    // The parser failed mid-word because the word starts with a keyword, e.g. `bool` in `boolean`. To move the error to
+    // the start of the word, replace the keyword's last letter with `_` and parse again.
     const masked = `${failed.input.slice(0, offset - 1)}_${failed.input.slice(offset)}`
     return failureOf(failed.matcher.grammar.match(masked, failed.startExpr.factors[0].ruleName))
   }

@@ -6,10 +6,10 @@ import { typeName } from '../values.ts'
 
 /**
  * How long a written key lives:
- * - A number is a duration in ms.
- * - `{ owner, at }` means until the key `owner` is deleted. `at` is the token index to use in error messages.
- * - `'keep'` leaves the current lifetime unchanged.
- * - Null means forever.
+ * - A number: the key expires after that many ms.
+ * - `{ owner, at }`: the key is deleted together with the key `owner`. `at` is the token index for error messages.
+ * - `'keep'`: the key keeps its current lifetime.
+ * - Null: the key never expires.
  */
 export type Lifetime = number | { readonly owner: string; readonly at: number } | 'keep' | null
 

@@ -40,9 +40,8 @@ export interface TokenGuard extends Guard {
   /** Whether the token has write access to at least one key. */
   readonly canWrite: boolean
   /**
-   * Whether the cluster records the results of requests made with this token, so that a retry cannot write twice. False
-   * for read-only tokens. Any `call` grant counts as write access, because a later version of the stored program might
-   * write.
+   * Whether the results of the holder's requests may be stored to deduplicate retries. True if the holder may write
+   * keys. Also true if the holder may call stored programs, because those programs might write.
    */
   readonly mayRecord: boolean
   /** Whether the holder may call a stored program such as `bank.transfer`. */

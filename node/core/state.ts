@@ -46,7 +46,7 @@ export interface State {
   /** The highest slot known to be chosen. */
   knownChosen: number
   /**
-   * The version of the newest configuration that we know has been used to choose a slot. A removed member must keep
+   * The newest configuration version under which a decree is known to have been chosen. A removed member must keep
    * running until this value reaches `config.version`, because an election may still need that member's promise.
    */
   settledVersion: number
@@ -66,8 +66,8 @@ export interface State {
   deferUntil: number
 
   /**
-   * Tombstones up to this slot may be dropped, because every member has the deletions on disk. Members that have been
-   * absent for a long time do not count. The value never decreases while the node runs.
+   * Tombstones up to this slot may be dropped, because all members except long-absent ones have the deletions on disk.
+   * The value never decreases while the node runs.
    */
   collectable: number
   /** The leader must keep the tombstones of all slots above this one, because watches may still need them. */
@@ -77,8 +77,8 @@ export interface State {
   /** The tick at which each absent member went silent. This node records absences only while it is the leader. */
   absentSince: Map<NodeId, number>
   /**
-   * The peers that we synced from may have dropped tombstones up to this slot. While we are behind this slot, an
-   * incremental sync could miss deletes, so we need a whole snapshot.
+   * The peers that we synced from may have dropped tombstones up to this slot. Until we reach this slot, we must sync
+   * from a full snapshot, because an incremental sync could miss deletions.
    */
   highestPeerFloor: number
 
@@ -111,8 +111,8 @@ export interface Preparing {
   readonly type: 'preparing'
   readonly ballot: Ballot
   /**
-   * The tick at which the candidate's timer started. We cannot ask other nodes for promises until our own promise is on
-   * disk, so the timer restarts at that point.
+   * The tick from which the election timeout is measured. It is reset when our own promise becomes durable, because
+   * only then can we ask other nodes for their promises.
    */
   since: number
   readonly promises: Map<NodeId, ReceivedPromise>
@@ -129,25 +129,26 @@ export interface Leading {
   readonly ballot: Ballot
   readonly promises: ReadonlyMap<NodeId, ReceivedPromise>
   /**
-   * The latest accepted decree that the election turned up, or null if there was none. It may already be chosen, so the
-   * new leader must propose it again.
+   * The latest accepted decree found during the election, or null if there was none. The decree may already be chosen,
+   * so the new leader must propose it again.
    */
   readonly reproposed: Accepted | null
   /**
-   * The tick at which the leader's timer last started. While the leader is catching up, the timer detects stalls and
-   * restarts on any progress. Once the leader is established, the timer triggers leader rotation and restarts after a
-   * failed handoff.
+   * The tick at which the leader's timer was last reset. The timer serves two purposes:
+   * - While the leader is catching up, the timer detects stalls.
+   * - Once the leader is established, the timer triggers leader rotation.
    */
   since: number
   stage: 'completing' | 'reproposing' | 'established'
   /** The configuration whose members vote on the slot in flight, or on the next slot if the leader is idle. */
   ruling: Config
   /**
-   * The heartbeat round during which `ruling` took effect. For the next membership change, a member counts as alive
-   * only if it has answered a later round. Recent contact is not enough, because the member may have just failed.
+   * The heartbeat round during which the `ruling` configuration took effect. Before changing the membership again, the
+   * leader checks which members are alive. Only responses to later rounds count, because older responses may be from
+   * members that have since failed.
    */
   rulingSince: number
-  /** A configuration requested by the host, to be introduced by the next decree. Null if there is no such request. */
+  /** A requested configuration change that the next decree should include, or null if there is none. */
   requested: Config | null
   /**
    * The voters that a new leader still has to sync from. This list is used only when no single voter has all the
@@ -161,8 +162,8 @@ export interface Leading {
   // Heartbeat rounds and follower tracking.
   round: number
   /**
-   * The value of `chosen` at the start of each recent heartbeat round. We measure a follower's lag against that value,
-   * so slots chosen during the round trip do not count as lag.
+   * Maps each recent heartbeat round to the value of `chosen` when that round began. Used to compute a follower's lag
+   * from its heartbeat response.
    */
   readonly roundChosen: Map<number, number>
   /** Maps each recent slot to the tick at which it was proposed. */
@@ -185,13 +186,13 @@ export interface Handoff {
 export interface Follower {
   heardAt: number
   /**
-   * The tick at which the member came back after a long silence, or -Infinity if it never did in this ballot. The
-   * leader avoids handing off to a member that has only just returned.
+   * The tick at which the member last came back after a long silence (initially -Infinity). The leader avoids handing
+   * off to a member that has only just returned.
    */
   returnedAt: number
   /** The highest heartbeat round that the member has answered. */
   round: number
-  /** The slot up to which the member has durably merged everything, or -1 if it has not reported in this ballot yet. */
+  /** The member has durably merged all slots up to this one. The value is -1 until the member reports its progress. */
   complete: number
   /** The member's lag at last contact, in slots. */
   lag: number
@@ -237,9 +238,8 @@ export interface Sync {
   readonly nonce: number
   readonly source: NodeId
   /**
-   * Whether to fetch everything that the source has, even after a gap. For example, if the source has slots 1 to 5 and
-   * 8, we also fetch slot 8. A new leader uses this to collect its missing slots from several nodes. Those slots count
-   * as merged only after the last sync.
+   * Whether to fetch all of the source's slots, even if they are not contiguous. A new leader sets this flag when it
+   * must collect its missing slots from several nodes.
    */
   readonly everything: boolean
   /**
@@ -247,9 +247,9 @@ export interface Sync {
    * only a full copy reveals which keys were deleted.
    */
   readonly whole: boolean
-  /** The sync fetches rows written after this slot. The value is 0 for a whole snapshot. */
+  /** The sync fetches rows written after this slot. The value is 0 for a full snapshot. */
   readonly after: number
-  /** The latest sync request asks for the rows after this cursor. */
+  /** The pagination cursor that was sent in the latest sync request. */
   readonly cursor: string
   /** Tick of the latest response. */
   progressAt: number

@@ -4,8 +4,8 @@ import type { PeerMessage } from '../peer/index.ts'
 import type { Measurements } from './exporter.ts'
 
 /**
- * Round trips this long are discarded as bogus. A peer may answer a ping that we sent before a restart, and the old
- * process's send time means nothing on our new clock.
+ * The limit for a plausible round-trip time. Longer measurements are discarded. They can occur if a peer answers a ping
+ * that we sent before restarting, because a restart resets our clock.
  */
 const ROUND_TRIP_MS_MAX = 60_000
 

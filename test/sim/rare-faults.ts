@@ -8,8 +8,8 @@ import type { World } from './world.ts'
 /** How often to repeat a membership request. The request can be lost if the leader changes. */
 const RETRY_INTERVAL_MS = 250
 /**
- * How long members stay down. They need to miss a deletion, and return only after its tombstone is gone. This is long
- * enough for the cluster to delete an idle session and drop the tombstone.
+ * How long members stay down: long enough for the cluster to delete an idle session and then drop the session's
+ * tombstone.
  */
 const ABSENCE_MS = 3_000
 
@@ -51,8 +51,8 @@ export const MINORITY_ABSENT: Fault = {
     const [first] = absent
     if (first === undefined) return false
     for (const machine of absent) {
-      // We want this node to create tombstones when it catches up. That happens only for rows that are on disk, so stop
-      // the node gracefully to force a checkpoint.
+      // Stop the node gracefully, so that it writes its rows to disk. We want the node to create tombstones when it
+      // catches up, and it creates them only for on-disk rows.
       machine.stop(100)
       machine.mayStart = false
     }
@@ -88,7 +88,7 @@ export const NEEDED_AFTER_ABSENCE = afterOthersAreReplaced('needed after all oth
 
 /**
  * Creates a fault that keeps one follower down and replaces all other members with nodes at new addresses. The fault
- * then calls `finish`, which must restart the follower. This happens at most once per run.
+ * then calls `finish`, which must restart the follower. The fault is injected at most once per run.
  */
 function afterOthersAreReplaced(name: string, finish: (world: World, absent: Machine) => void): Fault {
   return {

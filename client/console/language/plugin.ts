@@ -29,10 +29,7 @@ const GRAMMAR_MODULE = `
   export const shapeGrammar = makeRecipe(${JSON.stringify(recipe)})
   export const grammar = shapeGrammar.superGrammar`
 
-/**
- * The browser replacement for the built-in functions. It contains only their descriptions, because programs never run
- * in the browser.
- */
+/** Stubs for the built-in functions. The browser needs only their metadata, because it never runs programs. */
 const BUILTINS_MODULE = `export const builtins = new Map([${[...builtins.values()].map(
   ({ name, signature, summary, arity, change }) =>
     `["${name}", { ...${JSON.stringify({ name, signature, summary, change: change && true })}, arity: [${arity}] }]`,
