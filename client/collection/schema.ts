@@ -88,7 +88,7 @@ async function validated<T>(schema: Schema<T>, value: unknown, reject: Reject): 
   try {
     result = await schema['~standard'].validate(value)
   } catch (error) {
-    // Codecs that call functions such as `JSON.parse` throw instead of reporting an issue.
+    // A schema may throw instead of reporting an issue, for example if it calls `JSON.parse`.
     throw rejectThrown(error, reject)
   }
   if (result.issues === undefined) return result.value

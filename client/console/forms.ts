@@ -34,7 +34,7 @@ export interface Form<Fields> extends Action {
   readonly change: (changed: Partial<Fields>) => void
   /** Whether the form has unsaved changes. */
   readonly hasWork: boolean
-  /** Forgets the user's edits. Call this after saving them, or to discard them. */
+  /** Clears the user's edits. Call this when the user has saved or cancelled the form. */
   readonly end: () => void
 }
 

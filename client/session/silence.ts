@@ -5,11 +5,11 @@ import { LIMITS } from '../limits.ts'
  * Measures how long a stream has been silent.
  *
  * A healthy stream may be stuck behind other streams on the same connection. So we estimate how long their data would
- * take on a slow network, and do not count that time as silence.
+ * take to arrive over a slow network, and do not count that time as silence.
  *
- * This allowance is limited to one flow-control window, which is the most data that can be queued. A proxy can serve
- * several nodes over one connection. Without the limit, traffic from a healthy node could make a dead node look alive
- * forever.
+ * This allowance is limited to one flow-control window, which is the most data that can be queued. The limit matters
+ * when a proxy serves several nodes over one connection: traffic from a healthy node could otherwise make a dead node
+ * look alive forever.
  */
 export class Silence {
   #ms = 0

@@ -11,7 +11,7 @@ import { compileLoopNames, itemsOf } from './loops.ts'
 import { compileRange } from './scan.ts'
 
 /**
- * Executes compiled statements in a frame and returns where execution continues. Run-time errors are thrown as
+ * Executes compiled statements in a frame. The return value indicates where to continue. Run-time errors are thrown as
  * TokenErrors.
  */
 export type Perform = (frame: Frame) => Flow

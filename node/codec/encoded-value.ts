@@ -19,7 +19,7 @@ class EncodedValue extends Encoded {
   readonly #source: Buffer
   readonly #start: number
   readonly #end: number
-  /** The greatest nesting depth at which this value is known to fit within the nesting limit. See `fitsAt`. */
+  /** This value can be wrapped in at least this many lists or maps without exceeding the nesting limit. */
   #depth: number
   readonly #onOpen: ((bytes: number) => void) | undefined
   #decodedBytes: number | undefined
@@ -135,8 +135,8 @@ export function readTrusted(reader: WireReader, end: number): Value {
 /**
  * Returns a variant of `readTrusted` for reading many long-lived values from one buffer.
  *
- * Copying each value separately would waste memory. Node.js allocates small buffers from pooled blocks, and one
- * surviving buffer keeps its whole block alive. So the values share a single, unpooled copy of the input instead.
+ * The values share a single copy of that buffer. Separate small copies would come from Node's buffer pool, where each
+ * copy could keep a much larger block of memory alive.
  */
 export function longLivedValueReader(): ReadValue {
   let copy: Buffer | undefined

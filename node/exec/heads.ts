@@ -18,12 +18,11 @@ const SMALL_ENTRIES_PER_BUDGET = 4_096
 const CACHED_MAX = 50_000
 
 /**
- * Reads entry metadata without blocking the event loop for long. Used when expiring owned keys, and when overwriting
- * keys that the caller has no permission to read.
+ * Reads entry metadata without blocking the event loop for long.
  *
- * To read an entry's metadata, the store must checksum the whole value. This work does not count towards an operation's
- * cost, and could take seconds for thousands of large values. So this class interrupts the operation after a set number
- * of bytes. The metadata is cached, so each retry gets further.
+ * To read an entry's metadata, the store must checksum the whole value, which could take seconds for thousands of large
+ * values. This class therefore throws `Interrupted` after a set number of bytes, and the caller retries later. The
+ * metadata is cached, so each retry makes progress.
  */
 export class Heads {
   readonly #view: ReadView

@@ -78,7 +78,7 @@ export class Parser {
       this.#onDeath(why ?? new Error(`it exited with code ${code}`))
       this.#finish(null)
     })
-    // Call `unref` last, because adding a listener makes the worker keep the process alive again.
+    // Call `unref` last, because adding a listener would undo its effect.
     worker.unref()
     return worker
   }

@@ -49,7 +49,7 @@ interface Attempt {
 /** The maximum retry delays. Conflicts and lost connections have separate limits. */
 const CONFLICT_BACKOFF_MS_MAX = 64
 const RECONNECT_BACKOFF_MS_MAX = 500
-/** How early we expire a request during retries, so that the error reaches the caller before the deadline. */
+/** A retried request expires this long before its deadline, so that the error reaches the caller in time. */
 const RESPONSE_MARGIN_MS = 50
 
 /**

@@ -36,14 +36,11 @@ export class CatchUp {
   #block = 0
   #index = 0
   /**
-   * The newest slot that may have affected the rows sent so far. The batch must continue through this slot, or the
-   * client could see only part of a transaction.
+   * The newest slot that may have affected the rows sent so far. The batch must include all changes up to this slot, or
+   * the client might see a partial transaction.
    */
   #visibleSlot = 0
-  /**
-   * Lets us skip outdated changes. For example, if we have sent a key's value as of slot 9, we can skip that key's
-   * changes up to slot 9.
-   */
+  /** Maps each key to the slot at which we sent its latest state. The key's changes up to that slot can be skipped. */
   readonly #slotBySentKey = new Map<string, number>()
   #isReset = false
   #hasBegun: boolean
@@ -51,10 +48,8 @@ export class CatchUp {
   #isRestart: boolean
 
   /**
-   * `known` is the client's position: its last complete slot, and its latest revision, which may be partway through the
-   * next slot. Pass null if the client needs all entries.
-   *
-   * Set `isAgain` if the client holds part of an abandoned batch and must discard it.
+   * @param known The slot and revision that the client has reached, or null if the client needs all entries.
+   * @param isAgain Whether the client holds part of an abandoned batch and must discard that part.
    */
   constructor(
     prefix: string,
@@ -76,8 +71,8 @@ export class CatchUp {
   /** Returns the next chunk, of about `bytesMax` bytes. `more` is false in the last chunk. */
   read(bytesMax: number): Progress<Batch> {
     const { recent, rows } = this.#source
-    // If the decrees that we need are no longer in memory, scan the store for their changes. Any running scan must
-    // finish first, because it is sending older changes that the new scan would skip.
+    // If the decrees that we need are no longer in memory, scan the store for their changes. Never replace a scan that
+    // is in progress, because its remaining changes would be lost.
     if (this.#from === null && this.slot < recent.from) this.#beginScan(this.#revision)
     // A scan finds deletions by their tombstones. If those may have been dropped, start over and send all entries.
     if (this.#from !== null && this.#after !== null && this.#after < rows.collectedRevision) this.#beginFullScan()
@@ -100,8 +95,8 @@ export class CatchUp {
    * Deleting a lease or another owner also deletes its keys, which can take several decrees. A client that asked for
    * all entries (e.g. for an export) must see either all of those keys or none.
    *
-   * The store cannot report whether a deletion was in progress at an earlier slot. So the batch must catch up with the
-   * store before we can check.
+   * The store reports only its current state. While the batch lags behind the store, we therefore assume that a
+   * deletion is in progress.
    */
   #mayShowHalfDeleted(): boolean {
     const { rows, shown } = this.#source
@@ -202,9 +197,8 @@ export class CatchUp {
     if (decree.hasValues && recent.slot - this.slot <= options.nearSlots) return block.change(index)
     work.rows += 1
     const latest = this.#readLatest(key)
-    // If the key was deleted and its tombstone is gone, the store no longer knows the deletion's revision. So we replay
-    // the key's changes one by one, which eventually reaches the real deletion. A change whose value is no longer in
-    // memory is sent as a deletion too.
+    // The key was deleted and its tombstone is gone, so fall back to the change in the decree. If that change's value
+    // is no longer in memory, send a deletion, which matches the key's final state.
     if (latest === null) return decree.hasValues ? block.change(index) : encodeDeletion(key, revision)
     this.#slotBySentKey.set(key, recent.slot)
     return latest

@@ -12,10 +12,7 @@ export interface WatchedRows {
   readonly hasMarkedOwner: boolean
 }
 
-/**
- * The number of bytes that count as one extra row of work. Watches budget their work in rows, so this makes large rows
- * cost more.
- */
+/** Watches measure their work in rows. A large row is charged as one extra row for every `ROW_BYTES` bytes. */
 export const ROW_BYTES = 1_024
 
 /**

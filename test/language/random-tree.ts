@@ -245,7 +245,10 @@ export class TreeGenerator {
     return { type: this.#choices.chance(this.#module ? 10 : 30) ? 'abort' : 'return', value, at: 0 }
   }
 
-  /** Sometimes generates a call to a module program that returns `kind`. Otherwise returns undefined. */
+  /**
+   * Generates a call to a module program whose result is of the given kind. Returns undefined if there is no such
+   * program, or if the generator randomly skips the call.
+   */
   #programCall(kind: Kind, depth: number): CallExpression | undefined {
     const fitting = this.#module?.callees.filter(
       ({ result }) => kind === 'null' || (result && kindOfType(result)) === kind,

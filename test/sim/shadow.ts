@@ -46,11 +46,10 @@ export class Shadow {
 
   /**
    * Checks the response to a request that arrived after this process lost its disk. The new process may have promised a
-   * higher ballot, so the old process must not count itself toward a majority. It may answer a read only if its peers
-   * form a majority without it.
+   * higher ballot, so the old process must not count itself toward a majority. The old process may answer a read only
+   * if its peers alone form a majority.
    *
-   * Looking for stale reads would rarely catch a violation of this rule. The old process usually receives a write or
-   * hands off leadership before a new leader can commit anything.
+   * We check this rule directly, because a violation rarely results in a stale read that other checks could detect.
    */
   checkResponse({ kind }: Request, response: Response): void {
     if (kind.type !== 'program' || canWrite(kind.text) || response.type !== 'committed') return

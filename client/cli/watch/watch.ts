@@ -81,8 +81,8 @@ function changeText({ key, value, revision }: KeyChange): string {
 const OUTAGE_REPORT_DELAY_MS = 1_000
 
 /**
- * Warns the user when no node is serving the watch, and reports when service resumes. The wait for the first node
- * counts as an outage too. `examine` diagnoses the cause.
+ * Warns the user when no node is serving the watch, including at startup, and reports when service resumes. `examine`
+ * diagnoses the cause of the outage.
  */
 export function createOutageReporter(examine: () => Promise<Health>, notify: (sentence: string) => void) {
   let timer: NodeJS.Timeout | undefined
