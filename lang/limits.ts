@@ -85,13 +85,15 @@ export const costs = {
   step: 1,
   /** The fixed cost of a function call, excluding work that grows with its arguments. */
   call: 4,
-  /** A call to another program costs extra: the callee's number of variables and parameters, divided by this value. */
+  /**
+   * Calling another program costs one extra unit for every `variablesPerUnit` variables and parameters in the callee.
+   */
   variablesPerUnit: 8,
   /**
    * The cost of reading a key with `get`, `exists`, `version`, `revision` or `expires`.
    *
-   * Outside modules, `get "k"` and `get $key` are charged even if they never run, because the key is still fetched for
-   * the result's `reads` field. The caller can avoid this charge by turning `reads` off.
+   * Outside modules, `get "k"` and `get $key` are charged even in a branch that is not taken, because the result's
+   * `reads` field always reports those keys. The caller can avoid this charge by turning `reads` off.
    */
   get: 25,
   /**
@@ -111,10 +113,8 @@ export const costs = {
   /** Reading this many bytes of a stored value costs one unit. */
   bytesReadPerUnit: 256,
   /**
-   * The cost of decoding one level of a stored list or map, as a multiple of the cost of reading it.
-   *
-   * This weight keeps the combined cost of reading and decoding the same as in earlier releases. Do not raise it, or
-   * existing programs could exceed `costMax`.
+   * Decoding a stored list or map costs this many times as much as reading it. Each nesting level is charged
+   * separately. Do not raise this weight, or existing programs could exceed `costMax`.
    */
   openedWeight: 3,
 } as const

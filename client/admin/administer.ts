@@ -88,10 +88,10 @@ export interface Admin {
   status(options?: StatusOptions): Promise<ClusterStatus>
   /** Diagnoses problems and suggests remedies. `timeoutMs` works as in `status`. */
   doctor(options?: DoctorOptions): Promise<Examination>
-  /** Transfers the leadership to another member. `timeoutMs` (default 4,000) is how long each node may take to respond. */
+  /** Transfers leadership to another member. `timeoutMs` (default 4,000) is how long each node may take to respond. */
   handOff(options?: HandOffOptions): Promise<HandOff>
   /**
-   * Checks whether the cluster stays available if the member at this address stops now. `timeoutMs` works as in
+   * Checks whether the cluster would stay available if the member at this address stopped now. `timeoutMs` works as in
    * `status`.
    */
   readyToStop(address: string, options?: CallOptions): Promise<Readiness>

@@ -3,7 +3,7 @@ import type { Follower, Leading } from './state.ts'
 import type { Step } from './step.ts'
 import type { NodeId } from './types.ts'
 
-/** A member that was at most this many slots behind at last contact counts as caught up. */
+/** A member counts as caught up if its last known lag is at most this many slots. */
 export const LAG_SLOTS_MAX = 8
 /**
  * How long the leader waits for a takeover, as a multiple of the successor's latest vote latency. The successor needs
@@ -14,8 +14,8 @@ const TAKEOVER_LATENCY_FACTOR = 3
  * How long leader rotation is suspended after a member becomes unreachable or comes back, as a multiple of
  * `suspectTicksMax`.
  *
- * A member that goes down is usually restarted right away. That is a bad time for a handoff, because the member is slow
- * until it has caught up and warmed up the JIT compiler. The restart also slows down other members on the same machine.
+ * Such a member is probably restarting. We avoid handoffs during a restart, because the member is slow until it has
+ * caught up and warmed up. The restart also slows down other members on the same machine.
  */
 const ROTATION_PAUSE_FACTOR = 10
 /**

@@ -16,8 +16,8 @@ interface Cluster {
 }
 
 /**
- * Handles join requests. This class answers nodes that want to join the cluster, and admits them if this node is the
- * leader. It also sends a join request when this node's address has changed or an earlier attempt was cancelled.
+ * Answers join requests from other nodes, and admits those nodes if this node is the leader. Also sends this node's own
+ * join request after an address change or a cancelled join.
  */
 export class Newcomers {
   readonly #options: EngineOptions

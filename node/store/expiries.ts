@@ -20,7 +20,7 @@ const TIME_DIGITS = 15
 
 /**
  * The key of a marker row in the `expiries` table. If the marker is missing, the table was lost and the index must be
- * rebuilt. This can happen because older versions drop the table when they compact the data file.
+ * rebuilt. Older versions of Decree drop the table when they compact the data file.
  */
 const PRESENT = Buffer.from('present')
 const NOTHING = new Uint8Array()
@@ -143,7 +143,7 @@ export class Expiries {
   *#stored([prefix, from]: ScanRange): Iterable<Keyed<true | undefined>> {
     for (const { key } of this.#tables.scan('expiries', Buffer.from(prefix), Buffer.from(from))) {
       const row = textOf(key)
-      // The `PRESENT` marker is not an index row, and ends the scan.
+      // Stop at the `PRESENT` marker, which sorts after the last expiry row.
       if (key.length === PRESENT.length && row === PRESENT.toString()) return
       yield [row, this.#overlay.get(row) === undefined ? true : undefined]
     }

@@ -31,7 +31,10 @@ function pruneResults({ slot, timeMs, dropped, acked, results }: Session): Sessi
   return { slot, timeMs, dropped, acked, results: dropped ? new Map() : unacknowledgedResults(acked, results) }
 }
 
-/** Returns the results numbered `acked` or higher, in ascending order. The input is usually sorted already. */
+/**
+ * Returns the results whose request number is at least `acked`, sorted by request number. The input is usually sorted
+ * already.
+ */
 function unacknowledgedResults(acked: number, ...parts: readonly Session['results'][]): Session['results'] {
   const kept = new Map<number, Uint8Array>()
   let last = Number.NEGATIVE_INFINITY

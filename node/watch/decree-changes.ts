@@ -89,8 +89,8 @@ export class DecreeChanges implements DecreePosition {
   }
 
   /**
-   * Groups one block's changes into batches for a client. A batch is one transaction if `isWhole`, and otherwise the
-   * entire decree. A large batch can span several blocks.
+   * Groups one block's changes into batches for a client. If `isWhole` is true, each transaction forms one batch.
+   * Otherwise, the entire decree forms a single batch. A large batch can span several blocks.
    *
    * @param indexes The positions in `block` of the changes that the client watches.
    * @param known The client already has all changes up to this revision.

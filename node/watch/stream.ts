@@ -15,17 +15,16 @@ export interface WatchCall {
 }
 
 /**
- * The cost of examining a chunk of rows (`ROWS_UNITS`) and of polling a watch for changes (`READ_UNITS`). One unit is
- * the cost of sending one byte. A stream may spend only so many units per event loop turn.
+ * Cost estimates that are used to limit a stream's work per event loop turn. Sending one byte costs one unit. Examining
+ * a chunk of rows costs `ROWS_UNITS`, and polling a watch costs `READ_UNITS`.
  */
 const ROWS_UNITS = 256 * 1024
 const READ_UNITS = 1_024
 /** Typical encoded size of a watch id. A shared batch carries one id for each watch that receives it. */
 const ID_BYTES = 2
 /**
- * Limits that keep watch ids from bloating a response. When several watches need the same batches, we send each batch
- * once, with a list of their ids. `SHARING_WATCHES_MAX` limits the length of that list, and `SHARED_IDS_MAX` limits its
- * length times the number of batches.
+ * A batch that several watches need is sent once, with a list of watch ids. These constants limit the number of ids per
+ * batch and per group of batches, respectively.
  */
 const SHARING_WATCHES_MAX = 1_000
 const SHARED_IDS_MAX = 100_000
@@ -145,8 +144,8 @@ export class WatchStream<W extends StreamedWatch = Watch> {
     for (const open of this.#ready) {
       const last = parts.at(-1)
       const isFull = spent >= units || bytes >= bytesMax
-      // Even a full response can take another watch that shares the batches we just added, because that costs only the
-      // watch's id. Stop if this watch cannot share them.
+      // Stop when the response is full, unless this watch might share the batches that we just added. Sharing adds only
+      // the watch's id to the response.
       if (isFull && (last === undefined || !mayShare(last, open))) break
       const batches = this.#read(open)
       spent += READ_UNITS + open.watch.effort * ROWS_UNITS
@@ -231,7 +230,7 @@ export class WatchStream<W extends StreamedWatch = Watch> {
   }
 }
 
-/** A run of batches in a response, and the ids of the watches that receive them. */
+/** A group of consecutive batches in a response, and the ids of the watches that receive those batches. */
 interface Part {
   readonly ids: number[]
   readonly prefix: string

@@ -172,15 +172,14 @@ export class Worlds {
   }
 
   /**
-   * Hashes a cluster state. Two states get the same hash if they behave alike and differ only in the names of their
-   * nodes (see `Symmetry`). Otherwise, their hashes differ with high probability.
+   * Hashes a cluster state. States that are equivalent under a renaming of their nodes get the same hash (see
+   * `Symmetry`).
    */
   hash({ nodes, history, spent, inboxes }: World): Hash {
     let best: Hash | null = null
     for (const renaming of this.#symmetry.renamings(spent)) {
       const { high: historyHigh, low: historyLow } = history.hashes[renaming] as Hash
-      // Leave out `candidateBits`, the set of nodes that have run for leader. It exists only for `Symmetry`, and the
-      // ballots already show who ran.
+      // Omit `candidateBits`, because the ballots already record which nodes have been candidates.
       const rest = pack({ ...spent, candidateBits: 0 })
       let high = (historyHigh + mix(rest)) | 0
       let low = (historyLow + mix(~rest)) | 0

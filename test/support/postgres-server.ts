@@ -6,7 +6,7 @@ import { freePort } from '../../proto/testing/addresses.ts'
 import { killAndWait, stopOnError } from './commands.ts'
 import { waitFor } from './wait.ts'
 
-/** The directory in which Debian installs the versions of PostgreSQL. */
+/** Debian installs each PostgreSQL version in a subdirectory of this path. */
 export const VERSIONS = '/usr/lib/postgresql'
 /** The name of both the system account that runs PostgreSQL and the database superuser. */
 export const USER = 'postgres'

@@ -30,8 +30,8 @@ export async function openHttpKeys({ addresses: [address = ''], keys }: DriverOp
     return { revision }
   }
   /**
-   * Reads a key. The response contains only the revision of the key's last write, so we pretend that the read happened
-   * at that revision. The value would have been the same.
+   * Reads a key. The response does not include the revision of the read, so we report the revision of the key's last
+   * write instead. The key has the same value at both revisions.
    */
   const get = async (key: number): Promise<Answer & { readonly read: number }> => {
     const { revision, value } = await ask('GET', key)
