@@ -24,7 +24,10 @@ const text = fc.oneof(
 )
 const parts = fc.array(fc.oneof(text, number), { minLength: 1, maxLength: 2 }).filter((list) => list.join('') !== '')
 
-/** Returns what `parseKey` should produce for a key part: safe integers become numbers, and larger ones bigints. */
+/**
+ * Returns what `parseKey` should produce for a key part. Safe integers become numbers, and other integers become
+ * bigints.
+ */
 const normalizePart = (part: KeyPart) => {
   if (typeof part === 'string' || !Number.isInteger(Number(part))) return part
   return Number.isSafeInteger(Number(part)) ? Number(part) + 0 : BigInt(part)
@@ -69,8 +72,8 @@ describe('a key built from parts', () => {
   })
 
   test('sorts by its string parts', () => {
-    // Use only characters that sort after the separator `/`. Lower ones break the order: `a` sorts before `a-b`, but
-    // `a/x` sorts after `a-b/x`.
+    // Exclude all characters up to the separator `/`, because they can change the order. For example, `a` sorts before
+    // `a-b`, but `a/x` sorts after `a-b/x`.
     const word = fc.string({ unit: 'binary', maxLength: 5 }).map((string) => string.replace(/[\0-/]/g, 'x'))
     const list = fc.tuple(word, fc.oneof(word, word), word)
     fc.assert(

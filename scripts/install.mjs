@@ -2,8 +2,8 @@
 import { logProgress, readIfExists, run } from './steps.mjs'
 
 /**
- * An environment variable that tells the `prepare` script to do nothing. The build sets it when running `npm install`,
- * because npm calls `prepare`, and `prepare` would start a second build.
+ * The build sets this environment variable when it runs `npm install`, to stop the `prepare` script from starting a
+ * second build.
  */
 const NESTED_INSTALL = 'DECREE_BUILD_IS_INSTALLING'
 

@@ -112,10 +112,7 @@ async function run(network: Network, nodes: Nodes, ownMs: readonly number[], pla
   return { leader, isNearest: placement === 'nearest', latenciesMs, load: loadavg()[0] ?? 0 }
 }
 
-/**
- * Starts a caller that increments its own counter. The simulated network uses the process ID to tell which region the
- * caller is in.
- */
+/** Starts a client process in `region`. The process repeatedly increments its own counter. */
 async function startCaller(network: Network, region: number): Promise<Callers> {
   // List the nearest server first, as a user would. Use that server's direct address, so that calls within a region
   // bypass the proxy.
@@ -129,7 +126,7 @@ async function startCaller(network: Network, region: number): Promise<Callers> {
 }
 
 /**
- * Forces handoffs until the node at address `wanted` is the leader. Turn off network delays first, because a leader
+ * Forces handoffs until the node at address `wanted` is the leader. Network delays must be disabled, because a leader
  * skips distant nodes when choosing a successor.
  */
 async function placeLeader(nodes: Nodes, wanted: string): Promise<void> {

@@ -86,7 +86,7 @@ export class Collection<T> {
   /** Iterates over the entries, in key order. */
   async *scan(options: ScanOptions & InvalidOption = {}): AsyncGenerator<ScanEntry<T>, void, undefined> {
     // Resolve `'now'` to a fixed revision. If invalid entries are skipped, it can take several scans to reach the
-    // limit, and all of them must see the same state.
+    // limit, and every scan must see the same state.
     const at = options.at === 'now' ? await this.#db.revision(options) : options.at
     yield* this.#codec.scan((prefix, range) => this.#checkedDb().scan(prefix, range), { ...options, at })
   }

@@ -14,7 +14,7 @@ export interface NoteWarningsOption {
 }
 
 /**
- * To detect duplicate warnings, programs are compared by their first `KEY_LENGTH` characters. A warning quotes the
+ * To detect duplicate warnings, we compare the first `KEY_LENGTH` characters of each program. A warning quotes the
  * program's first `SHOWN_LENGTH` characters.
  */
 const KEY_LENGTH = 2_000

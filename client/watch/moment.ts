@@ -7,7 +7,7 @@ import type { Connection } from '../session/connection.ts'
 import { type Feed, openFeed } from './feed.ts'
 import { BatchAssembler, type WholeBatch } from './parts.ts'
 
-/** The size limit for a snapshot's entries, in estimated bytes. Actual memory use is about four times higher. */
+/** The limit on a snapshot's estimated size. Actual memory use is about four times the estimate. */
 const BYTES_MAX = Math.min(256 * 2 ** 20, Math.floor(getHeapStatistics().heap_size_limit / 8))
 /** A snapshot times out if no entry arrives for this many ms. */
 const SILENT_MS_MAX = 30_000

@@ -51,8 +51,7 @@ test('updating in place produces the same result as copying', () => {
         const text = `${before} ${statements.map((each) => each[form]).join(' ')} ${after}`
         return outcomeOf(text)
       })
-      // Copying costs more than updating in place, so it may exceed a limit that the update does not. The results
-      // cannot be compared in that case.
+      // Copying costs more than updating in place, so skip the comparison if the copying variant exceeds a limit.
       fc.pre(copied !== 'limit_exceeded')
       expect(changed).toEqual(copied)
     }),

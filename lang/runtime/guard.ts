@@ -3,7 +3,7 @@ import { TokenError } from '../errors.ts'
 import type { Value } from '../value.ts'
 import type { Guard } from './run.ts'
 
-/** Throws a TokenError if the program may not read the key. */
+/** Throws a TokenError if the program is not allowed to read the key. */
 export function checkRead(guard: Guard, key: string, at: number | undefined): void {
   if (!guard.mayRead(key))
     throw new TokenError('not_allowed', `the access token may not read ${JSON.stringify(key)}`, at)
@@ -26,7 +26,7 @@ function prefixesText(prefixes: readonly string[]): string {
   return `those that start with ${shown.join(' or ')}${prefixes.length > PREFIXES_MAX ? ' and others' : ''}`
 }
 
-/** Throws a TokenError if the program may not write the key. */
+/** Throws a TokenError if the program is not allowed to write the key. */
 export function checkWrite(guard: Guard, key: string, at: number | undefined): void {
   if (!guard.mayWrite(key))
     throw new TokenError('not_allowed', `the access token may not write ${JSON.stringify(key)}`, at)
@@ -51,7 +51,7 @@ export function checkKnownKeys(
   }
 }
 
-/** Returns the keys that the program specifies as literals or parameters. Scan prefixes do not count as keys. */
+/** Returns the keys that the program specifies as literals or parameters, excluding scan prefixes. */
 export function fixedKeys(
   { keyUses }: Facts,
   literals: readonly Value[],

@@ -15,8 +15,8 @@ export const FULL_MODULE_PREFIX = `${MODULE_KEY_PREFIX}:`
 /**
  * A marker key, written when a token is granted permission to call stored programs.
  *
- * Older versions would silently drop that permission. So any decree, snapshot or backup that contains this key uses a
- * format that older versions reject.
+ * Any decree, snapshot or backup that contains this key uses a format that older releases reject. Otherwise those
+ * releases would silently drop the permission.
  */
 export const GRANTS_KEY = `${MODULE_KEY_PREFIX} grants`
 

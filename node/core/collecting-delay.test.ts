@@ -92,8 +92,8 @@ describe('collectingDelay', () => {
   it('reports an outdated member in preference to a lagging one', () => {
     const state = leading({ [C]: { complete: 200, lag: 300 } }, { collectable: 0, collectors: new Set([C]) })
     expect(delay(state)).toMatchObject({ member: B, why: 'outdated', slots: 0 })
-    // A nonzero `collectable` means that the cluster has begun to drop tombstones, which an outdated member would have
-    // prevented. So member B no longer counts as outdated, and the lagging member C is reported instead.
+    // Once the cluster has begun to drop tombstones (`collectable` > 0), the leader stops checking for members that run
+    // an old release. It therefore reports the lagging member C instead of B.
     expect(delay({ ...state, collectable: 1 })).toMatchObject({ member: C, why: 'behind' })
   })
 

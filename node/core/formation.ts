@@ -137,8 +137,8 @@ export class Formation {
   }
 
   /**
-   * Decides whether this node belongs to an existing cluster that a peer has announced. The node must either be listed
-   * in `config` or have pledged to form that cluster.
+   * Decides whether this node belongs to an existing cluster that a peer has announced. The node belongs if it is
+   * listed in `config` or has pledged to form that cluster.
    */
   #join(config: Config): FormStep {
     const isIncluded = membersAndLearner(config).some(({ id }) => id === this.#id)

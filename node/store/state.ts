@@ -123,8 +123,7 @@ export function readState(
     )
   }
   if (format < STORE_FORMAT) throw new Error(`the state has the unexpected format ${format}`)
-  // Older releases did not record which tombstones they had dropped (`collectedRevision`). Assume that they dropped
-  // them all.
+  // Older releases did not record `collectedRevision`. If it is missing, assume that all tombstones have been dropped.
   const { complete, from, applied, floor, revision, timeMs, collectedRevision = revision } = record
   if (applied < complete) throw new Error(`the state is complete up to ${complete} but applied up to ${applied} only`)
   return {

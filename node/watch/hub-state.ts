@@ -9,8 +9,8 @@ export interface HubState {
   readonly rows: WatchedRows
   readonly ticks: number
   /**
-   * `rows` may already reflect the decrees up to this slot. Rows received in a snapshot can be newer still, so readers
-   * must also check each row's slot.
+   * The highest slot whose decree may already have been merged into `rows`. A snapshot can add rows from later slots,
+   * so readers must also check each row's slot.
    */
   readonly shown: number
 }

@@ -6,8 +6,8 @@ import { Memory } from '../../lang/testing/memory.ts'
 import { fillToByteLimit, largestPrograms, nests } from './extremes.ts'
 
 /**
- * Sets the limit on how long compilation may block the main thread. The limit is the time needed to parse a list with
- * this many tokens, so it scales with the machine's speed. That took about 30 ms when the test was calibrated.
+ * Compilation must not block the main thread for longer than it takes to parse a list with this many tokens. The limit
+ * therefore scales with the machine's speed. It was about 30 ms when the test was calibrated.
  */
 const REFERENCE_TOKENS = 1_000
 

@@ -44,7 +44,7 @@ const ONE_SHOT_IDLE_MS = 600_000
 export class Decrees {
   readonly clock = new TrueClock()
   readonly uptime: TrueUptime
-  /** The checker for the backup restore, or null if this run does not restore a backup. */
+  /** Checks that a backup is restored correctly. Null if this run does not restore a backup. */
   restore: RestoreTruth | null = null
   readonly modules = new ModuleTruth()
   readonly #access = new AccessTruth()
@@ -171,8 +171,8 @@ export class Decrees {
   }
 
   /**
-   * Checks the store of a node that has applied every slot up to `complete`. Each entry must be at least as new as the
-   * last write to its key in those slots. A key may be missing only if that write, or a later one, deleted it.
+   * Checks that a node's store reflects every write and delete up to slot `complete`. The store is also allowed to
+   * reflect later slots.
    */
   checkComplete(node: string, complete: number, view: ReadView): void {
     for (const [key, written] of this.#written) {
@@ -257,8 +257,8 @@ export class Decrees {
     if (revision <= this.#revision || revision > last) fail(`slot ${slot} writes ${key} at revision ${revision}`)
     const before = this.#versions.get(key) ?? -1
     const isNext = version > before && version - before <= last - this.#revision
-    // Skip the version check for two kinds of keys. Workloads delete the `mixed` and `team` keys, which resets their
-    // versions. Module keys always have version 0.
+    // Some keys are exempt from the version check. Module keys always have version 0. Workloads delete the `mixed` and
+    // `team` keys, and a delete resets the version.
     const mayResetVersion = key.startsWith('mixed') || key.startsWith('team') || isModuleKey(key)
     if (value !== null && !isNext && !mayResetVersion) fail(`version ${version} of ${key} follows ${before}`)
     if (value !== null) this.#versions.set(key, version)
@@ -267,7 +267,10 @@ export class Decrees {
     this.#written.set(key, written)
   }
 
-  /** Records an entry restored from a backup. It keeps its old revision, so it would fail the checks in `#addEntry`. */
+  /**
+   * Records an entry restored from a backup. Unlike `#addEntry`, this method does not check the revision, because a
+   * restored entry keeps its original revision.
+   */
   #addRestored(slot: number, key: string, { revision, version }: PatchEntry): void {
     this.#versions.set(key, version)
     this.#written.set(key, [{ slot, revision, isDelete: false }])

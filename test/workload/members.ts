@@ -2,8 +2,8 @@ import type { Random } from '../support/random.ts'
 import type { ObservedResult, ParameterValue, Workload, WorkloadCall } from './workload.ts'
 
 /**
- * Group names. The common prefix makes the groups' key ranges adjacent. To expose sorting bugs, the names sort
- * differently by code point than by UTF-16 code unit.
+ * Group names. The common prefix makes the groups' key ranges adjacent. The names sort differently by code point than
+ * by UTF-16 code unit, so they can expose sorting bugs.
  */
 const GROUPS = ['team', 'team\uffff', 'team😀'] as const
 /** First characters of the members' names. */

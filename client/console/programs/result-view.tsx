@@ -92,7 +92,7 @@ const ROWS = 100
 
 interface EntriesProps {
   readonly caption: string
-  /** (key, value) pairs. Each value is JSON text. */
+  /** Key-value pairs. Each value is JSON text. */
   readonly entries: readonly (readonly [string, string])[]
 }
 

@@ -41,13 +41,13 @@ export interface HttpProgram {
   readonly text: string
   readonly parameters: { readonly [name: string]: Parsed }
   /**
-   * A stable name for a built-in program. We normally use `text` to check that a retry matches the original request,
-   * but a built-in program's text can change between Decree versions.
+   * Identifies the program when we check that a retry matches the original request. Defaults to `text`. Built-in
+   * programs need a stable name, because their text can change between releases.
    */
   readonly name?: string
   /**
-   * True if the client supplied the program, false if it is built in. The client never sees a built-in program, so we
-   * strip source positions and parameter names from its errors.
+   * True if the client supplied the program, false if it is built in. We strip source positions and parameter names
+   * from a built-in program's errors, because the client never sees the source.
    */
   readonly isOfClient?: boolean
   /** Whether the `Idempotency-Key` header is honoured. Default true. */

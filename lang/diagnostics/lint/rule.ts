@@ -3,11 +3,8 @@ import type { Value } from '../../value.ts'
 import type { Source } from './source.ts'
 
 /**
- * The part of a lint rule that looks at literal values.
- *
- * Programs that differ only in their literals, such as `get "a";` and `get "b";`, share a syntax tree. Most of a rule
- * runs just once per tree. This part runs for every new program text, so it must be fast when there is nothing to
- * report.
+ * The part of a lint rule that looks at literal values. It runs for every new program text, even if the syntax tree is
+ * cached, so it must be fast when there is nothing to report.
  */
 export type Check = (source: Source) => void
 
@@ -29,8 +26,8 @@ export interface Context {
   /** The variables that are indexed or iterated over. */
   readonly containers: ReadonlySet<string>
   /**
-   * Registers a possible warning at token `at`. The syntax tree holds no literal values, so `describe` is called later
-   * with each program's literals. It returns the warning message, or undefined if no warning is needed.
+   * Registers a possible warning at token `at`. `describe` is called later, when the program's literal values are
+   * known. It must return the warning message, or undefined if no warning is needed.
    */
   suspect(at: number, describe: (literals: readonly Value[], source: Source) => string | undefined): void
 }

@@ -104,8 +104,8 @@ export class LmdbTables implements Tables {
     const rows = this.#tables[table]
     let large: Uint8Array | undefined
     for (const { key, value } of rows.getRange(range)) {
-      // This copy saves time. V8 stores small typed arrays on its heap, and would have to move each one off the heap
-      // before we could checksum it. Copying into Node's buffer pool is cheaper.
+      // Copy small values into the Node.js buffer pool for speed. Otherwise V8 would have to move each one off its heap
+      // before we could checksum the value.
       yield new ChecksummedRow(this.place, table, key, () =>
         value.length <= ON_HEAP_BYTES_MAX ? Buffer.from(value) : value,
       )

@@ -14,8 +14,9 @@ export const ALL = WW | WR | RW | REALTIME
 /**
  * A dependency graph. An edge from A to B means that A must come before B.
  *
- * The first `operations` nodes are the operations. The rest are helper nodes that reduce the number of edges. A path
- * such as A → helper → B stands for a direct edge from A to B, and has the kind of its first edge.
+ * Nodes 0 to `operations - 1` each represent one operation. The rest are helper nodes that reduce the number of edges.
+ * A path such as A → helper → B stands for a direct edge from A to B. The path's first edge determines the kind of
+ * dependency.
  */
 export interface Graph {
   readonly operations: number
