@@ -23,8 +23,8 @@ return {token: token, place: place, ahead: scan queue after place limit 1};`
 export const LOCK = lockProgram({})
 
 /**
- * Renews the caller's queue entry, `$place`, and looks up its predecessor. An empty result means that the caller holds
- * the lock. Null means that the caller's entry has already expired.
+ * Renews the caller's queue entry, `$place`, and looks up the entry ahead of it. If there is no such entry, the caller
+ * holds the lock. The program returns null if `$place` has already expired.
  */
 export const RENEW = `if !exists $place { return null; }
 put $place get $place ttl $ms;

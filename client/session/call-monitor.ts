@@ -126,7 +126,7 @@ export function isMoreUrgent(one: SessionCall, other: SessionCall, now: number):
   return one.sentAtMs < other.sentAtMs
 }
 
-/** Whether the call's response is overdue and none of the servers it was sent to has sent any data recently. */
+/** Whether the response is overdue and no data has arrived recently from any server that the call is waiting on. */
 export function isSilent(call: SessionCall, now: number): boolean {
   const waitedMs = now - call.sentAtMs
   const silenceMs = LIMITS.silenceMs + uploadGraceMs(call)

@@ -45,7 +45,7 @@ const IMMEDIATE_REDIRECTS_MAX = 2
  * - `onConnect` is called when a server accepts a stream, or with an error when a server turns out to be incompatible.
  * - `note` receives diagnostic messages about redirects and broken streams.
  * - `dial` creates the channels to servers.
- * - `willWrite` opens a server-side session immediately.
+ * - If `willWrite` is true, a server-side session is opened immediately.
  * - `onServer` is notified when servers are found or lost.
  */
 export class Session implements StreamOwner {
@@ -124,8 +124,8 @@ export class Session implements StreamOwner {
   }
 
   /**
-   * Returns the outcome of a call that this client abandoned. We query such outcomes in the background. Returns
-   * undefined if there is no query for this request. Works even after `close`.
+   * Returns the outcome of a request that this client abandoned, or undefined if we are not tracking the request. Works
+   * even after `close`.
    */
   trackedOutcome({ session, number }: RequestName, options: CallOptions = {}): Promise<Conclusion> | undefined {
     return this.#unknown.find(`${session}/${number}`, options)
@@ -164,8 +164,8 @@ export class Session implements StreamOwner {
     const call = this.#calls.get(response.number)
     const { kind } = response
     if (call === undefined) {
-      // The call has already finished, but this response may be the answer to a probe. While the preferred server is
-      // unresponsive, we probe it with copies of our calls. If that server answered quickly enough, switch back to it.
+      // The call has already finished, but we may have sent a copy to test whether the preferred server has recovered.
+      // If it has, switch back to that server.
       if (kind?.$case === 'committed' && this.#monitor.isBack(stream, response.number)) this.#onLeaderResponse(stream)
       return
     }
@@ -206,8 +206,8 @@ export class Session implements StreamOwner {
     for (const call of this.#calls) {
       if (!call.stopWaitingOn(stream)) continue
       if (!arrived) call.forgetCopy()
-      // We normally fail a call only when no attempt is in flight. But if the servers are slow, the retries overlap and
-      // there may always be one in flight. So also give up once every server has rejected the call.
+      // Give up once every server has rejected the call, even if an attempt is still in flight. With slow servers,
+      // retries overlap, so there might always be an attempt in flight.
       const isRefused = fatal && call.recordRejection(stream, this.routes.all)
       // Keep waiting if the request is still in flight to another server.
       if (call.isInFlight && !isRefused) continue
@@ -368,8 +368,8 @@ export class Session implements StreamOwner {
   }
 
   /**
-   * Updates the routing after a successful response, which proves that the server is the leader or forwards to it.
-   * `call` is undefined if another server answered first.
+   * Updates the routing after a successful response. Such a response proves that the server either is the leader or can
+   * forward requests to the leader. `call` is undefined if the call had already finished.
    */
   #onLeaderResponse(stream: Stream, call?: SessionCall): void {
     this.#backoff.succeeded()

@@ -5,7 +5,7 @@ import type { Accepted, Ballot, Config, Decree, Marks, NodeId, SyncMark } from '
 export type Event =
   | { readonly type: 'message'; readonly message: Message }
   /**
-   * One unit of time has passed. If `collectMax` is set, tombstones written after that slot must be kept, so that a
+   * One unit of time has passed. Tombstones written after slot `collectMax` (if set) must be kept, so that a
    * reconnecting watcher can learn what was deleted.
    */
   | { readonly type: 'tick'; readonly collectMax?: number }
@@ -50,10 +50,9 @@ export type Write =
    * Applies the decree chosen for `slot`, including any configuration change, and adds it to the recent decrees.
    * Decrees can be applied out of order, so for each key the write from the highest slot wins.
    *
-   * During a snapshot transfer, a late decree could resurrect a deleted key. Suppose that slot 5 wrote a key and slot 8
-   * deleted it. A snapshot at slot 10 may have no tombstone for the key, so applying slot 5 would bring it back. For
-   * slots up to 10 (`SyncMark.upTo`), the store therefore ignores puts in the key range received so far. Puts beyond
-   * that range are harmless, because a later chunk will correct them.
+   * Snapshots can omit tombstones, so during a snapshot transfer, an old decree could resurrect a deleted key. If the
+   * snapshot already covers `slot` (see `SyncMark.upTo`), the store therefore ignores the decree's puts in the key
+   * range received so far. Puts beyond that range are harmless, because a later chunk will correct them.
    */
   | { readonly type: 'merge'; readonly slot: number; readonly decree: Decree }
   /** Records which slots this node has applied. Tombstones from slots up to `floor` may now be dropped. */
@@ -61,8 +60,8 @@ export type Write =
   /**
    * Applies a snapshot chunk and records the transfer's progress. The chunk holds rows written after slot `after`.
    *
-   * For a full snapshot, `whole` is the range that the chunk covers. The store first deletes the local rows in that
-   * range that the sender no longer has; see `WholeRange`.
+   * For a full snapshot, `whole` is the range that the chunk covers. Within this range, the store first deletes any
+   * rows that the sender no longer has; see `WholeRange`.
    */
   | {
       readonly type: 'chunk'
@@ -71,18 +70,21 @@ export type Write =
       readonly sync: SyncMark | null
       readonly whole: WholeRange | null
     }
-  /** Allows the store to discard the chosen decrees up to slot `through`, except in this node's last accepted slot. */
+  /**
+   * Allows the store to discard the chosen decrees up to slot `through`. The slot in which this node last accepted a
+   * decree is exempt.
+   */
   | { readonly type: 'forget'; readonly through: number }
   /** Records that this node permanently belongs to the cluster. `config` is the latest configuration it knows. */
   | { readonly type: 'formed'; readonly config: Config }
 
 /**
- * The rows that one chunk of a full snapshot covers, from `behind` (exclusive) to `through` (inclusive). Both are
- * cursors, and an empty `through` means the end of the store.
+ * The range of rows covered by one chunk of a full snapshot. The range runs from the cursor `behind` (exclusive) to the
+ * cursor `through` (inclusive). An empty `through` means the end of the store.
  *
  * A snapshot may have no tombstones for old deletions, so the receiver has to infer what was deleted. The sender has
  * seen every write up to slot `upTo`. If the chunk omits a row written at or before that slot, the row must have been
- * deleted. Every deletion after slot `Marks.floor` needs a tombstone, so the receiver writes one in place of the row.
+ * deleted. The receiver replaces the row with a tombstone, so that it can propagate the deletion to other nodes.
  */
 export interface WholeRange {
   readonly behind: string
@@ -109,8 +111,8 @@ export type Notice =
   /** This node has changed its role, or its view of who the leader is. */
   | { readonly type: 'role'; readonly role: Role; readonly leader: NodeId | null }
   /**
-   * This node has won the election for `ballot` and has caught up. `reproposed` is the latest accepted decree that the
-   * election found, if any. This node must propose it again, even if it is already chosen.
+   * This node has won the election for `ballot` and has caught up. `reproposed` is the latest accepted decree found
+   * during the election, if any. This node must propose that decree again, even if it is already chosen.
    *
    * Programs may now run against the store with `reproposed` applied on top, but **no response may be sent** before the
    * `established` notice.

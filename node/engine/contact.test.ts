@@ -11,8 +11,8 @@ const MARKS = { complete: 10, from: 11, applied: 10, floor: 0 }
 const LEADER = { counter: 1, node: 'b' }
 
 /**
- * A test node that is up to date through slot 10. `tick` returns null if the node can serve watchers, and otherwise the
- * reason why not.
+ * A test node that is up to date through slot 10. If the node cannot serve watchers, `tick` returns the reason.
+ * Otherwise it returns null.
  */
 class Node {
   readonly #core = new Core('a', {

@@ -39,9 +39,9 @@ interface Page {
 const NOTHING_HELD: RecordCounts = { entries: 0, tombstones: 0, sessions: 0, expiredSessions: 0 }
 
 /**
- * Returns null if this backend supports feature level `level` (see `FEATURES`). Otherwise returns the backend's name,
- * for the executor's error message. Support stops at level 1, because our tables do not store a key's owner or creation
- * revision.
+ * Returns null if this backend supports the given feature level (see `FEATURES`). Otherwise returns the backend's name,
+ * for use in an error message. Levels above 1 are unsupported, because our tables do not store a key's owner or
+ * creation revision.
  */
 export function memberBelow(level: number): string | null {
   return level > 1 ? 'a cluster that keeps its data in PostgreSQL' : null
@@ -62,9 +62,8 @@ export class FetchedView implements ReadView {
   readonly isSecured = false
   readonly isTracked = false
   /**
-   * Always true, so that the executor allows modules without checking that every server supports them. This backend has
-   * no member list to check. Instead, storing the first module raises the database's format version, which locks out
-   * older servers (see `Statements.useModulesFormat`).
+   * Always true, so that the executor allows modules. This is safe because storing the first module locks out any
+   * servers that do not support modules (see `Statements.useModulesFormat`).
    */
   readonly hasModules = true
   readonly held = NOTHING_HELD

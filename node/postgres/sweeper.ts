@@ -58,8 +58,7 @@ export function sweeper(connector: Connector, writes: Lane, onTokens: (tokens: T
     const rows = await connection.run(statements.expired, [EXPIRED_MAX])
     if (rows.length > 0) {
       const keys = rows.map(({ key }) => toName(key))
-      // An empty transaction is enough. Every transaction loads the keys listed in `keys` and deletes any that have
-      // expired.
+      // `change` can be a no-op, because a transaction automatically deletes any expired keys that it loads.
       writes.do({ keys, change: () => {}, deadlineMs: performance.now() + SWEEP_INTERVAL_MS, failed: () => {} })
     }
     if (performance.now() < nextRecordsMs) return

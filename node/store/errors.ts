@@ -29,8 +29,8 @@ export class WriteError extends Error {
 }
 
 /**
- * Thrown after a store has recovered from the deletion of its files by copying its data to new ones. Reopen the store
- * to write again.
+ * Thrown if the store's files were deleted and the store has saved its data to new files. Reopen the store to resume
+ * writing.
  */
 export class RewrittenError extends WriteError {}
 

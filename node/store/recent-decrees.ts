@@ -78,12 +78,15 @@ export class RecentDecrees {
     this.#changed.set(slot, decree)
   }
 
-  /** Drops the chosen decrees for all slots <= `through`, except for the slot of this node's accepted decree. */
+  /**
+   * Drops the chosen decrees up to and including slot `through`. Skips the slot in which this node last accepted a
+   * decree.
+   */
   forget(through: number): void {
     for (const slot of this.#chosen.splice(0, this.#position(through + 1))) {
       if (slot === this.#accepted?.slot) this.#chosen.unshift(slot)
       else if (this.#storedSizes.has(slot)) this.#changed.set(slot, null)
-      // Most decrees are forgotten before a checkpoint writes them, so we only need to cancel the pending write.
+      // This decree has not been written to the table, so just cancel the pending write.
       else this.#changed.delete(slot)
     }
   }

@@ -6,7 +6,7 @@ import type { RowChange, Tables } from './tables.ts'
 import { marks, merge } from './testing/conformance.ts'
 import type { LogPlace, WriteAheadLog } from './wal/log.ts'
 
-/** Tables and a log whose progress the test controls: nothing becomes durable until the test says so. */
+/** Simulates the tables and the log. The test controls when each write becomes durable. */
 class Harness {
   readonly rows = new MemoryTables('the test')
   records: Uint8Array[] = []

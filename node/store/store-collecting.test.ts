@@ -107,9 +107,8 @@ describeStores('a store', (subject) => {
       const [empty, store] = [await openMemoryStore(), await openMemoryStore()]
       await subject.store.write([first, marks(1)])
       await store.write([first, marks(1)])
-      // An empty snapshot makes `subject` delete both rows. The snapshot does not show when they were deleted, so the
-      // tombstones inherit slot 1 from the rows. `store` must apply these tombstones even though it has already merged
-      // slot 1.
+      // An empty snapshot makes the source (`subject`) delete both rows. The tombstones keep the rows' slot number, 1.
+      // The receiver (`store`) must apply these tombstones even though it has already merged slot 1.
       await subject.store.write([(await readChunkAsWrite(empty, 0, { upTo: 4 })).write])
       const { write } = await readChunkAsWrite(subject.store, 0, { upTo: 4 })
       await store.write([{ ...write, after: 1 }])

@@ -52,7 +52,7 @@ export class Alarm {
 
   constructor(run: () => void) {
     this.#run = () => {
-      // Without fake timers, it must be the real timer that fired. Forget it to save `clear` a `clearTimeout` call.
+      // Avoid a needless `clearTimeout` call for a timer that has already fired.
       if (this.#faked === null) this.#timer = undefined
       this.clear()
       run()

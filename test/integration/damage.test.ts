@@ -23,8 +23,8 @@ it('a database that reads a damaged entry fails, and cannot be opened again', as
     // Write a second key, so that the node moves `a` from its log to the LMDB file, where the test corrupts it below.
     await first.put('b', 'B')
     await first.close()
-    // A clean shutdown leaves a digest of the data file in this directory. Remove it, as if the node had crashed.
-    // Otherwise the node would detect the damage at startup, before we could read the entry.
+    // A clean shutdown leaves a digest of the data file in `compacted.tmp`. Remove the digest, as if the node had
+    // crashed. Otherwise the node would detect the damage at startup, before we could read the entry.
     rmSync(join(directory, 'compacted.tmp'), { recursive: true })
     const root = open<Uint8Array, Uint8Array>({ path: directory, noSubdir: false, ...BINARY })
     await root.openDB<Uint8Array, Uint8Array>('entries', BINARY).put(Buffer.from('a'), Buffer.from('garbage'))

@@ -40,8 +40,8 @@ interface PendingCall {
   readonly process: string
   readonly canWrite: boolean
   /**
-   * Normally null, which means that the call uses the client's session. A one-shot call has its own session, and this
-   * is that session's name. A read without a session uses a placeholder name.
+   * The name of the call's dedicated session, or null if the call uses the client's regular session. A read that needs
+   * no session gets a placeholder name.
    */
   readonly oneShot: string | null
   readonly givesUp: boolean
@@ -379,10 +379,10 @@ export class Client {
   }
 
   /**
-   * Gives up on a request, but waits a while before acknowledging it.
+   * Gives up on a request, but waits a while before allowing the cluster to discard the result.
    *
-   * If a request and its acknowledgement arrive in the same batch, the leader does not store the result. The simulator
-   * needs that result to find out whether the request ran.
+   * If we allowed that immediately, the leader might never store the result. The simulator needs the result to find out
+   * whether the request ran.
    */
   #abandon(number: number): void {
     this.#abandoned.add(number)
