@@ -27,8 +27,8 @@ const EXPIRY_WAIT_MS_MAX = 20 * 60_000
 const REPORTS = 10
 const WARM_UP_WRITES = 200_000
 /**
- * The number of records left after all one-shot records have expired. Each of the two warm-ups opens a session, and a
- * session's record lasts for an hour.
+ * The number of records expected to remain at the end. The benchmark warms up twice, and each warm-up leaves a session
+ * record that lasts for an hour.
  */
 const SESSION_RECORDS = 2
 /**

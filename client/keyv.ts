@@ -23,7 +23,7 @@ export interface KeyvItem {
 /** The database methods that the adapter uses. */
 type Store = Pick<Database, 'run' | 'getMany' | 'scan'>
 
-/** The maximum number of entries per transaction. A larger transaction would delay other transactions. */
+/** The maximum number of entries per transaction. Larger batches would delay other requests. */
 const ENTRIES_PER_BATCH = 500
 
 const RUN_OPTIONS = { reads: false, noteWarnings: false }
@@ -196,7 +196,10 @@ function isLimitExceeded(error: unknown): boolean {
   return error instanceof DecreeError && error.code === 'limit_exceeded'
 }
 
-/** Calls `act` on batches of the list, halving any batch that exceeds a transaction limit. */
+/**
+ * Splits the list into batches and calls `act` on each. A batch that exceeds a transaction limit is split in half and
+ * retried.
+ */
 async function inBatches<T, R>(
   list: readonly T[],
   act: (part: T[]) => Promise<R[]>,

@@ -7,20 +7,20 @@ export interface Write {
   readonly key: string
   readonly value: WireValue
   readonly ttlMs: Ttl
-  /** How many different keys the transaction had deleted before this write. */
+  /** The number of distinct keys that the transaction had deleted before this write. */
   readonly deletesBefore: number
 }
 
 /**
- * The buffered writes of a transaction. A put is dropped if the same key is written again. A delete is always kept,
- * because it also removes any keys that the deleted key owns.
+ * The buffered writes of a transaction. A new write replaces any earlier put to the same key. Deletes are never
+ * replaced, because deleting a key also deletes the keys that it owns.
  */
 export class WriteSet {
   readonly #ordered = new Set<Write>()
   readonly #latest = new Map<string, Write>()
   /**
-   * The first delete of each key. Only the first can cascade to owned keys, because a transaction cannot attach new
-   * keys to an owner.
+   * The first delete of each key. Repeated deletes need no tracking: the first one removes all the keys attached to an
+   * owner, and a transaction cannot attach new ones.
    */
   readonly #deletes = new Map<string, Write>()
 
@@ -46,15 +46,12 @@ export class WriteSet {
     return this.#latest
   }
 
-  /** How many different keys have been deleted so far. */
+  /** The number of distinct keys deleted so far. */
   get deleteCount(): number {
     return this.#deletes.size
   }
 
-  /**
-   * Returns how many other keys were deleted before `key`, or undefined if `key` was not deleted. Compare the result
-   * with a put's `deletesBefore` to find out whether the put or the delete came first.
-   */
+  /** Returns how many other keys were deleted before `key`, or undefined if `key` was not deleted. */
   deleteIndex(key: string): number | undefined {
     return this.#deletes.get(key)?.deletesBefore
   }

@@ -6,7 +6,7 @@ export interface JsonErrorFactory {
   fault(sentence: string, at: number): Error
 }
 
-/** Steps through the tokens of a JSON text, and throws for syntax errors. The caller builds the values. */
+/** Steps through the tokens of a JSON text, and throws on a syntax error. The caller builds the values. */
 export class JsonScanner {
   readonly text: string
   readonly units: Uint16Array

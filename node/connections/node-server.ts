@@ -40,7 +40,7 @@ interface Intake {
  * A node's gRPC server. It manages its own sockets, so start it with `manageConnections` and `listen` instead of
  * `bindAsync`.
  *
- * Decree's own clients and nodes can bypass grpc-js for streaming calls. We call their connections "direct".
+ * For streaming calls, Decree's own clients and nodes can use "direct" connections, which bypass grpc-js.
  */
 export class NodeServer extends Server {
   /** The open connections that bypass grpc-js. */

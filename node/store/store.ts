@@ -31,9 +31,11 @@ export interface ReadView {
   /** Returns the session, or undefined if it does not exist or has expired. */
   session(id: string): Session | undefined
   /**
-   * Yields each session's id and last modification time, in ms since 1970. `after` is the id to resume after, or an
-   * empty string to start at the beginning. Expired sessions may be yielded with an undefined time. As with `scan`,
-   * finish iterating within one event loop turn, before anything is written.
+   * Yields each session's id and last modification time, in ms since 1970. Expired sessions may be yielded with an
+   * undefined time.
+   *
+   * Pass an empty string to start at the beginning, or the last id that you received to resume. As with `scan`, finish
+   * iterating within one event loop turn, before anything is written.
    */
   sessionTimes(after: string): Iterable<readonly [id: string, timeMs: number | undefined]>
   /**
@@ -45,15 +47,18 @@ export interface ReadView {
   /** Whether the store has ever held an entry with an expiry time or an owner. */
   readonly expires: boolean
   /**
-   * Yields the keys that `owner` owns, in order, starting at `from`. May include formerly owned keys. As with `scan`,
-   * finish iterating within one event loop turn, before anything is written.
+   * Yields the keys that belong to `owner`, in order, starting at `from`. May also yield keys that no longer belong to
+   * it. As with `scan`, finish iterating within one event loop turn, before anything is written.
    */
   owned(owner: string, from?: string): Iterable<string>
   /** Whether the store has ever held an access token. */
   readonly isSecured: boolean
-  /** Whether the store has ever held an entry with a `created` or `owner` field. */
+  /**
+   * Whether the store tracks key creation and ownership. Becomes permanently true once an entry is stored with a
+   * `created` or `owner` field.
+   */
   readonly isTracked: boolean
-  /** Whether the store has ever held a module or a grant to call a stored program. */
+  /** Whether the store has ever held a module, or an access token with a grant for stored programs. */
   readonly hasModules: boolean
   readonly held: RecordCounts
   /** The highest revision among the decrees that have been merged into the store. */
@@ -75,7 +80,7 @@ export interface ReadView {
 /** How many records a store holds. */
 export interface RecordCounts {
   readonly entries: number
-  /** The number of tombstones of deleted keys. They are kept so that lagging members can learn of the deletions. */
+  /** The number of tombstones for deleted keys. Lagging members need tombstones to find out about deletions. */
   readonly tombstones: number
   readonly sessions: number
   /** The number of tombstones of expired sessions. */

@@ -9,8 +9,8 @@ export interface Change {
 }
 
 /**
- * The number of linear searches after which a block sorts its keys and switches to binary search. Also serves as a size
- * threshold: a block with this many keys or fewer is not worth sorting.
+ * A block switches to binary search after this many linear searches. A block with at most this many keys never
+ * switches.
  */
 const SCANS_MAX = 16
 /** The cost of comparing a key with a prefix, relative to the cost of reading one row. */
@@ -24,8 +24,8 @@ export class ChangeBlock {
   readonly keys: readonly string[]
   readonly revisions: readonly number[]
   /**
-   * Whether this block holds part of a large batch that continues in the next block. If so, the block holds nothing
-   * else. A batch is usually the changes of one transaction.
+   * Whether this block is one fragment of a large batch of changes (usually one transaction) that continues in the next
+   * block.
    */
   readonly isContinued: boolean
   /**

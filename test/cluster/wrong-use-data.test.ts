@@ -49,12 +49,13 @@ describe('a data directory', () => {
   const REMEDY =
     'restore a backup, or if there are other members, list them in --node-ips and start the node with --join'
 
-  /**
-   * Makes the node appear to have crashed. A clean shutdown leaves a digest of the data file, so delete that digest.
-   */
+  /** Simulates a crash by deleting the data file's digest, which is written only during a clean shutdown. */
   const simulateCrash = () => rmSync(join(data, 'compacted.tmp'), { recursive: true })
 
-  /** Modifies a killed node's data file, and checks that the server rejects the file without changing it. */
+  /**
+   * Modifies a crashed node's data file, and returns the server's startup error. Also checks that the server leaves the
+   * file untouched.
+   */
   async function refusalOf(change: (bytes: Buffer) => Buffer): Promise<string> {
     await fill()
     simulateCrash()

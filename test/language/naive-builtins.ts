@@ -213,7 +213,7 @@ function checkedIndex(items: List, index: Value | undefined, at: number): number
   return found
 }
 
-/** Sorts the items. `by` returns each item's sort key, and a null key is an error. */
+/** Sorts the items by the key that the callback returns. Throws if a key is null. */
 function sort(items: List, at: number, by: (item: Value) => Value = (item) => item): List {
   const sorted: Value[] = []
   for (const item of items) {

@@ -188,7 +188,7 @@ function encode({ name, programs }: Module, source: string): StoredModule {
 }
 
 function describedPrograms({ description }: StoredModule): Description['programs'] {
-  // A module that was deployed directly over gRPC may have no description.
+  // The description can be empty if the module was deployed without this library.
   return description === '' ? [] : (JSON.parse(description) as Description).programs
 }
 

@@ -25,7 +25,7 @@ describe('JSON text', () => {
     ['1e21', 'float'],
     ['"1.0"', 'string'],
     ['{"$bytes":"AQI="}', 'bytes'],
-    // Nodes escape the `$` in a map that would otherwise be mistaken for bytes.
+    // Nodes escape the map key `$bytes`, so that the map is not mistaken for a byte string.
     ['{"\\u0024bytes":"AQI="}', 'map'],
     ['[]', 'list'],
     ['{}', 'map'],

@@ -47,11 +47,11 @@ export function FolderTable({ folder, counts }: FolderTableProps) {
 }
 
 function Pages({ folder, filter, counts }: FolderTableProps & { readonly filter: string }) {
-  /** The last key of each earlier page. */
+  /** A stack of pagination cursors: the last key of each page before the current page. */
   const [cursors, setCursors] = useState<readonly string[]>([])
   const after = cursors.at(-1) ?? null
-  // The query does not use `counts`, but depending on it forces a reload. The data page replaces `counts` whenever the
-  // console may have missed changes.
+  // `DataPage` replaces `counts` whenever the console may have missed changes. List `counts` as a dependency to force a
+  // reload in that case.
   const query = useMemo(() => new LiveQuery(() => readPage(folder, filter, after)), [after, counts])
   useEffect(() => query.show(), [query])
   useEffect(() => query.skipCooldown(), [ownChanges.value])
@@ -89,7 +89,7 @@ function Pages({ folder, filter, counts }: FolderTableProps & { readonly filter:
 
 function Rows({ folder, rows }: { readonly folder: string; readonly rows: readonly TableRow[] }) {
   const selected = currentUrlState().key
-  // Show no field columns at the top level, where the entries have few fields in common.
+  // Omit the per-field columns in the root folder, because its entries have few fields in common.
   const columns = folder === '' ? [] : columnsOf(rows)
   const headings = columns.map(({ name, isNumeric }) => [name, isNumeric ? 'code number' : 'code'] as const)
   return (

@@ -4,8 +4,8 @@ import { signal } from '@preact/signals'
 const COOLDOWN_FACTOR = 10
 const COOLDOWN_MS_MIN = 500
 /**
- * The most that one request can add to a query's measured running time, in ms. Without this cap, a request stuck in an
- * outage would cause a long pause before the next refresh.
+ * The cap on a request's measured duration, in ms. Without the cap, one stalled request would cause a long pause before
+ * the next refresh.
  */
 const STEP_MS_MAX = 50
 
@@ -76,8 +76,8 @@ export class LiveQuery<T> {
   }
 
   /**
-   * Runs the query until it finishes or is no longer displayed. Returns the time spent, counting at most `STEP_MS_MAX`
-   * ms per request.
+   * Runs the query until it finishes or is no longer displayed. Returns the total duration of its requests, with each
+   * duration capped at `STEP_MS_MAX`.
    */
   async #advance(steps: Steps<T>): Promise<number> {
     let workMs = 0

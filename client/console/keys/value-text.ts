@@ -18,8 +18,8 @@ export interface EditorValue {
 }
 
 /**
- * Chooses a format in which a value can be edited without unintended changes. Browser text fields turn carriage returns
- * into line feeds. A string with carriage returns is therefore edited as JSON, which escapes them as `\r`.
+ * Chooses the format for editing a value. A string that contains carriage returns is edited as JSON, because the
+ * browser would turn unescaped carriage returns into line feeds.
  */
 export function toEditorValue(json: string): EditorValue {
   if (typeOf(json) === 'bytes') return { format: 'bytes', text: json }
@@ -120,7 +120,7 @@ export function validateValue({ format, text }: EditorValue): ValidationError | 
   const fault = (sentence: string, at: number) => {
     const line = text.slice(0, at).split('\n').length
     found = { message: `This is not valid JSON: ${sentence} (line ${line}).`, at }
-    // This error only serves to stop the parser.
+    // The parser needs an error to throw. We catch it below and return `found` instead.
     return new Error(sentence)
   }
   try {

@@ -33,8 +33,8 @@ export const compacted = () => new EtcdError(status.OUT_OF_RANGE, 'mvcc: require
 export const futureRevision = () => new EtcdError(status.OUT_OF_RANGE, 'mvcc: required revision is a future revision')
 export const leaseNotFound = (code = status.NOT_FOUND) => new EtcdError(code, 'requested lease not found')
 /**
- * The error for a committed transaction whose result is unavailable. It is reported as a timeout, which tells etcd
- * clients that the request may have taken effect.
+ * The error for a committed transaction whose result is unavailable. We report a timeout, so that etcd clients know
+ * that the request may have taken effect.
  */
 export const resultLost = () => new EtcdError(status.UNAVAILABLE, 'request timed out')
 export const leaseExists = () => new EtcdError(status.FAILED_PRECONDITION, 'lease already exists')
@@ -48,14 +48,14 @@ export const tooManyRequests = () => new EtcdError(status.RESOURCE_EXHAUSTED, 't
 export const noLeaderKey = () => new EtcdError(status.UNKNOWN, '"leader" field must be provided', '')
 
 /**
- * Whether a program failed by exceeding a limit and wrote nothing. The caller can then safely try another way to serve
- * the request.
+ * Whether a program exceeded a limit and wrote nothing. If so, the caller can safely try another way to serve the
+ * request.
  */
 export function isTooLarge(error: unknown): boolean {
   return error instanceof DecreeError && error.code === 'limit_exceeded' && error.outcome === 'none'
 }
 
-/** The error for an unsupported etcd feature. `instead` is a sentence that describes Decree's alternative. */
+/** The error for an unsupported etcd feature. The second argument is a sentence that suggests an alternative. */
 export function unsupportedFeature(what: string, instead: string): EtcdError {
   return new EtcdError(status.UNIMPLEMENTED, `Decree does not support ${what}. ${instead}`)
 }

@@ -9,14 +9,15 @@ const SLOW_IN_A_ROW = 8
 /** After this many background syncs, we time one blocking sync to see whether the disk is still slow. */
 const SYNCS_BETWEEN_MEASUREMENTS = 100
 /**
- * How long to wait for a background sync, in ms. After that, we repeat the sync on the main thread, so a hung disk
- * stalls the node. Otherwise the node would keep queuing records until it ran out of memory. The stall also helps the
- * other nodes notice the failure quickly.
+ * How long to wait for a background sync before retrying on the main thread, in ms.
+ *
+ * If the disk hangs, we want the node to block. Otherwise the node would keep queuing records until it ran out of
+ * memory. Blocking also helps the other nodes notice the failure quickly.
  */
 const BACKGROUND_SYNC_TIMEOUT_MS = 100
 /**
- * The number of syncs to run on the main thread after a background sync times out. We avoid the thread pool for a while
- * because it may be busy, e.g. with DNS lookups.
+ * If a background sync times out, the thread pool may be busy with other work, such as DNS lookups. We then avoid the
+ * pool for this many syncs.
  */
 const BLOCKING_SYNCS_AFTER_TIMEOUT = 1_000
 
@@ -44,8 +45,8 @@ export class DiskSync {
   readonly #slowMs: number
   readonly #system: typeof SYSTEM
   /**
-   * The number of consecutive slow syncs. A negative value means that we are avoiding the thread pool after a timeout.
-   * While the value is negative, fast syncs increment it too.
+   * The number of consecutive slow syncs. After a timeout, this counter restarts below zero to delay the next use of
+   * the thread pool.
    */
   #slowInARow = 0
   #syncsUntilMeasurement = 0

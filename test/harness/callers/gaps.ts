@@ -25,10 +25,7 @@ export const RESOLUTION_MS = 10
  */
 export const OUTAGE_THRESHOLD_MS = 50
 
-/**
- * Returns the longest gap between responses during `span`. A gap may extend beyond the span. If no response precedes or
- * follows a gap, the gap is cut off at the edge of the span.
- */
+/** Returns the longest interval without a response. The interval overlaps `span` and may extend beyond it. */
 export function longestGap(answersMs: readonly number[], span: Span): Span {
   return gaps(answersMs, span).reduce((longest, gap) => (lengthMs(gap) > lengthMs(longest) ? gap : longest))
 }

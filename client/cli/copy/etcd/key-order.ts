@@ -10,8 +10,8 @@ export interface SortableEntry {
 /**
  * Converts `pages` from etcd's key order to Decree's. `others` holds extra entries to merge in, such as leases.
  *
- * Decree escapes binary keys, which makes them sort later than in etcd. We hold those entries in memory until the
- * output reaches their position.
+ * Binary keys are escaped in Decree, so they sort later than in etcd. They are buffered in memory until all preceding
+ * keys have been yielded.
  */
 export async function* inKeyOrder(
   others: readonly BackupEntry[],
