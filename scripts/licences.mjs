@@ -2,7 +2,7 @@
 import { existsSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join, relative } from 'node:path'
 
-/** Captures the package directory in a module id. The ids of a bundler's virtual modules start with a zero byte. */
+/** Captures the package directory in a module id. Allows for the `\0` prefix that bundlers add to virtual modules. */
 const PACKAGE_PATH = /^\0?(.*node_modules[\\/](?:@[^\\/]+[\\/])?[^\\/]+)[\\/]/
 
 /** Where to find the standard texts of licences, for packages that name a licence but do not include its text. */

@@ -10,7 +10,8 @@ import { excludeRanges, type LoadBatch, putsOf, RETURN_EXPIRED, splitInHalf } fr
 import type { ProgressEntry } from './progress-entry.ts'
 
 /**
- * Creates a writer that stores several batches concurrently. If a batch fails, it calls `stop.abort` with the error.
+ * Creates a writer that stores several batches concurrently. If a batch fails, the writer calls `stop.abort` with the
+ * error.
  */
 export function openWriter(
   request: Request,
@@ -94,7 +95,7 @@ export function openWriter(
     if (error.code !== 'limit_exceeded' || item === undefined) throw failure(error)
     if (part.items.length > 1) for (const half of splitInHalf(part)) await write(half)
     else if (item.bytes > limits.valueBytesMax) reject(error, item.entry, item.index)
-    // The batch has only one entry, and that entry is within the size limit. So the cluster must be out of space.
+    // A single entry of valid size still caused `limit_exceeded`, so the cluster must be out of space.
     else throw failure(withEntryContext(error, item.entry, item.index))
   }
 

@@ -45,7 +45,9 @@ export class Screen extends Writable {
     )
   }
 
-  /** The coloured spans of a line in order, each as `style text`. */
+  /**
+   * Returns a line's coloured spans from left to right. Each span is an ANSI code followed by text, e.g. `34 hello`.
+   */
   styles(row: number): readonly string[] {
     const pieces: { style: string; text: string }[] = []
     for (const { character, style } of cellsOf(this.#cells[row] ?? [])) {

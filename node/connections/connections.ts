@@ -22,8 +22,8 @@ import { TaskQueue } from './task-queue.ts'
 const ACTIVITY_CHECK_MS = 500
 
 /**
- * The methods that other nodes call. They bypass the queue in which client calls wait. Once a caller has proved that it
- * is a node, its connection no longer counts towards the client limit.
+ * The methods that other nodes call. These calls bypass the client queue. Once a caller has proved that it is a node,
+ * its connection no longer counts towards the client limit.
  */
 const PEER_METHODS: ReadonlySet<string> = new Set([PeerService.exchange.path, ForwardService.pass.path])
 

@@ -147,9 +147,8 @@ export class Engine {
     this.#executor = new Executor(
       options.view,
       {
-        // Our own clock may be wrong. Until enough members have reported their clocks, we count time from the last
-        // decree's timestamp instead. We trust our clock only if there is no decree yet. Even a decree that is merely
-        // accepted counts, because the leader will re-propose it.
+        // This node's clock may be wrong, so allow it as a fallback only if no decree has supplied a timestamp yet.
+        // That includes a decree that is accepted but not yet chosen, because the leader will propose it again.
         clockMs: () => this.time.read(options.view.timeMs === 0 && this.#core?.state.accepted === null),
         memberBelow: (level) =>
           this.#config === null ? null : this.#peerStatus.findMemberBelow(level, this.#config, host.nowMs()),
@@ -199,7 +198,7 @@ export class Engine {
     return this.#founding?.awaited ?? []
   }
 
-  /** The node that this node believes to be the leader (possibly itself), or null if no leader is known. */
+  /** The current leader as far as this node knows, or null if unknown. The leader may be this node. */
   get leader(): Leader | null {
     return this.#leader(this.#core?.state.leader ?? null)
   }
@@ -367,7 +366,7 @@ export class Engine {
     this.#log.recordContact(this.#addresses.of(from))
     this.#log.onMessage(message)
     // A heartbeat alone does not prove that the cluster is available. A new leader cannot serve clients until its first
-    // proposal is chosen, and it sends `chosen: 0` until then.
+    // proposal is chosen. Until then, its heartbeats carry `chosen: 0`.
     if (body.type === 'heartbeat' && body.chosen > 0) this.time.recordAvailable()
     if (this.#core !== null && this.comparison.receive(message, this.#core.state)) return
     this.#step({ type: 'message', message })
@@ -404,7 +403,6 @@ export class Engine {
   /** Called when the connection to a peer is broken and cannot currently be reopened. */
   unreachable(address: string): void {
     this.#wake()
-    // We never wait for a node outside the cluster, so losing the connection to one needs no action.
     for (const id of this.#addresses.at(address)) {
       if (this.#core !== null) this.#log.onPeerLost(address)
       this.#step({ type: 'unreachable', node: id })
@@ -420,7 +418,7 @@ export class Engine {
     this.#step(to === undefined ? { type: 'handoff' } : { type: 'handoff', to })
   }
 
-  /** Called when a client reports its latency to each node. */
+  /** Records the latencies that a client has measured between itself and each node. */
   near(report: LatencyReport): void {
     if (this.#config !== null) this.#distances.recordClientLatencies(report, this.#config)
   }
@@ -451,10 +449,8 @@ export class Engine {
   }
 
   /**
-   * Asks the host to deliver the ticks that it skipped while the node was idle (see `restTicks`).
-   *
-   * We can get here in the middle of a consensus event, if a response callback submits a request. Ticks must not
-   * interrupt an event, so we do nothing then.
+   * Asks the host to deliver the ticks that it skipped while the node was idle (see `restTicks`). Does nothing while a
+   * consensus event is being handled, because ticks must not interrupt an event.
    */
   #wake(): void {
     if (!this.#isStepping) this.#host.wake?.()
@@ -621,8 +617,8 @@ export class Engine {
     this.#host.serve(request, isUrgent, ({ chunk, cursor }) => {
       if (this.#core === null) return
       const { to, nonce, after, upTo } = request
-      // We have dropped tombstones up to slot `floor`, so a receiver that is further behind could miss deletes. Look up
-      // `floor` only now, because it may have advanced while we were reading the chunk.
+      // We have dropped the tombstones up to slot `floor`. The receiver needs this number to detect whether it may have
+      // missed deletions. Use the latest value, because `floor` can advance while the chunk is being read.
       const { floor } = this.#core.state.marks
       this.#guarded(() => this.#send(to, { type: 'syncChunk', nonce, after, cursor, upTo, floor, chunk }))
     })

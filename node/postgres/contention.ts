@@ -14,7 +14,7 @@ const LOCKED_BATCHES_MAX = 512
  */
 export class Contention {
   #span = LOCKED_BATCHES_MIN / 2
-  /** How many more batches will take the exclusive lock before one tries to run without it. */
+  /** The number of upcoming batches that will take the exclusive lock. */
   #left = 0
 
   get isHigh(): boolean {

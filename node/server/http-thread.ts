@@ -36,7 +36,7 @@ export const FRONTENDS = {
 
 type Frontend = (typeof FRONTENDS)['http']
 
-/** Maximum number of connections per frontend thread. For scale, one browser opens up to six. */
+/** Maximum number of connections per frontend thread. */
 const CONNECTIONS_MAX = 1_000
 
 /** The interval in ms at which the node tells the etcd frontend whether a leader is known. */
@@ -56,7 +56,10 @@ export class HttpThread {
   readonly #options: ServingOptions
   readonly #log: Pick<ServerLog, 'info' | 'warn' | 'error'>
   readonly #frontend: Frontend
-  /** Handles a call from the frontend thread. Calls are rejected until the node is ready and replaces this handler. */
+  /**
+   * Handles a call from the frontend thread. The initial handler rejects every call, and is replaced once the node is
+   * ready.
+   */
   serve: (call: ThreadCall) => void = (call) => new ServedThreadCall(call).refuse(NODE_STARTING)
   #worker: Worker | null = null
   #restarting: NodeJS.Timeout | undefined

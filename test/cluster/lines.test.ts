@@ -16,8 +16,8 @@ describe('a cluster with slow network links', { timeout: 120_000 }, () => {
 
   beforeEach(async () => {
     network = await ProxyNetwork.open(3)
-    // All traffic passes through proxies in this process, so a busy test delays heartbeats. Raise `--suspect`, or the
-    // nodes would take the delay for a failure.
+    // All traffic passes through proxies in this process, so a busy test delays heartbeats. Raise the `--suspect`
+    // timeout so that the nodes do not mistake a delay for a failure.
     nodes = new Nodes(network, ['--rotate', 'off', '--suspect', '1s'])
     for (const address of nodes.addresses) nodes.start(address)
     await nodes.settled()

@@ -13,8 +13,8 @@ function bounds(some: Partial<Bounds>): Bounds {
 }
 
 /**
- * The mutants (deliberately broken protocol rules) that the explorer detects within a few thousand states. Run the
- * explorer with `--mutants` to test all of them.
+ * The mutants (deliberately broken protocol rules) that the explorer detects within a few thousand states. To test the
+ * other mutants too, run the explorer with `--mutants`.
  */
 const QUICK_MUTANTS = [
   'A3 without its ballot check',
@@ -39,9 +39,8 @@ function exhaust(explorer: Explorer) {
 }
 
 /**
- * Counts how often nodes in `role` fall back from an incremental sync to a full snapshot. A node falls back if its peer
- * may already have dropped the necessary tombstones. Returns the number of fallbacks started (`refused`) and finished
- * (`taken`).
+ * Counts how often nodes in `role` fall back from an incremental sync to a full snapshot. Returns the number of
+ * incremental syncs abandoned (`refused`) and the number of full snapshots received (`taken`).
  */
 function countWholeSnapshots({ worlds: { nodes } }: Explorer, role: 'follower' | 'leading') {
   let refused = 0

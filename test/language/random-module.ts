@@ -50,8 +50,8 @@ export function randomModule(choices: Choices, styled: boolean, size: number, ex
 }
 
 /**
- * Builds `if false { helper(…); }`. The production interpreter does not validate the literals of an unused helper, but
- * the naive interpreter does. A dummy call from `main` makes the two agree.
+ * Builds `if false { helper(…); }`, so that the helper counts as used. An invalid literal in an unused helper would be
+ * reported by the naive interpreter but not by the production interpreter.
  */
 function callThatNeverRuns({ name, parameters }: Declaration): Statement {
   const never = { type: 'constant', value: false, at: 0 } as const

@@ -18,8 +18,8 @@ import { rounds } from '../support/rounds.ts'
 import { waitFor } from '../support/wait.ts'
 
 /**
- * Whether to test the user's own database, which `DECREE_STORE` specifies. Only `npm run test:database` does so. Other
- * runs ignore that variable and start their own PostgreSQL server.
+ * True under `npm run test:database`, which tests the database specified by `DECREE_STORE`. Other test runs start their
+ * own PostgreSQL server.
  */
 const isUsersDatabase = process.env.MODE === 'database'
 
@@ -52,8 +52,8 @@ async function query(sql: string): Promise<void> {
 }
 
 /**
- * Creates a schema for the enclosing suite, and drops the schema afterwards. Returns helpers that open the store in
- * that schema.
+ * Creates a schema that is dropped when the enclosing suite finishes. Returns helpers that open the store in that
+ * schema.
  */
 function inNewSchema(options: Partial<EngineOptions>) {
   const schema = `decree_test_${randomBytes(8).toString('hex')}`
@@ -94,7 +94,7 @@ describe.each(TARGETS)('on %s,', (_, options) => {
     })
   })
 
-  /** These tests cover the SQL statements that only run when there are several clients. */
+  /** These tests cover the SQL statements that run only when several processes share the database. */
   describe('two processes', () => {
     const { schema, open, connect } = inNewSchema({ ...options, revisions: REVISIONS_PER_TRANSACTION })
     let engine: PostgresEngine

@@ -73,8 +73,8 @@ test('reads and watches follow a database that moves to another server', async (
       if (seen.has('new')) return
     }
   })()
-  // Before switching servers, push the watch's revision far ahead of every stored entry. The watch must survive the
-  // switch even then. Revisions derive from transaction ids, so empty transactions are enough to advance them.
+  // The watch must survive a server switch even if its revision is much higher than that of any stored entry. Revisions
+  // derive from transaction ids, so run empty transactions to advance the revision.
   const { revision } = await db.put('old', true)
   await waitFor('the watch', () => seen.has('old'))
   server.query('DO $$ BEGIN FOR n IN 1..2000 LOOP PERFORM pg_current_xact_id(); COMMIT; END LOOP; END $$')

@@ -39,15 +39,15 @@ export interface PrefixRestore extends PrefixDifferences {
   readonly kept: number
 }
 
-/** Controls which entries a prefix restore writes. The default is to write only the entries that the cluster lacks. */
+/** Options for restoring a prefix. By default, only the entries that are missing from the cluster are restored. */
 export interface PrefixMode {
   /** If true, performs a dry run that counts the differences and writes nothing. */
   readonly check?: boolean | undefined
-  /** Also replace entries that are different, and delete those that the backup does not have. */
+  /** If true, makes the prefix match the backup: changed entries are overwritten, and extra entries are deleted. */
   readonly exact?: boolean | undefined
   /**
-   * Asks whether an `exact` restore may replace or delete entries although the backup looks wrong. Return true to
-   * proceed. A backup looks wrong if it comes from another cluster or has no entries under the prefix.
+   * Called before an `exact` restore replaces or deletes entries, if the backup looks wrong. Return true to proceed. A
+   * backup looks wrong if it comes from another cluster or contains no entries under the prefix.
    *
    * By default, the restore accepts a backup from another cluster, but rejects one with no entries under the prefix.
    */
@@ -61,10 +61,9 @@ export interface PrefixRestored extends PrefixRestore {
 }
 
 /**
- * Restores a prefix from the backup file at `path`. `use` supplies the connection to the cluster: it must call `act`
- * with a `BulkRunner`.
+ * Restores a prefix from the backup file at `path`. The `use` callback supplies the connection to the cluster.
  *
- * Throws a DecreeError if the restore fails. If `confirm` throws, its error propagates unchanged.
+ * Throws a DecreeError if the restore fails. If `options.confirm` throws, its error propagates unchanged.
  */
 export async function restorePrefixFrom(
   path: string,
@@ -175,8 +174,8 @@ export async function restorePrefix(
   for await (const { difference, write } of needsSecondPass ? compare() : []) {
     if (difference === null || write.owner === '') continue
     found[difference] += 1
-    // A dry run does not restore owners, so `ownedPuts` would wrongly report them as missing. Skip that check if a real
-    // run would have restored the owner.
+    // In a dry run, skip the entry if a real run would have restored its owner by now. Otherwise `ownedPuts` would
+    // report the owner as missing.
     if (check && write.owner.startsWith(prefix) && !expired.has(write.owner)) continue
     if (difference === 'missing' || (exact && !check)) await ownedPuts.add(write)
   }

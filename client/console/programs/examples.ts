@@ -45,7 +45,7 @@ function parseParameterValues(text: string): ParameterInputs {
   )
 }
 
-/** Omits the quotes around a string if it would still be parsed as a string without them. */
+/** Unquotes a JSON string, unless its contents could be mistaken for JSON, as in `"12"`. */
 function unquoteIfSafe(json: string): string {
   const value: unknown = JSON.parse(json)
   return typeof value === 'string' && !isJson(value) ? value : json

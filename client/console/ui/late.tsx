@@ -9,7 +9,7 @@ export function lazy<Props extends object>(
 ): FunctionComponent<Props> {
   let Loaded: FunctionComponent<Props> | undefined
   return function Late(props) {
-    // Start loading during the render. `useEffect` would wait until the rest of the console has rendered.
+    // Start loading immediately. With `useEffect`, loading would not start until the whole console had rendered.
     const [loading] = useState(load)
     const [problem, setProblem] = useState<unknown>(null)
     const [, setReady] = useState(false)

@@ -34,7 +34,7 @@ describe('a store whose files are deleted while it is open', () => {
     return store
   }
 
-  /** Records each opened storage in `opened`. */
+  /** Wraps the lmdb storage so that the result of each `open` call is appended to the given array. */
   const spied = (opened: OpenStorage[]): Storage => ({
     open: async (failed) => {
       const one = await lmdbStorage(directory).open(failed)

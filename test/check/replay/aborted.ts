@@ -13,8 +13,8 @@ export interface AbortMismatch {
   readonly entry: Entry
   readonly difference: string
   /**
-   * Whether the difference may be a false alarm, e.g. because the program is nondeterministic. Also true if a program
-   * with an unknown outcome could use the same key, because the replay has to guess which one ran first.
+   * Whether the mismatch may be a false alarm. For example, the program may be nondeterministic, or may share a key
+   * with another program whose outcome is unknown.
    */
   readonly mayBeFalseAlarm: boolean
 }
@@ -99,7 +99,7 @@ function enter(state: State, writes: () => ReadonlyMap<string, Written>, revisio
   state.revision = revision
 }
 
-/** Whether the two programs may use the same key. */
+/** Whether the two programs might access the same key. */
 function mayShareKey(one: Entry, other: Entry): boolean {
   if (one.reach.keys === null || other.reach.keys === null) return true
   for (const key of one.reach.keys) if (mayAccess(other.reach, key)) return true
