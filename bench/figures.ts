@@ -148,7 +148,7 @@ function figuresTable(figures: readonly Figures[]): Table {
   return tableOf(2, kept, figures)
 }
 
-/** Builds a table of the ratios between Decree's results and each other system's results. */
+/** Builds a table that shows Decree's results relative to those of the other systems. */
 export function ratiosTable(ratios: readonly Ratio[]): Table {
   const columns: readonly Column<Ratio>[] = [
     ['compared with', (row) => row.with],

@@ -56,8 +56,8 @@ export function modulesTask(request: ModuleRequest, caller: Caller | undefined, 
  */
 export function restoreTask(piece: RestoreChunk | null, respond: Respond): Task {
   return {
-    // A task is restarted if it reads a key that was not prefetched. A restore reads the backup's access tokens after
-    // modifying the batch, when a restart is no longer safe. So always prefetch the tokens.
+    // Always prefetch the backup's access tokens. Reading an unfetched key restarts the task. A restart would be unsafe
+    // here, because the task has already modified the batch by the time it reads the tokens.
     keys: [...(piece === null ? [] : keysIn(piece)), RESTORED_ACCESS_KEY],
     restores: true,
     change: (term) => {

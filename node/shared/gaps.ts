@@ -4,7 +4,7 @@ import { compareKeys } from '../../lang/values.ts'
 import type { Keyed } from './merge-scans.ts'
 import { lastUpTo, successorKey } from './sorted-keys.ts'
 
-/** A key range without live keys: from `from` (inclusive) to `to` (exclusive). */
+/** A key range `[from, to)` that contains no live keys. */
 interface Gap {
   readonly from: string
   readonly to: string
@@ -65,7 +65,7 @@ export class Gaps {
     return gap === undefined || compareKeys(gap.to, to) < 0 ? to : gap.from
   }
 
-  /** Records a gap from `from` (inclusive) to `to` (exclusive). `dead` is the number of deleted keys in the gap. */
+  /** Records the range `[from, to)` as a gap. `dead` is the number of deleted keys in the gap. */
   add(from: string, to: string, dead: number): void {
     let index = this.#indexOf(from)
     if (index < 0 || compareKeys(this.#gaps[index]?.to ?? '', from) < 0) index += 1

@@ -15,8 +15,8 @@ export interface RecorderHost {
   /** Generates a random 16-byte store id. */
   newStoreId(): Uint8Array
   /**
-   * Called when the disk has failed. If a table commit failed, the host can call `again` to retry it. The recorder
-   * stays stopped until a retry succeeds.
+   * Called when the disk has failed. If a table commit failed, the host can retry the commit with the `again` callback.
+   * The recorder stays stopped until a retry succeeds.
    */
   failed(failure: unknown, again?: () => void): void
 }
@@ -28,10 +28,10 @@ export interface RecorderOptions {
   /** A checkpoint also begins after this many changed rows. Default 100,000. */
   readonly checkpointRows: number
   /**
-   * A checkpoint also begins after this many log records. Each changed row raises the threshold by 10. Default 2,000.
+   * A checkpoint also begins after this many log records (default 2,000), plus 10 for each changed row.
    *
-   * This helps when many records change the same few rows. A checkpoint is then cheap, whereas replaying the log at
-   * startup would take about 0.05 ms per record.
+   * This limit keeps startup fast when many records change the same few rows. In that case, a checkpoint costs less
+   * than replaying the log.
    */
   readonly checkpointRecords: number
   /**
@@ -186,8 +186,8 @@ export class Recorder {
   }
 
   /**
-   * Schedules a merge of the pending patches. We delay it by an extra event loop turn so that the log write goes first.
-   * Replies wait for the log write, but not for the merge.
+   * Schedules a merge of the pending patches. Writing the log is more urgent, because replies wait for it. The merge is
+   * therefore delayed by an extra event loop turn.
    */
   #scheduleMerge(): void {
     if (this.#isMergeScheduled) return
@@ -265,8 +265,8 @@ export class Recorder {
   }
 
   /**
-   * Whether new writes must wait for the running checkpoint to catch up. We allow more new writes as the checkpoint
-   * progresses: 25% of the checkpoint threshold at the start, rising to 100% at the end.
+   * Whether new writes must wait for the running checkpoint to catch up. The limit on new writes rises as the
+   * checkpoint progresses.
    */
   #mustThrottle(): boolean {
     const pass = this.#runningCheckpoint
@@ -276,7 +276,10 @@ export class Recorder {
     return this.#load() > 0.25 + 0.75 * written
   }
 
-  /** The writes since the last checkpoint began, as a fraction of the amount that triggers a new checkpoint. */
+  /**
+   * Returns how much has been written since the last checkpoint began. A value of 1 or more means that a new checkpoint
+   * is due.
+   */
   #load(): number {
     const { checkpointBytes, checkpointRows } = this.#options
     const bytes = this.#recordBytes - this.#bytesBefore

@@ -28,11 +28,11 @@ export interface WatchOptions {
   /** How many rows a watch processes before it yields to other work. Sized to take about a millisecond. */
   readonly rowsAtOnce: number
   /**
-   * A watch that is catching up receives every change once it is at most this many slots behind. Until then, it
-   * receives only the latest state of each key. See `CatchUp`.
+   * While a watch is more than this many slots behind, it receives only the latest state of each key instead of every
+   * change. See `CatchUp`.
    */
   readonly nearSlots: number
-  /** The size at which a response is considered full, in bytes. A larger transaction is sent in parts. */
+  /** The target size of a response, in bytes. A transaction that exceeds this size is split across responses. */
   readonly responseBytes: number
   /** We pause the watches on a stream when the client has left about this many bytes unread. */
   readonly unreadBytesMax: number

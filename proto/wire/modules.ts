@@ -19,8 +19,8 @@ export const MODULE_LIMITS = {
 } as const
 
 /**
- * The prefix for calling a stored program in read-only mode, as in `readonly call bank.balance`. A protobuf field would
- * be unsafe: an older node would forward the request without the field, and the program could then write.
+ * The prefix for calling a stored program in read-only mode, as in `readonly call bank.balance`. We use a prefix
+ * because an older node would drop a new protobuf field when forwarding the request. The program could then write.
  */
 export const READ_ONLY_PREFIX = 'readonly '
 

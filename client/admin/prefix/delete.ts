@@ -5,10 +5,10 @@ import { asInt, asList, asString } from '../../wire/parts.ts'
 import { isTooLarge, supportsOwners } from './owners.ts'
 
 /**
- * The maximum number of owned keys that we check for recent writes before deleting their owner.
+ * The maximum number of keys to check per owner.
  *
- * Deleting an owner, such as a lease, also deletes the keys that it owns. The check runs in one program, so it has to
- * fit within the cost limit.
+ * Deleting an owner, such as a lease, also deletes its keys, so we first check them for recent writes. The check must
+ * fit within one program's cost limit.
  */
 export const OWNED_KEYS_MAX = 1_000
 
@@ -21,7 +21,7 @@ export interface PrefixExtent {
    * `largeOwners` are not counted.
    */
   readonly outside: number
-  /** The keys under the prefix that each own more than `OWNED_KEYS_MAX` other keys. */
+  /** The owners under the prefix that have more than `OWNED_KEYS_MAX` keys each. */
   readonly largeOwners: readonly string[]
 }
 
@@ -55,7 +55,7 @@ export async function countPrefix(request: Request, prefix: string): Promise<Pre
   const largeOwners: string[] = []
   const text = pageProgram((await supportsOwners(request)) ? 'result = owned(key);' : 'result = [];')
   // An owner may have too many keys for one program to list. If even a one-entry page is too large, retry without
-  // listing the owned keys. The retry returns null instead of the list, which marks the entry as a large owner.
+  // listing the owned keys. The loop below then adds the entry to `largeOwners`.
   const requestWithFallback: Request = (program) =>
     request(program).catch((error: unknown) => {
       const limit = asInt(program.parameters.find(({ name }) => name === 'limit')?.value)
@@ -79,8 +79,8 @@ export async function countPrefix(request: Request, prefix: string): Promise<Pre
   return { entries, outside, largeOwners, example, revision }
 }
 
-// These programs delete a key unless it was written after `$revision`. The result for each key is `[entries deleted
-// inside the prefix, entries deleted outside]`.
+// Deletes each key unless it was written after `$revision`. `result` holds two counts: the entries deleted inside the
+// prefix, and those deleted outside it.
 
 const DELETE = pageProgram(`
   result = [0, 0];
@@ -138,7 +138,7 @@ export async function deletePrefix(
     }
     onProgress(entries + outside)
   }
-  // Delete the large owners last. Otherwise the keys that they own would vanish before the loop above could count them.
+  // Delete the large owners last, so that their keys still exist when the loop above counts entries.
   const largeOwners: string[] = []
   for (const key of count.largeOwners) {
     const { value } = await request(programOf(DELETE_LARGE_OWNER, { key: encodeValue(key, 'key'), revision }))

@@ -90,8 +90,8 @@ export async function createCertificate(
 /**
  * Returns the expiry time of a certificate that is valid for `days` days.
  *
- * If `days` is exactly Apple's limit, the certificate expires an hour and a second early. It would otherwise exceed the
- * limit, because certificates are backdated by an hour and remain valid during their final second.
+ * Certificates are backdated, which lengthens their validity period. If `days` equals `APPLE_DAYS_MAX`, we compensate
+ * with an earlier expiry time, so that Apple devices still accept the certificate.
  */
 export function expiryOf(days: number, nowMs: number): number {
   return nowMs + days * DAY_MS - (days === APPLE_DAYS_MAX ? HOUR_MS + 1_000 : 0)

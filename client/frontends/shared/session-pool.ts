@@ -29,10 +29,7 @@ const IDLE_MS = 60_000
  * longest.
  */
 const SESSIONS_MAX = 100
-/**
- * If the pool is full and no connection is idle, a client that needs a new connection is told to retry after this many
- * ms.
- */
+/** The retry delay that we suggest to a client when the pool is full and no connection is idle, in ms. */
 const POOL_FULL_RETRY_MS = 1_000
 
 interface PoolEntry {
@@ -148,7 +145,8 @@ export class SessionPool {
   /**
    * Drops the pooled connection if its token has expired or been revoked. Called after a request is denied.
    *
-   * Never throws. The client needs the original error to know whether its request may have taken effect.
+   * Never throws, because an exception would mask the request's own error. The client needs that error to know whether
+   * the request may have taken effect.
    */
   async #revalidateToken(token: string): Promise<void> {
     try {

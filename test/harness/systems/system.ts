@@ -1,6 +1,6 @@
 import type { AccessOptions } from '../../../client/access.ts'
 
-/** A system being benchmarked, running as local processes with fresh data. It is ready for use once started. */
+/** A system to benchmark. Its servers run as local processes and start with no data. */
 export interface System {
   /** The system's name, version and durability guarantee. */
   readonly title: string
@@ -18,7 +18,7 @@ export interface System {
   stop(): Promise<void>
 }
 
-/** A system in which any server can serve watches. */
+/** A system that supports watches on every server. */
 export interface WatchableSystem extends System {
   /** Returns the addresses for watch clients. Clients should prefer the first, which serves watches fastest. */
   watchersAddresses(): Promise<readonly string[]>
