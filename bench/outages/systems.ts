@@ -62,8 +62,8 @@ export function decreeOn(network: Network, options: readonly string[], ownDisks:
 }
 
 /**
- * Sets up an etcd cluster with default settings. Set `partitions` if `network` uses Linux namespaces. Our proxies
- * cannot isolate an etcd node, because its peer traffic uses a second port.
+ * Sets up an etcd cluster with default settings. `partitions` enables network partitions, and requires a `network` that
+ * uses Linux namespaces. A proxy-based network cannot isolate an etcd node, because peer traffic bypasses the proxies.
  */
 export function etcdOn(version: string, network: Network, partitions: boolean): System {
   // A proxy already listens on each public address, so etcd must listen on the address that the proxy forwards to.

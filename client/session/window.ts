@@ -74,9 +74,8 @@ export class Window {
   }
 
   /**
-   * Whether an overload would probably make the call miss its deadline. The call's remaining time must be at least
-   * twice the current response time. However, we never require more than half of its timeout. Otherwise, calls with
-   * short timeouts would never be sent.
+   * Whether an overload would probably make the call miss its deadline. We cap the estimated response time at half of
+   * the call's timeout, so that calls with short timeouts can still be sent.
    */
   #isLate(call: SessionCall): boolean {
     return (

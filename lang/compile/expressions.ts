@@ -140,8 +140,8 @@ function localSlot(at: number, { variables, locals }: Scope): number {
 
 function compileComparison(comparison: Comparison, scope: Scope): Evaluate {
   const { left, right } = comparison
-  // Outside modules, `null == ""` is true. So if the key is missing, the check `get "code" == $code` wrongly accepts an
-  // empty `$code`. We warn about such a match at run time.
+  // Outside modules, `null == ""` is true. So `get "code" == $code` is true if the key is missing and `$code` is empty.
+  // That is probably a bug, so we warn when it happens.
   //
   // The warning is limited to comparisons that may involve a parameter, since `get "code" == ""` is a normal way to
   // test for a missing key.

@@ -21,8 +21,8 @@ import { ProtocolError } from './protocol-error.ts'
 /** The header format of ordinary decrees. */
 const DECREE_FORMAT = 1
 /**
- * The header format of decrees that change the configuration. A separate format keeps older versions of Decree from
- * mistaking these decrees for ordinary ones.
+ * The header format of decrees that change the configuration. A separate format number prevents older releases from
+ * treating them as ordinary decrees.
  */
 const CHANGE_FORMAT = 2
 
@@ -30,10 +30,7 @@ const CHANGE_FORMAT = 2
 // The checks are needed because protobuf decodes a missing field as its default value, which could be mistaken for real
 // data from a peer or the disk.
 
-/**
- * Decodes a ballot, or throws if the field is missing. "No ballot" has its own encoding, with counter 0. `what` names
- * the field in error messages.
- */
+/** Decodes a ballot, or throws if the field is missing. `what` names the field in error messages. */
 export function decodeBallot(record: RecordBallot | undefined, what = 'ballot'): Ballot {
   if (record === undefined) throw new ProtocolError(`The ${what} is missing.`)
   if (record.counter === 0 && record.node === '') return NO_BALLOT
@@ -150,7 +147,7 @@ function readConfig(bytes: Buffer, what: string): RecordConfig {
   }
 }
 
-/** Whether both decrees have the same content. */
+/** Whether two decrees have the same content. */
 export function isSameDecree(a: Decree, b: Decree): boolean {
   if (a === b) return true
   if (a.body.length !== b.body.length || Buffer.compare(a.body, b.body) !== 0) return false

@@ -178,8 +178,8 @@ const PROBES: Readonly<Record<Traffic, number>> = { liveness: 0xffffffff, bulk: 
 class Endpoint {
   readonly messages: Uint8Array[] = []
   /**
-   * The number that each message contained when it arrived. Comparing these with `messages` reveals whether the network
-   * overwrote a buffer after delivering it.
+   * The message numbers, recorded on arrival. If they no longer match the contents of `messages`, the network has
+   * overwritten a buffer after delivering it.
    */
   readonly numbers: number[] = []
   readonly unreachable: string[] = []

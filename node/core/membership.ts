@@ -126,18 +126,16 @@ function knownComplete({ state }: Step, phase: Leading, id: NodeId): number {
   const follower = phase.followers.get(id)
   if (follower === undefined) return -1
   const { complete, votedFrom, votedTo } = follower
-  // Under load, the follower's progress report (`complete`) lags behind, so we also look at its votes. A follower votes
-  // for a slot only after applying the previous one.
-  //
-  // For example, a follower that voted for slots 11 to 15 has applied slots 10 to 14. If `complete` is 9, there is no
-  // gap and we return 14. If `complete` is 8, slot 9 may be missing and we return 8.
+  // Under load, `complete` is often out of date, so we also use the follower's votes. A vote for slot n proves that the
+  // follower has applied slot n - 1. The votes therefore cover slots `votedFrom - 1` to `votedTo - 1`. That range
+  // counts only if no gap separates it from `complete`.
   return complete >= votedFrom - 2 ? Math.max(complete, votedTo - 1) : complete
 }
 
 /** Whether the leader must propose a decree to advance a membership change, even with no client requests waiting. */
 export function wantsDecree(step: Step, phase: Leading): boolean {
-  // A removed member cannot shut down right away, because an election might still need its vote. It is free to go once
-  // a decree is chosen under the new configuration. So propose an extra decree after each change.
+  // Propose an extra decree after each change, so that a removed member can shut down. Until a decree is chosen under
+  // the new configuration, an election might still need that member's vote.
   return step.state.settledVersion < phase.ruling.version || nextConfig(step, phase, phase.chosen + 1) !== null
 }
 

@@ -9,8 +9,8 @@ export interface Message {
 }
 
 /**
- * Describes how up to date a candidate is. `complete` is the slot up to which the candidate's store has no gaps.
- * Elections compare the fields in order, and favour higher values.
+ * Describes how up to date a candidate is. Candidates are ranked by `acceptedSlot`, then `acceptedBallot`, then
+ * `complete` (the slot up to which the store has no gaps). Higher values win.
  */
 export interface Credentials {
   readonly acceptedSlot: number
@@ -47,9 +47,9 @@ export type MessageBody =
   /** A vote for a decree, sent when the accepted decree is durable. */
   | { readonly type: 'voted'; readonly ballot: Ballot; readonly slot: number }
   /**
-   * Asks the leader for the decree of `slot`. A node sends this in two cases:
-   * - It was asked to accept `slot + 1`, but needs this decree first. It writes nothing in the meantime (rule A3).
-   * - It has caught up from a snapshot. Watches need the latest decree, which a snapshot does not contain.
+   * Asks the leader for the decree of `slot`. Sent in two cases:
+   * - The sender needs the decree before it can accept `slot + 1` (rule A3).
+   * - The sender has caught up from a snapshot. Its watches need the latest decree, which snapshots do not contain.
    */
   | { readonly type: 'missing'; readonly ballot: Ballot; readonly slot: number; readonly complete: number }
   /** Rejects a request because its ballot or slot is outdated (rules A1 and B). */
@@ -81,7 +81,7 @@ export type MessageBody =
       readonly round: number
       readonly complete: number
       readonly applied: number
-      /** Whether the sender's software supports dropping tombstones. Decree 0.1.0 cannot catch up without them. */
+      /** Whether the sender can still catch up after its peers have dropped tombstones. False for Decree 0.1.0. */
       readonly collects: boolean
       /**
        * The sender's configuration version. Always 0 if the sender runs Decree 0.1.0, which does not support membership
@@ -93,7 +93,7 @@ export type MessageBody =
    * Sends the latest configuration to a node that may have missed a membership change. This is how a removed node
    * learns that it can shut down.
    *
-   * A node outside the configuration also sends this message, to find out from the replies whether it is a member.
+   * A node can also send this message to check for updates: any member with a newer configuration sends it back.
    */
   | { readonly type: 'config'; readonly config: Config }
   /** Asks whether the receiver would support the sender in an election. A pre-vote changes no durable state. */
@@ -116,19 +116,18 @@ export type MessageBody =
       /** For a snapshot, the row to resume after. Empty to start from the beginning. */
       readonly cursor: string
       /**
-       * Asks for a snapshot that also covers slots after a gap. For example, a receiver with slots 1 to 5 and 8
-       * includes slot 8. A new leader uses such snapshots to piece its data together from several nodes (rule C).
+       * Asks the receiver to include all of its slots in the snapshot, even those after a gap. A new leader catches up
+       * by combining such snapshots from several nodes (rule C).
        */
       readonly everything: boolean
       /**
-       * Asks for a snapshot of every row, even if the receiver could send decrees instead. A node may have missed
-       * deletions whose tombstones are now gone. It can only find those deletions by seeing which keys are absent from
-       * the snapshot.
+       * Asks for a snapshot of every row, even if the receiver could send decrees instead. A full snapshot lets the
+       * requester work out which keys were deleted, even after their tombstones have been dropped.
        */
       readonly whole: boolean
       /**
-       * Set only when nodes compare their data, which bypasses the consensus core. The value is the slot through which
-       * the rows should be up to date. The receiver may send them straight from disk.
+       * If set, the request is a consistency check between nodes, and is handled outside the consensus core. The value
+       * is a slot number: the response should reflect all decrees up to that slot.
        */
       readonly compares?: number
     }
@@ -144,8 +143,8 @@ export type MessageBody =
       /** Every decree up to this slot is durable on the sender and reflected in the chunk. */
       readonly upTo: number
       /**
-       * The sender may have dropped tombstones up to this slot, so those deletions may be missing from the chunk. The
-       * sender must set this field after reading the chunk, because the floor can rise in the meantime.
+       * The sender may have dropped tombstones up to this slot, so those deletions may be missing from the chunk. This
+       * field must be set after the chunk is read, because more tombstones can be dropped during the read.
        */
       readonly floor: number
       readonly chunk: Uint8Array

@@ -13,10 +13,7 @@ import { RANGE_BYTES } from './statements.ts'
  * default CockroachDB rejects messages above 16 MiB.
  */
 const ARRAYS_BYTES_MAX = 4 * 1024 * 1024
-/**
- * How much each array element counts towards `ARRAYS_BYTES_MAX`, in addition to any binary data. Text encoding doubles
- * all sizes, so this allows 20 bytes: enough for a number and a separator.
- */
+/** The estimated overhead of each array element, which counts towards `ARRAYS_BYTES_MAX`. */
 const ELEMENT_OVERHEAD_BYTES = 10
 
 /**

@@ -38,7 +38,7 @@ export interface EndEvent {
   readonly type: 'end'
   readonly time?: number
   readonly replicas?: readonly Replica[]
-  /** The final value of each list and register that the history's operations used, by key. */
+  /** The final value of every key that appears in the history. */
   readonly reads?: Readonly<Record<string, Json>>
 }
 

@@ -40,9 +40,8 @@ export interface WaitOptions {
 }
 
 /**
- * The program that claims an idempotency key for an HTTP request. `$request` is the request's digest. The cluster runs
- * the program only once per key and remembers the result. So if a different digest comes back, another request claimed
- * the key first.
+ * The program that claims an idempotency key. It returns `$request`, the digest of the HTTP request. The cluster
+ * remembers the first result for each idempotency key, so later claims receive the first request's digest.
  *
  * The dummy `delete` is needed because the cluster does not remember the results of read-only programs.
  */
@@ -75,9 +74,8 @@ export async function executeOnce(
       'Another request has used this Idempotency-Key within the last ten minutes. Each request needs a new one.'
     throw new HttpError('key_reused', 422, detail)
   }
-  // The cluster forgets the claim slightly before it forgets the program's result. In that gap, a different request
-  // could claim the same idempotency key. Add this request's digest to the id, so that the other request cannot receive
-  // our result.
+  // The claim expires slightly before the program's result does, so a different request could reuse the idempotency key
+  // and receive that result. To prevent this, include the request's digest in the id.
   return execute(program, `${id}.${request}`)
 }
 
@@ -118,11 +116,11 @@ export function retryingExecutor({ session, credentials }: PooledSession, { time
   return async (program: Program, requestId: string): Promise<ProgramResult> => {
     let lastFailure = 'there is no leader'
     let wasRedirected = false
-    // A compile error normally proves that nothing ran. During an upgrade, however, a newer leader may run the program
-    // and an older one may then reject the retry. So track whether an earlier attempt may have run.
+    // During an upgrade, a compile error does not prove that the program never ran. An upgraded leader may have run it
+    // before the retry reached a leader on the old version.
     //
-    // A module has already been validated, so it should fail to compile only on an older leader. The HTTP request may
-    // itself be a retry, so always assume that a module may have run.
+    // Modules are validated in advance, so a compile error in a module suggests exactly that situation. For modules, we
+    // therefore assume that an earlier HTTP request may have run the program.
     let mayHaveRun = isModule(program.text)
     for (;;) {
       const leftMs = untilMs - performance.now()

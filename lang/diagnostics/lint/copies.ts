@@ -64,10 +64,8 @@ function sourceOf({ origin }: Change): Expression | undefined {
 }
 
 /**
- * Whether the author probably meant to update a stored value, as in `u = get k; u.n += 1`.
- *
- * We ignore plain assignments (`u.n = 1`), because they often just build a return value. We also ignore an update in a
- * loop if the `get` is outside that loop.
+ * Whether the author probably meant to update a stored value, as in `u = get k; u.n += 1`. Plain assignments (`u.n =
+ * 1`) do not count, because they often just build a return value.
  */
 function isUpdateOfStoredField(change: Change): boolean {
   const { name, steps, operator, value } = change.assignment
@@ -107,5 +105,5 @@ function isHelper({ declaration, programs }: ModuleScope): boolean {
   return called.has(declaration.name)
 }
 
-/** The names that are called anywhere in each module. Cached so that we walk each module only once. */
+/** Caches the names of the functions and programs that each module calls. */
 const calledNames = new WeakMap<ReadonlyMap<string, Declaration>, ReadonlySet<string>>()

@@ -44,7 +44,7 @@ export function toStoreError(place: string, thrown: unknown): unknown {
 
 /** One connection to Redis. It never reconnects. Calls are answered in order. */
 export interface Connection {
-  /** How messages refer to this Redis instance, e.g. "Redis at localhost:6379". */
+  /** The display name of the Redis instance, e.g. "Redis at localhost:6379". */
   readonly place: string
   /** A random token that identifies the node. The node stores it in Redis to claim ownership of the data. */
   readonly token: string
@@ -57,7 +57,7 @@ export interface Connection {
   close(): void
 }
 
-/** The name of the Redis instance at `url` for use in messages. It never includes the password. */
+/** Returns a display name for the Redis instance at `url`. The name never includes the password. */
 export function placeOf(url: string): string {
   const { hostname, port } = new URL(url)
   return `Redis at ${hostname}:${port === '' ? 6379 : port}`
@@ -81,7 +81,7 @@ export async function connect(url: string, token: string, password = process.env
     ...(password ? { password } : {}),
     url,
     name: `${CLIENT_NAME_PREFIX}${token}`,
-    // Use RESP2. With RESP3, the client would subscribe to the maintenance notifications of hosted Redis services.
+    // Use RESP2, because RESP3 would subscribe the client to maintenance notifications that we do not need.
     RESP: 2,
     maintNotifications: 'disabled',
     disableClientInfo: true,

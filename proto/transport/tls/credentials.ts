@@ -28,7 +28,7 @@ export interface TlsSettings {
   readonly certifiesClients: boolean
 }
 
-/** How the options are named in error messages, such as `--tls-cert`. */
+/** The option names (such as `--tls-cert`) to use in error messages. */
 export type TlsNames = { readonly [N in keyof Required<TlsOptions>]: string }
 
 /** The option names for a server's certificate files. */

@@ -9,7 +9,7 @@ import { runningPid, type WatchableSystem } from './system.ts'
 const MEMBERS = 3
 const START_MS_MAX = 60_000
 const STATUS_MS_MAX = 2_000
-/** A raised storage quota, because a benchmark writes more than etcd's default limit of 2 GiB. */
+/** The storage quota. The default of 2 GiB is too small for our benchmarks. */
 const QUOTA_BYTES = 8 * 1024 ** 3
 
 /** Returns etcd's version, or null if etcd is not installed. */
@@ -23,8 +23,8 @@ export class EtcdNodes extends Processes {
   readonly #prefixOf: (address: string) => readonly string[]
 
   /**
-   * Each member listens for clients at its address, and for peers on the next port. `prefixOf` can return a wrapper
-   * command under which to run the member's `etcd`.
+   * Each member listens for clients at its address, and for peers on the next port. `prefixOf` returns a prefix for the
+   * member's command line, such as a wrapper command.
    */
   constructor(addresses: readonly string[], prefixOf: (address: string) => readonly string[] = () => []) {
     super(addresses)
