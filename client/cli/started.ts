@@ -5,7 +5,7 @@ import { setExecutableNames } from '../admin/command-lines.ts'
 export interface Invocation {
   /** The path of the running script, from `process.argv[1]`. */
   readonly script: string
-  /** The environment variables. They reveal whether npm or npx started the process. */
+  /** The environment variables, used to detect whether npm or npx started the process. */
   readonly env: Readonly<Record<string, string | undefined>>
   readonly directory: string
 }

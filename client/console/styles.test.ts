@@ -5,7 +5,7 @@ import { expect, test } from 'vitest'
 const HERE = import.meta.dirname
 const PAGES = ['admin', 'cluster', 'keys', 'programs', 'watch']
 
-/** The contents of a page's files with the given extension. */
+/** Reads every file in the page's directory whose name ends with `ending`. */
 function textsOf(page: string, ending: string): readonly string[] {
   const files = readdirSync(join(HERE, page), { recursive: true, encoding: 'utf8' })
   return files.filter((file) => file.endsWith(ending)).map((file) => readFileSync(join(HERE, page, file), 'utf8'))

@@ -43,7 +43,7 @@ export function parseValue(text: string, readNumber: ReadNumber = exactNumber): 
   return readJson(text, readingOf(readNumber))
 }
 
-/** The result of `parseEncoding`. An `EncodedValue` can be the whole result, or be nested in a list or object. */
+/** The result of `parseEncoding`: a value that may already be partly or fully encoded. */
 export type Parsed = Input | EncodedValue
 
 /**

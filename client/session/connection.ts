@@ -5,11 +5,10 @@ import type { Session } from './session.ts'
 /** The subset of `Session` that `Database` uses. */
 export interface Connection extends Pick<Session, 'execute' | 'outcome' | 'routes' | 'close'> {
   /**
-   * Reconnects with a new access token after the servers have rejected the old one. If there is no new token, throws
-   * the servers' error (`refusal`) or a more detailed one. This method is absent if the token is fixed.
+   * Reconnects with a new access token after the servers have rejected the old one. If no new token is available,
+   * throws `refusal` or a more detailed error. This method is absent if the token cannot change.
    *
-   * Several requests may fail together, but we want to renew the token only once. Pass the `routes` that the failed
-   * request used, so that we can check whether we have already reconnected.
+   * Pass the `routes` that the failed request used. Requests that fail on the same `routes` share a single renewal.
    */
   readonly renewed?: (routes: Routes, refusal: DecreeError) => Promise<void>
 }

@@ -83,7 +83,7 @@ export class JsonPieces {
         return
       case OPEN_LIST:
       case OPEN_MAP:
-        // Skip past the outermost opening bracket. This loses no data, because only white space can precede it.
+        // The outermost opening bracket is not part of any piece.
         if (this.#depth === 0 && this.#level === 1) this.#skip(this.#at + 1)
         this.#depth += 1
         return

@@ -38,8 +38,8 @@ export class ChosenBound {
    * accepted slot.
    */
   read(config: Config, id: NodeId, slot: number, nowMs: number): number | null {
-    // Discard the reports whenever the configuration changes. The members that we ask must overlap the majority that
-    // chose the latest decree. After two or more membership changes, that overlap is no longer guaranteed.
+    // Start over if the configuration has changed. A majority of the old members might not include any node that
+    // accepted the latest chosen decree.
     if (config.version !== this.#version) this.begin(config, nowMs)
     const reports = config.members.flatMap((member) => this.#reports.get(member.id) ?? [])
     const isOutdated = reports.some(({ version }) => version > config.version)

@@ -56,8 +56,8 @@ interface PendingRequest {
 }
 
 /**
- * A chunk that we will compare again once both nodes have caught up. While either node lags, a lost row looks the same
- * as a recently deleted one. It is also unsafe to repair an unreadable row from the peer's copy until then.
+ * A chunk that we will compare again once both nodes have caught up. While either node lags, we cannot distinguish a
+ * lost row from a recently deleted one, and we cannot safely repair a row from the peer's copy.
  */
 interface Recheck {
   readonly member: Member
@@ -66,16 +66,15 @@ interface Recheck {
   readonly unclear: ReadonlyMap<string, UnequalRow>
   readonly untilTick: number
   /**
-   * The slot that both nodes must reach before the recheck. By then, they have applied every decree that was chosen
-   * before the first check. Null until a majority has reported its progress (see `ChosenBound`).
+   * The slot that both nodes must reach before the recheck. It is high enough to cover every decree chosen before the
+   * original comparison. Null until `ChosenBound` has computed it.
    */
   bound: number | null
 }
 
 /**
  * Compares all of this node's data with another member's data in the background, one chunk at a time. Also repairs this
- * node's damaged records. Writes do no extra work for the comparison, because the other member simply sends the rows
- * from its disk. See `comparison-rules.ts` for the rules.
+ * node's damaged records. See `comparison-rules.ts` for the rules.
  */
 export class Comparison {
   readonly #options: ComparisonOptions
@@ -138,10 +137,7 @@ export class Comparison {
     if (member !== undefined) this.#requestChunk(member, this.#beginChunk(), 0)
   }
 
-  /**
-   * Records a member's last accepted slot from its ping response. We use these slots to work out how far to catch up
-   * before a recheck.
-   */
+  /** Handles a ping response. The responses determine which slot this node must reach before a `Recheck`. */
   onPong(ping: PingMessage): void {
     if (this.#recheck !== null) this.#bound.onPong(ping)
   }
@@ -164,8 +160,8 @@ export class Comparison {
   }
 
   #serve(to: NodeId, { nonce, after, cursor: behind }: Request, slotMin: number, { marks }: State): void {
-    // The peer wants rows that are current as of `slotMin`, so we may have to write a checkpoint first. If we have not
-    // reached that slot yet, skip the checkpoint and send whatever is on disk.
+    // The peer wants rows that are current as of `slotMin`. If we have not reached that slot yet, send whatever is on
+    // disk.
     const request = { cursor: behind, slotMin: slotMin <= marks.complete ? slotMin : 0 }
     this.#host.storedChunk(request, ({ chunk, cursor, upTo }) => {
       this.#host.send(to, { type: 'syncChunk', nonce, after, cursor, upTo, floor: marks.floor, chunk })

@@ -36,9 +36,9 @@ import { NEVER_EXECUTED, openUnrecorded, outcomeUnrecorded, tryAnswerWithoutRunn
  * until consensus has confirmed that state.
  *
  * In three cases, the request has no effect and the caller must retry it:
- * - Returns false if the request does not fit into the current batch.
- * - Throws `Interrupted` if the request has read too much for one turn of the event loop.
- * - Throws `NotParsed` if a stored program must be parsed first.
+ * - The request does not fit into the current batch (returns false).
+ * - The request reads too much data for one turn of the event loop (throws `Interrupted`).
+ * - A stored program must be parsed first (throws `NotParsed`).
  */
 export function execute(term: Term, work: Work, nowMs: number, context: ExecutionContext): boolean {
   const { request, named } = work
@@ -181,12 +181,11 @@ function read(
   const { backing } = work.request
   layers.beginRead()
   const { result } = runWork(term, work, call, guard, context)
-  // For correctness, a read only has to wait for the writes that it depends on (see `Layers.seen`). We still make it
-  // wait for all pending writes, unless storage is slow. This improves batching, because clients that are answered
-  // together send their next requests together.
+  // A read normally waits for all pending writes. Waiting improves batching, because clients that are answered together
+  // send their next requests together.
   //
-  // A new leader always waits for all pending writes until its term is established. Otherwise the read could miss a
-  // decree from an earlier leader.
+  // If storage is slow, the read waits only for the writes that it depends on (`layers.seen`). This shortcut is unsafe
+  // until the leader's term is established, because the read could miss a decree from an earlier leader.
   const awaited = established && context.isStorageSlow() ? layers.seen : layers.unsettled
   const response = awaited === null ? asOf(layers.chosenRevision, result) : result
   const isCertain = established && awaited === null && backing !== undefined && context.isBackedBy(backing)
@@ -218,8 +217,8 @@ function respondIfRejected(refusal: Failure | null, term: Term, respond: Respond
  * We record the rejection in the client's session. Otherwise a delayed duplicate could run once space is freed, even
  * though the client saw the write fail.
  *
- * Single-request sessions get an unrecorded `overloaded` error instead. Recording it would store a new session for ten
- * minutes, so a flood of requests could use up the remaining space.
+ * For a single-request session, we respond with `overloaded` and record nothing. Storing a new session for every
+ * rejected request could use up the remaining space.
  */
 function rejectStorageFull(
   term: Term,
@@ -290,10 +289,7 @@ function runStored(
   return result === ran.result ? ran : { ...ran, result }
 }
 
-/**
- * Runs a compiled program. `now()` and the decree's timestamp come from the same clock, so the program never sees a
- * time later than that timestamp.
- */
+/** Runs a compiled program. The time that `now()` returns is never later than the decree's timestamp. */
 function runCall(
   { layers }: Term,
   { caller }: Request,
@@ -361,7 +357,7 @@ function record(
     bytes = sessionOverhead + resultBytes(ending.kept)
   }
   const { result, writes, whole, kept } = ending
-  // Nothing below throws, so a batch contains either all of a transaction or nothing.
+  // Nothing below throws, so the batch never contains a partial transaction.
   if (writes.size > 0) building.revision += 1
   const { revision } = building
   const isTracked = writes.size > 0 && mayTrackCreation(term.layers.view, context.memberBelow)

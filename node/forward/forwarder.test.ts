@@ -256,8 +256,8 @@ describe('a node that forwards requests', () => {
     await waitForRequests(leader, 1)
     follower.passed.get(request)?.(DONE)
     expect(answers).toEqual([DONE])
-    // The leader's late reply must not reach the client a second time. Once the follower has unregistered its callback,
-    // we know that it has handled the reply.
+    // The client already has its result, so the follower must discard the leader's late reply. `follower.passed`
+    // becomes empty once that reply has been handled.
     leader.asked[0]?.respond(DONE)
     await expect.poll(() => follower.passed.size, { interval: 5, timeout: TIMEOUT_MS }).toBe(0)
     expect(answers).toHaveLength(1)

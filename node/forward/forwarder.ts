@@ -18,7 +18,7 @@ const DEADLINE_GRACE_MS = 1_000
 /** How long a stopping node waits for responses to forwarded requests, in ms. */
 const CLOSE_MS_MAX = 1_000
 
-/** What a `Forwarder` needs from its node. */
+/** The interface through which a `Forwarder` accesses the local node. */
 export interface ForwardingNode extends Pick<ApiHandler, 'submit' | 'nowMs'> {
   readonly leader: { readonly address: string } | null
   /**
@@ -190,8 +190,8 @@ export class Forwarder implements RequestForwarder {
         pending.respond(failed('timeout', 'The leader did not answer within the deadline.', 'unknown'))
       }
       if (leader === null || leader.address === address) continue
-      // A former leader may still have responses on the way, but it may also be dead or partitioned. Wait one more
-      // check interval, and then close its stream.
+      // Wait one more check interval before closing the stream to a former leader, because responses may still be in
+      // flight.
       if (this.#staleStreams.has(stream)) stream.end()
       else staleStreams.add(stream)
     }

@@ -39,8 +39,8 @@ export function postgresWatch(
   let isClosed = false
 
   /**
-   * Reads a page of changes to the watched keys in the given revision ranges. `last` is the last row of the previous
-   * page, if any.
+   * Reads one page of changes whose revisions fall within `ranges`. `last` is the last row of the previous page, if
+   * any.
    */
   const changesIn = (ranges: readonly Range[], last?: Row) => {
     const from = toBytes(maxKey(prefix, FIRST_USER_KEY))

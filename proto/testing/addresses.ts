@@ -5,9 +5,8 @@ import { promisify } from 'node:util'
 import { type Server, ServerCredentials } from '@grpc/grpc-js'
 import { hostOf } from '../transport/address.ts'
 
-// Returns a dedicated loopback IP address for each server. Tests often release a port and expect it to stay free,
-// either to bind it later or to use it as an unreachable address. If servers shared an IP address, the OS could give
-// that port to another server. Only Linux provides extra loopback addresses without setup.
+// Returns a dedicated loopback IP address for each server, so that one server cannot take a port that another has
+// released. Tests rely on released ports staying free. On platforms other than Linux, all servers share 127.0.0.1.
 
 function dedicatedHosts(count: number): string[] {
   // Use three-digit octets, so that addresses have the same length and printed tables have the same layout in every

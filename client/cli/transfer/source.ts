@@ -14,7 +14,7 @@ import { decodeStream } from './text-stream.ts'
 
 /** The length of the text sample that is used to detect a file's format, in UTF-16 code units. */
 const SAMPLE_UNITS = 2 ** 18
-/** If the first line is longer than `SAMPLE_UNITS`, the sample is extended up to this size. */
+/** The maximum sample length for a file whose first line is longer than `SAMPLE_UNITS`. */
 const LONG_SAMPLE_UNITS = 2 ** 23
 
 /** The file name that denotes standard input. */

@@ -12,7 +12,7 @@ import { Table } from '../ui/table.tsx'
 /** The state of the dialog that asks the user whether to remove a member. */
 interface Removal {
   readonly address: string
-  /** The cluster's reason for asking the user to confirm a second time. Null on the first attempt. */
+  /** A warning from the cluster that the user must acknowledge. Null on the first removal attempt. */
   readonly warning: string | null
 }
 
@@ -38,7 +38,7 @@ export function Members() {
         setNews(end)
       }
     })
-  /** Repeats a membership change request until the change completes, which may take minutes. */
+  /** Requests a membership change, and polls until it completes. A change may take minutes. */
   const change = async (path: string, request: FetchApiOptions): Promise<string> => {
     setAdding(false)
     setRemoval(null)

@@ -51,8 +51,7 @@ function describe({ type, address, endMs }: ReportedEvent): string {
     case 'clock':
       return `The clock of ${address} ${is} wrong`
     default:
-      // The remaining event types are adjectives, such as "unreachable" and "removed", so they fit into the sentence
-      // unchanged.
+      // For example, "<address> is unreachable".
       return `${address} ${is} ${type}`
   }
 }

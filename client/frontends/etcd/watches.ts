@@ -4,10 +4,7 @@ import { type EtcdCall, type Send, type ServiceHandlers, withSession } from './c
 import { EtcdWatch } from './watch.ts'
 import { ALL_WATCHES, Outbox, rejection, watchResponse } from './watch-responses.ts'
 
-/**
- * How often an idle watch receives a progress notification, if the client set `progress_notify`. For comparison, etcd
- * sends one only every ten minutes by default.
- */
+/** How often an idle watch receives a progress notification, if the client set `progress_notify`. */
 const PROGRESS_MS = 5_000
 const PROGRESS_RETRY_MS = 50
 
@@ -88,8 +85,8 @@ class WatchStream {
    */
   async #create(request: WatchCreateRequest): Promise<void> {
     const { signal, token } = this.#call
-    // By default, a watch starts from the current revision. Get that revision from the cluster, because this node may
-    // be lagging. Otherwise the watch could report changes that the client has already seen.
+    // By default, a watch starts from the cluster's current revision. This node's own revision may be older, so
+    // starting there could replay changes that the client has already seen.
     const now = await this.#watches.currentRevision(signal)
     const problem = this.#problemOf(request)
     if (problem !== null) return this.#outbox.add(rejection(now, problem))

@@ -1,5 +1,4 @@
-// Schemas that several routes share. They appear in the API description, and the request schemas also validate
-// requests.
+// Schemas shared by several routes. They are used to validate requests and to generate the API description.
 
 /** The schema for any Decree value, in the same JSON format as the CLI's `--json` output. */
 export const VALUE = {
