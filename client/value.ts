@@ -80,8 +80,8 @@ export function encodeValue(value: unknown, path: string): WireValue {
  * Like `encodeValue`, but for a value that replaces the stored value `before`.
  *
  * JavaScript does not distinguish 4.0 from 4, so reading a float and writing it back could turn it into an int. To
- * prevent that, a number is encoded as a float wherever the old value had one, even inside lists and maps. A bigint is
- * always an int.
+ * prevent that, any number that replaces a float is encoded as a float, even inside lists and maps. A bigint is always
+ * an int.
  */
 export function encodeInPlaceOf(before: WireValue | undefined, value: unknown, path: string): WireValue {
   return writeValue((writer) => new Encoder(writer, path).value(value, 0, before && findFloats(before)))

@@ -169,5 +169,5 @@ function FREE(): void {}
 
 /** Up to this length, looping over code units is as fast as the native string comparison. */
 const SHORT_UNITS = 64
-/** Matches code units from U+D800 upwards. V8 skips the scan for Latin-1 strings, since they cannot match. */
+/** Matches code units from U+D800 upwards. For a Latin-1 string, V8 rules out a match in constant time. */
 const HIGH_CODE_UNIT = /[\ud800-\uffff]/

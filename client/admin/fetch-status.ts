@@ -78,8 +78,8 @@ export async function fetchClusterStatus(
   }
   const servers = deduplicateNodes([...found.values()]).sort((a, b) => (a.address < b.address ? -1 : 1))
   if (!hash) return servers
-  // Request all hashes at once, so that the nodes are likely to be at the same log slot. Hashes from different slots
-  // cannot be compared.
+  // Request all hashes concurrently, so that the nodes are likely to be at the same log slot. Hashes from different
+  // slots cannot be compared.
   return Promise.all(
     servers.map(async (server) => {
       if (!server.reached) return server
@@ -154,8 +154,8 @@ export function subjectOfStatus({ code, details, metadata }: ServiceError): stri
 
 function classifyStatusError(error: ServiceError): Pick<NoStatus, 'isRefusal' | 'isUnauthenticated' | 'isStopped'> {
   const { code, details } = error
-  // A node that is cut off from the cluster may have an outdated token list, so it rejects an unknown token with
-  // UNAVAILABLE. We check the error's metadata to distinguish that rejection from an outage.
+  // The status code alone is not enough: a node that is cut off from the cluster rejects unknown tokens with
+  // UNAVAILABLE.
   const isAboutAccess = code === codes.PERMISSION_DENIED || subjectOfStatus(error) === TOKEN_SUBJECT
   return {
     isRefusal: isAboutAccess || describeTlsError(details) !== undefined,

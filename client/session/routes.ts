@@ -39,8 +39,8 @@ export class Routes {
   }
 
   /**
-   * The preferred ("home") server, which is the first one that the application configured. Applications should list the
-   * nearest server first. Undefined if that server does not forward requests to the leader.
+   * The preferred server: the first one in the application's server list, and ideally the nearest. Undefined if that
+   * server does not forward requests to the leader.
    */
   get home(): Stream | undefined {
     const [first] = this.all
@@ -132,7 +132,7 @@ export class Routes {
 
   /**
    * Opens a stream after a delay, unless one is open by then. Even an idle client needs a stream to learn about
-   * membership changes. Without one, the client would lose contact with the cluster if all known servers were replaced.
+   * membership changes. Otherwise it could be left with only the addresses of removed servers.
    */
   #ensureStream(): void {
     this.#timer ??= setTimeout(() => {

@@ -54,8 +54,8 @@ export class Store {
   readonly handle = (met: ReceivedRequest): void => met.reply(this.execute(met))
 
   /**
-   * Like `handle`, but loses the response to every second program. The program still runs, but the stream closes
-   * without a reply.
+   * Like `handle`, but simulates lost responses. All programs run, but for half of them the stream closes without a
+   * reply.
    */
   readonly handleWithLostResponses = (met: ReceivedRequest): void => {
     const answer = this.execute(met)

@@ -9,7 +9,7 @@ export class RunNotes {
    */
   found: Map<number, string> | undefined = undefined
   /**
-   * The strings that were built from a null. For example, `"user/" + null` adds `"user/"` to the set.
+   * The strings produced by concatenation with null. For example, `"user/" + null` adds `"user/"` to the set.
    *
    * Strings are compared by value, so an unrelated `"user/"` can cause a false warning. Tracking variables would be
    * more precise (see `NullJoins`), but would slow down every program.
@@ -22,8 +22,8 @@ export class RunNotes {
   }
 
   /**
-   * Call this after computing `sum = left + right`. If the result is a string built from a null, even indirectly, we
-   * remember it so that `usedAsKey` can warn.
+   * Tracks strings produced by concatenation with null, so that `usedAsKey` can warn about them. Call this after
+   * computing `sum = left + right`.
    */
   recordAddition(left: Value, right: Value, sum: Value): void {
     if (typeof sum !== 'string' || sum === '' || sum.length > limits.keyBytesMax) return

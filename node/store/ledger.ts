@@ -36,10 +36,7 @@ type PreparedWrite =
  * Then commit `state`.
  */
 export interface Checkpoint extends FrozenRows {
-  /**
-   * The rows that complete the checkpoint. They must be committed atomically. After that, the log up to the checkpoint
-   * can be discarded.
-   */
+  /** The rows to write last, in one atomic commit. After that commit, the log up to the checkpoint can be discarded. */
   readonly state: readonly RowChange[]
 }
 
@@ -199,8 +196,8 @@ export class Ledger {
   /**
    * Merges the patches of chosen decrees into the rows until `budget` runs out. Returns true if no patches remain.
    *
-   * To reduce latency, the node sends its responses first and merges later. The rows may therefore be out of date, so
-   * scans and other multi-row reads must call this first.
+   * Merging is deferred to reduce response latency, so the rows may be out of date. Call this method before a scan or
+   * any other multi-row read.
    *
    * Throws a StoreError `corrupt` if a row on disk is unreadable. That error is fatal for the store.
    */
@@ -220,8 +217,8 @@ export class Ledger {
   }
 
   /**
-   * How badly a checkpoint is needed to clear out deleted rows and tombstones, which slow down scans. The store adds
-   * this number to `changes` when it decides whether a checkpoint is due.
+   * A score for how urgently a checkpoint is needed to remove deleted rows and tombstones, which slow down scans. The
+   * store adds the score to `changes` when deciding whether a checkpoint is due.
    */
   get urgency(): number {
     return this.#entries.urgency + this.#sessions.urgency
@@ -341,10 +338,11 @@ export class Ledger {
   }
 
   /**
-   * Forces watchers to reload the full state if this write is part of restoring a backup.
+   * Forces watchers to reload the full state if this write is part of restoring a backup. Restored entries keep their
+   * old revisions, so watchers would otherwise miss them.
    *
-   * Restored entries keep their old revisions, so a watcher would skip them as already seen. A watcher must reload if
-   * it needs tombstones that have been dropped. We therefore pretend to have dropped all tombstones up to `revision`.
+   * We trigger the reload by marking all tombstones up to `revision` as dropped, which prevents watchers from resuming
+   * at an earlier revision.
    */
   #detectRestore({ revision, sessions }: Pick<Patch | Chunk, 'revision' | 'sessions'>): void {
     for (const [id] of sessions) if (isOfKind('restore', id)) this.#collected.raiseTo(revision)

@@ -14,7 +14,7 @@ const EXAMINED_MAX = 100_000
  * Manages one table's on-disk tombstones.
  *
  * A tombstone is needed until all members have merged the deletion. That normally happens before the next checkpoint,
- * so few tombstones ever reach the disk. They pile up while a member is unavailable.
+ * so few tombstones reach the disk unless a member is unavailable.
  */
 export class Tombstones {
   readonly #tables: Pick<Tables, 'get' | 'scan' | 'count'>

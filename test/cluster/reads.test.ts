@@ -36,8 +36,8 @@ describe('in a running cluster', { timeout: 60_000 }, () => {
     const { revision } = await db.put('k', 'v').finally(() => db.close())
     return waitFor('the merge', async () => {
       const after = await state()
-      // Accept later revisions too. On a busy machine, the client may send its request to open the session twice. If
-      // the duplicate is executed after the write, it uses up another revision.
+      // Accept later revisions too. On a busy machine, the client may resend the request that opens its session. If the
+      // duplicate is executed after the write, it uses up another revision.
       return after.revision >= Number(revision) ? after : undefined
     })
   }

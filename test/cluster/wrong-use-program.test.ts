@@ -8,7 +8,7 @@ import { runClient } from '../../client/testing/run-client.ts'
 import { KVClient, type Response } from '../../proto/gen/client.ts'
 import { ProcessCluster } from '../support/cluster.ts'
 
-/** Each invalid program first tries to overwrite this key, and must be rejected without changing anything. */
+/** The invalid programs try to overwrite this key, so that we can check that a rejected program has no effect. */
 const KEY = 'kept'
 const OVERWRITE_KEY = `put "${KEY}" "spoilt"; `
 

@@ -4,10 +4,7 @@ import type { Choices } from './choices.ts'
 import type { State } from './naive-store.ts'
 import { type Kind, mapOf } from './naive-values.ts'
 
-/**
- * Strings that are hard to distinguish, order or slice: built-in object property names, composite characters, and
- * characters from the supplementary planes.
- */
+/** Strings that are easy to mishandle, such as `__proto__`, combining characters and emoji. */
 export const hostileStrings: readonly string[] = [
   ...[
     '',

@@ -1,6 +1,6 @@
 import type { RareWitnessName } from './witness.ts'
 
-/** A past bug, and a seed that reproduces the conditions that triggered it. */
+/** A past bug, and the seed that serves as its regression test. */
 export interface Regression {
   readonly bug: string
   /** The rare situation that triggered the bug. The run must reach it, or the seed no longer tests the fix. */

@@ -19,7 +19,7 @@ export async function startWithFrontends(settings: { readonly historyTime?: stri
   return {
     address,
     etcdAddress,
-    /** Tests set this to tell the etcd frontend how long the node has been without a leader. See `ServingOptions`. */
+    /** Lets a test make the node appear leaderless to the etcd frontend. See `ServingOptions`. */
     leaderlessMs,
     db,
     http,

@@ -93,7 +93,10 @@ export class ClusterPoller {
       .sort((a, b) => (a.server.address < b.server.address ? -1 : 1))
   }
 
-  /** Removes exited peers from a node's status. Otherwise, a recent message could make an exited peer look alive. */
+  /**
+   * Returns a node's status without the peers that are known to have exited. The node itself may not have noticed yet
+   * that they are gone.
+   */
   #withoutExitedPeers({ server, askedMs }: PolledNode): ServerStatus {
     if (!server.reached) return server
     const peers = server.status.peers.filter(({ address, silentMs = 0 }) => {

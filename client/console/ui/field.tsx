@@ -13,7 +13,7 @@ interface FieldProps extends Pick<TextAttributes, 'required' | 'readOnly' | 'pla
   readonly as?: 'input' | 'select' | 'textarea'
   /** The options of a `select`. */
   readonly children?: ComponentChildren
-  /** Whether the field holds code, such as keys, rather than prose. */
+  /** Whether to style the text as code. */
   readonly isCode?: boolean
   /** The `type` attribute. It applies only if the field is an `input` element. */
   readonly type?: 'password' | 'search'

@@ -42,8 +42,8 @@ async function* eventsOf(follow: ReturnType<typeof createSharedPoller>, signal: 
 
 const POLL_INTERVAL_MS = 1_000
 /**
- * How long to wait before polling when a connection to a node breaks, in ms. If several nodes exit together, the delay
- * lets one poll cover them all.
+ * The delay between losing a connection and polling again, in ms. If several nodes exit together, the delay lets one
+ * poll cover them all.
  */
 const EXIT_DEBOUNCE_MS = 50
 /**

@@ -29,7 +29,7 @@ export interface ServingOptions {
   readonly leaderlessMs?: Int32Array
 }
 
-/** Messages from the serving thread to its node. */
+/** Messages that the HTTP or etcd frontend thread sends to the node. */
 export type FrontendMessage =
   | { readonly type: 'listening' }
   /**

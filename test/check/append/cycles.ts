@@ -124,8 +124,8 @@ class Search {
     let current = [from]
     while (current.length > 0) {
       const following: number[] = []
-      // `current` can grow during this loop. A helper node adds nothing to the path length, so its successors belong to
-      // the current level of the search.
+      // `current` can grow during this loop. Helper nodes (see `Graph`) do not count toward the path length, so their
+      // successors are appended to `current` instead of `following`.
       for (const node of current) {
         this.visits += 1
         for (let edge = first[node] ?? 0; edge < (first[node + 1] ?? 0); edge += 1) {
@@ -156,8 +156,8 @@ class Search {
 }
 
 /**
- * Converts a cycle's edges to steps between operations. A path A → helper → B becomes the single step A → B, with the
- * kind of its first edge. See `Graph`.
+ * Converts a cycle's edges to steps between operations, skipping helper nodes (see `Graph`). The path A → helper → B
+ * becomes the single step A → B.
  */
 function stepsOf(graph: Graph, edges: readonly number[]): readonly CycleStep[] {
   const { source, target, kind, key, operations } = graph

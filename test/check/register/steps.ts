@@ -22,10 +22,7 @@ export type Step =
   /** A compare-and-set. `took` is true if it succeeded, false if it failed, and undefined if its result is unknown. */
   | { readonly type: 'swap'; readonly from: State; readonly to: State; readonly took: boolean | undefined }
 
-/**
- * One key and the operations that used it. `accesses` lists them in the order they began, and omits those that were
- * rejected or aborted.
- */
+/** A key and its accesses, ordered by start time. `accesses` excludes rejected and aborted operations. */
 export interface Register {
   readonly key: string
   readonly accesses: Access[]
@@ -135,8 +132,7 @@ class Builder {
         return { type: 'write', value: this.#number(op[2]) }
       case 'cas': {
         const [from, to] = op[2]
-        // `op[3]` records whether the compare-and-set succeeded, and defaults to true. The result is unknown if the
-        // client never received it.
+        // If the client received a response, the compare-and-set succeeded unless `op[3]` is false.
         const took = sees ? (op[3] ?? true) : undefined
         return { type: 'swap', from: this.#number(from), to: this.#number(to), took }
       }
