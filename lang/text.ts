@@ -5,7 +5,7 @@ export function isWellFormed(text: string): boolean {
   return text.isWellFormed()
 }
 
-/** The number of line feeds in a text. */
+/** Counts the line feeds in `text`. */
 export function countLines(text: string): number {
   let lines = 0
   for (let at = text.indexOf('\n'); at >= 0; at = text.indexOf('\n', at + 1)) lines += 1

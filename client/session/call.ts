@@ -209,11 +209,11 @@ export function convertFailure(
   code: ErrorCode,
   { message, position, unknown, notes, readable, subject = legacySubject(code, message) }: Failed,
 ): { readonly error: DecreeError; readonly isRecord: boolean } {
-  // This attempt failed, but another attempt may have committed. A run-time error proves that none did, because the
-  // cluster records that error as the request's final result.
+  // Decide whether this error rules out a commit by an earlier attempt. A run-time error does, because the cluster
+  // records it as the request's final result.
   //
-  // A compile error proves nothing. During a rolling upgrade, an upgraded leader may commit a program that uses new
-  // syntax. The retry may then reach an older leader that cannot parse the program.
+  // A compile error does not. During a rolling upgrade, an upgraded leader may commit a program that uses new syntax.
+  // The retry may then reach an older leader that cannot parse the program.
   const isRecord =
     !unknown &&
     (call.kind.$case === 'outcome'

@@ -32,7 +32,7 @@ export class ClusterSession {
     return call.mayWrite || readsNeedSession
   }
 
-  /** Opens a session, unless one is being opened. */
+  /** Opens a session, unless one is already being opened. */
   open(): void {
     if (this.#opening !== undefined) return
     const reject = (cause: DecreeError) => {

@@ -47,8 +47,8 @@ export class BatchAssembler {
     }
     if (more) return undefined
     const all = [...this.#changes.values()]
-    // Omit previous values from a combined batch. It keeps only the last change to each key, so the reader may never
-    // have seen the value before that change.
+    // Merged and reset batches skip intermediate changes, so a change's previous value could be one that the
+    // application never saw. Omit previous values from such batches.
     const latest = this.#merged || this.#reset ? all.map(withoutPrevious) : all
     const whole = {
       revision,

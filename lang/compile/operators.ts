@@ -42,10 +42,10 @@ export function compileChain({ first, terms }: Sum | Product, compile: Compile):
 }
 
 /**
- * Catches mistakes such as `"user/" + id` where `id` is null. In a module, this is an error.
+ * Detects accidental concatenation with null, such as `"user/" + id` where `id` is null.
  *
- * Outside modules, we allow the concatenation but remember its result. Using that result as a key causes a warning.
- * Using it as the prefix of a `delete scan` causes an error.
+ * In a module, the concatenation itself is an error. Elsewhere, using the result as a key causes a warning, and using
+ * it as the prefix of a `delete scan` causes an error.
  */
 export function checkNullConcatenation(left: Value, right: Value, sum: Value, frame: Frame, at: number): void {
   if (typeof sum !== 'string' && !(sum instanceof Uint8Array)) return
@@ -58,14 +58,14 @@ export function checkNullConcatenation(left: Value, right: Value, sum: Value, fr
 }
 
 /**
- * Operators that make it easy to forget the parentheses around a key. For example, the author of `exists "user/" + id`
- * almost certainly meant `exists ("user/" + id)`.
+ * Read operators that bind more tightly than `+`. It is a common mistake to write `exists "user/" + id` instead of
+ * `exists ("user/" + id)`.
  */
 const READS: ReadonlySet<Expression['type']> = new Set(['exists', 'version', 'revision', 'expires', 'scan'])
 
 /**
  * Implements the `+` in an expression such as `exists "user/" + id`. It behaves like `add`, but its error message
- * suggests putting the key in parentheses. In this example, the `type` argument is `exists`.
+ * suggests putting the key in parentheses. `type` names the read operator, such as `exists`.
  */
 function addToRead(type: string): Operation {
   return (left, right, at, spend) => {
@@ -91,7 +91,7 @@ export function minus(operand: Evaluate, at: number): Evaluate {
   }
 }
 
-/** Implements `&&` and `||`. Evaluates operands until one equals `deciding`, which is then the result. */
+/** Implements `&&` and `||`. `deciding` is the value that stops the evaluation: false for `&&`, true for `||`. */
 export function shortCircuit(deciding: boolean, operands: readonly EvaluateBool[], at: number): Evaluate {
   return (frame) => {
     for (const operand of operands) {
@@ -133,8 +133,9 @@ export function choose(
 /**
  * Compiles a comparison.
  *
- * Outside modules, null equals "", so an empty parameter can accidentally match a missing key. Set `comparesInput` if
- * an operand may come from a parameter. `==` and `!=` then warn about such a match.
+ * A missing key reads as null, and outside modules `null == ""` is true. An empty parameter can therefore match a
+ * missing key's value by accident. If an operand may come from a parameter, set `comparesInput` to warn about such
+ * matches.
  */
 export function compare(
   { operator, at }: Comparison,

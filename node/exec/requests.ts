@@ -14,7 +14,7 @@ export interface Request {
    * - `s<number>` for a session that a client opened.
    * - `x<id>` for a single `Execute` call.
    * - `l<id>` for a single call to the LattiStore API.
-   * - `r<stream>` for a read without a session. The stream is named so that clients can be scheduled fairly.
+   * - `r<stream>` for a read without a session. The stream id lets us schedule clients fairly.
    * - An empty string for a request that opens a session.
    */
   readonly session: string
@@ -27,8 +27,8 @@ export interface Request {
   /** The sender of the request. Undefined for in-process requests, which are unrestricted. */
   readonly caller?: Caller | undefined
   /**
-   * If a follower forwarded this request, the ballot that it had promised. The follower can then count towards the
-   * majority that confirms our leadership, so a read may not need a heartbeat round.
+   * The ballot promised by the follower that forwarded this request, if any. A read must wait for a majority to confirm
+   * our leadership, and this promise can count as the follower's confirmation.
    */
   readonly backing?: Backing | undefined
   readonly kind: ProgramCall | { readonly type: 'open' } | { readonly type: 'outcome'; readonly number: number }
@@ -41,8 +41,8 @@ export interface ProgramCall {
   /** If true, the result omits the values that the program read. Default: false. */
   readonly omitsReads?: boolean
   /**
-   * Whether the program manages etcd leases, and may therefore also access lease keys. See `TokenGuard.forLeases`.
-   * Default: false.
+   * Whether the program is allowed to manage the keys that store etcd leases. See `TokenGuard.forLeases`. Default:
+   * false.
    */
   readonly managesLeases?: boolean
   /**

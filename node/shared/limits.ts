@@ -40,13 +40,14 @@ export const LIMITS = {
    */
   refusedConnectionsMax: 16,
   /**
-   * Maximum size of a frame sent to a peer, unless a single message is larger. The limit keeps a large frame from
-   * delaying later messages.
+   * Messages to a peer are batched into frames of up to this size, so that a large batch does not delay later messages.
+   * An oversized message gets its own frame.
    */
   peerFrameBytesMax: 4 * MiB,
   /**
-   * Maximum size of a frame received from a peer: a decree with its ballots and configuration, plus some headroom. Keep
-   * this below `messageBytesMax`. Otherwise gRPC would reject an oversized frame before the node could log who sent it.
+   * Maximum size of a frame received from a peer. This is enough for the largest decree and its metadata.
+   *
+   * Keep this limit below `messageBytesMax`, or gRPC will reject an oversized frame before the node can log the sender.
    */
   peerMessageBytesMax: 6 * MiB,
   /**
@@ -55,12 +56,10 @@ export const LIMITS = {
    */
   peerBufferBytesMax: 16 * MiB,
   /**
-   * A safety margin that a restore adds to its starting revision. A very busy cluster uses about this many revisions in
-   * a day.
+   * How many revisions a restore skips as a safety margin. This is about a day's worth for a very busy cluster.
    *
-   * The original cluster may have kept running after the backup, and we must not reuse any of its revisions. We use the
-   * backup's age to estimate that cluster's last revision, but the estimate can be too low if its clocks ran ahead. The
-   * large jump also lets watches detect the restore.
+   * A restored cluster must not reuse the original cluster's revisions. The original may have kept running after the
+   * backup, so we can only estimate its last revision. Watches also use the large gap to detect a restore.
    */
   restoreRevisions: 86_400_000_000,
   /** Maximum size of a stored row key. This is lmdb's limit with 4 KiB pages. */
@@ -86,8 +85,8 @@ export const LIMITS = {
    */
   clientTurnBytesMax: 512 * KiB,
   /**
-   * Maximum size of a frame to a client, unless a single response is larger. Small frames let the client send its next
-   * requests before it has decoded all responses, so the client and the node work in parallel.
+   * Responses are batched into frames of up to this size. An oversized response gets its own frame. Small frames let
+   * the client send its next requests before it has decoded all responses.
    */
   clientFrameBytesMax: 48 * KiB,
   /**
@@ -105,7 +104,7 @@ export const LIMITS = {
   /** Maximum size of a `RowsQuery`. It is limited because decoding the query blocks the event loop. */
   queryBytesMax: 256 * KiB,
   queryRangesMax: 4_096,
-  /** Maximum number of watches in one call. */
+  /** Maximum number of watches on one gRPC stream. */
   callWatchesMax: 10_000,
   /**
    * Maximum number of unanswered requests that a node has forwarded to the leader. Further requests are rejected as

@@ -150,7 +150,8 @@ export class PatroniCluster extends Processes {
 
   /**
    * Waits long enough for an unrenewed lease to expire.
-   * - If `isEtcdReachable` is true, waits for a full TTL, and then until every running instance contacts etcd again.
+   * - If `isEtcdReachable` is true, waits until a full TTL has passed and every running instance has contacted etcd
+   *   again.
    * - Otherwise, waits until every running instance has been cut off from etcd for a full TTL.
    */
   async waitOutTtl(isEtcdReachable: boolean): Promise<void> {

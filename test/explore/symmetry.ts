@@ -15,8 +15,8 @@ export class Symmetry {
   readonly #bounds: Bounds
   readonly #duringElections: readonly number[]
   /**
-   * The valid renamings after the election limit has been reached. No new candidates can appear, so only past
-   * candidates must keep their order. The array index is the bit set of those candidates.
+   * The renamings that are valid once no more elections can start. They depend on which nodes have been candidates, so
+   * the array is indexed by a bitmask of those nodes.
    */
   readonly #afterElections: readonly (readonly number[])[]
 

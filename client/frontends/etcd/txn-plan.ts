@@ -77,19 +77,19 @@ function encodeKeys(keys: KeyRange): { readonly [name: string]: Input } {
 }
 
 /**
- * Controls whether the transaction's program returns the entries that it reads. Returning a large range delays other
- * programs, so we start with `few` and fall back to the other modes in order:
+ * Controls whether the transaction's program returns the entries that it reads. We avoid returning large ranges,
+ * because doing so delays other programs.
  *
- * - `few`: return small ranges, and abort on a large one.
- * - `none`: only check read access. We then fetch the entries from the node's history of recent revisions.
- * - `all`: return as many entries as the program limits allow.
+ * - `few`: return small ranges, and abort on a large one. We try this mode first.
+ * - `none`: return no entries. We fetch them afterwards from the node's history of recent revisions.
+ * - `all`: return as many entries as the limits allow. This is the last resort, if the history cannot be used.
  */
 export type ReturnMode = 'few' | 'none' | 'all'
 
 /** In `few` mode, the program aborts if a range has at least this many keys. */
 const LARGE_RANGE_KEYS = 1_000
 
-/** Encodes a step as an element of the programs' `$operations` parameter. */
+/** Encodes a step as an element of `$operations`, a parameter of the programs in txn-programs.ts. */
 export function encodeStep({ operation, keys, branch }: Step, returnMode: ReturnMode, hasDeletes: boolean): Input {
   const wanted = (limit: number) => (returnMode === 'none' ? 0 : Math.min(limit, Number.MAX_SAFE_INTEGER))
   const scanMax = { few: LARGE_RANGE_KEYS, none: 0, all: null }[returnMode]
@@ -101,8 +101,8 @@ export function encodeStep({ operation, keys, branch }: Step, returnMode: Return
     }
     case 'requestDeleteRange': {
       const { prevKv } = operation.value
-      // A delete must scan the whole range to count the keys that it removes. With `prevKv` it also returns their
-      // entries, so the size limit of `few` mode applies.
+      // Limit the scan only if the client wants the deleted entries back (`prevKv`). Otherwise we just count the keys,
+      // however large the range is.
       const bound = prevKv && returnMode === 'few' ? scanMax : null
       return { ...common, does: 'delete', limit: wanted(prevKv ? Infinity : 0), scanMax: bound }
     }
@@ -117,9 +117,9 @@ export function encodeStep({ operation, keys, branch }: Step, returnMode: Return
         lease: lease === 0n ? null : leaseKey(lease),
         keepsValue: ignoreValue,
         keepsLease: ignoreLease,
-        // If the program returns no entries, we read them from the node's history instead. But the history never
-        // contains a value that was put and then deleted in the same transaction. This flag makes the program abort in
-        // that case, so that we can rerun it and have it return the entries.
+        // In `none` mode, we fetch the results from the node's history. The history omits any value that is written and
+        // deleted in the same transaction. So if this put's value gets deleted, the program must abort and be rerun in
+        // another mode.
         mustRemain: returnMode === 'none' && hasDeletes,
       }
     }

@@ -168,7 +168,7 @@ function checkTableNames(root: Root, directory: string): void {
       `The data file in ${directory} is not Decree's: it holds ${names.slice(0, 3).join(', ')}.`,
     )
   }
-  // The first startup may have crashed before it created all the tables. Nothing was stored yet, so that is not damage.
+  // Tolerate missing tables if nothing has been stored yet. The node may have crashed while first creating them.
   const isNew = !lost.includes('state') && root.openDB('state', BINARY).getCount() === 0
   if (lost.length > 0 && !isNew) {
     throw new StoreError('corrupt', `The data file in ${directory} is damaged: it lacks the table ${lost[0]}.`)

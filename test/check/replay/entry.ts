@@ -30,11 +30,8 @@ export interface Group {
   /** Programs that definitely wrote nothing. */
   readonly readers: readonly Entry[]
   /**
-   * The range of free revisions since the previous group. A revision is free if it has no known writer, so a program
-   * with an unknown outcome may have committed there.
-   *
-   * For example, if the previous group has revision 4 and this group has revision 7, then 5 and 6 are free. Revision 7
-   * is also free if `writers` is empty.
+   * The range of revisions since the previous group that have no known writer. A program with an unknown outcome may
+   * have committed at any of these revisions. If `writers` is empty, the range includes this group's own revision.
    */
   readonly firstFree: number
   readonly lastFree: number

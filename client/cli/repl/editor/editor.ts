@@ -114,8 +114,8 @@ export class Editor implements Reader {
   }
 
   /**
-   * Handles Enter: returns the input if it is complete, and otherwise starts a new line. A program normally ends with
-   * an empty line. If `isForced` is true, the program is submitted as it is.
+   * Handles Enter: returns the input if it is complete, and otherwise starts a new line. Set `isForced` to submit a
+   * program without waiting for the empty line that normally completes it.
    */
   async #enter(isForced: boolean): Promise<ReplInput | undefined> {
     const { text } = this.#draft
