@@ -13,8 +13,8 @@ export function joinKey(parts: readonly KeyPart[]): string {
 }
 
 /**
- * Returns undefined if `part` is a valid key part. Otherwise returns a phrase that describes `part` in an error
- * message, such as `a string with a lone surrogate`.
+ * Returns undefined if `part` is a valid key part. Otherwise returns a phrase such as `a string with a lone surrogate`,
+ * for use in an error message.
  */
 export function keyPartProblem(part: unknown): string | undefined {
   if (typeof part === 'string') return isWellFormed(part) ? undefined : 'a string with a lone surrogate'

@@ -1,10 +1,12 @@
 import { systemReason } from '../admin/words.ts'
 
 /**
- * Makes the process exit when a write to standard output fails. Failed writes to standard error are ignored.
+ * Makes the process exit when a write to standard output fails, usually with an error message and status 1.
  *
- * For most errors, we print a message and exit with status 1. A closed pipe is normal, as in `… | head -1`, so we exit
- * silently. To treat a closed pipe as a failure, a command can set `process.exitCode` before it writes.
+ * A closed pipe is normal, as in `… | head -1`, so in that case we exit silently. To treat a closed pipe as a failure,
+ * a command can set `process.exitCode` before it writes.
+ *
+ * Failed writes to standard error are ignored.
  */
 export function exitOnOutputError(): void {
   process.stdout.on('error', (error: NodeJS.ErrnoException) => {

@@ -35,11 +35,11 @@ export class ClusterClock {
   /** Add this to monotonic time to get cluster time. Null if too few members have reported their clocks. */
   #baseMs: number | null = null
   #aheadMs = 0
-  /** Stands in for `#baseMs` in a new cluster, before the clocks have been compared. See `readInitial`. */
+  /** The offset from monotonic time to wall-clock time, as measured by the first call to `readInitial`. */
   #firstMs: number | null = null
   /**
-   * The monotonic time at which a test last moved the clocks forward. Earlier pings may return outdated clock readings,
-   * so we ignore their responses.
+   * The monotonic time at which a test last moved the clocks forward. We ignore responses to pings sent before then,
+   * because their clock readings may be outdated.
    */
   #advancedAtMs = Number.NEGATIVE_INFINITY
 
@@ -49,8 +49,8 @@ export class ClusterClock {
   }
 
   /**
-   * Records the clock reading in a peer's ping response. `clockMs` is the peer's time when it responded, about half a
-   * round trip ago, or 0 if the peer's version does not report its clock.
+   * Records a peer's clock reading, taken from its ping response. `clockMs` is 0 if the peer runs an older release that
+   * does not report its clock.
    */
   recordSample(from: NodeId, clockMs: number, roundTripMs: number, nowMs: number): void {
     if (roundTripMs > ROUND_TRIP_MS_MAX || nowMs - roundTripMs <= this.#advancedAtMs) return
@@ -88,8 +88,8 @@ export class ClusterClock {
   /**
    * Returns the time for a new cluster's first decrees, in ms since 1970.
    *
-   * We cannot detect a wall clock jump until other members report their clocks. So we read the wall clock only once,
-   * and follow the monotonic clock from there.
+   * Until other members report their clocks, a jump in our wall clock would go unnoticed. So we read the wall clock
+   * only once, and use the monotonic clock to measure the time since that reading.
    */
   readInitial(nowMs: number): number {
     this.#firstMs ??= this.#wallClockMs() - nowMs

@@ -1,12 +1,9 @@
 /**
  * Estimates how long a request will wait for its response: the number of requests ahead of it, times the average
- * interval between responses. The interval is measured every 100 ms.
+ * interval between responses.
  *
- * Suppose that the load jumps from 10 concurrent requests to 1,000. The formula predicts 100 times the wait, but a
- * large decree takes hardly longer than a small one. So we cap the number of requests at the last measured peak, here
- * 10.
- *
- * A new leader has no measurements yet, and assumes that there is no wait.
+ * Requests are processed in batches, and a large batch takes barely longer than a small one. To avoid overestimating
+ * the wait during a sudden burst, we cap the number of requests at the peak of the previous measurement period.
  */
 export class WaitEstimator {
   /** The average interval between responses in the previous measurement period, or 0 before the first measurement. */

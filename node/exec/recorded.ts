@@ -25,8 +25,9 @@ export function tryAnswerFromRecord(
       answerFromRecord(term, known.result, known.layer, respond, context)
       return true
     }
-    // Our view of the session could be wrong: we may no longer be the leader, or a pending batch may never be chosen.
-    // So we treat these rejections as reads, which are held back until our view is confirmed.
+    // The next two cases reject the request based on our view of the session. That view could be wrong if we have been
+    // deposed or if a pending batch is lost. So we queue the rejection like a read, to be sent once our view is
+    // confirmed.
     case 'settled':
       term.reads.add(respond, SETTLED, term.layers.unsettled)
       return true
@@ -49,7 +50,7 @@ function answerFromRecord(
   const bytes = result.byteLength
   if (layer !== null && !layer.chosen) {
     // The original request is not committed yet, so the retry must wait too. Every waiting retry holds a copy of the
-    // result, so limit their total size.
+    // result, so limit the total size of these copies.
     if (layer.answersBytes + bytes > options.answersBytesMax) return answer(respond, RETRY_RESPONSE)
     layer.answersBytes += bytes
     layer.answers.push({ respond, response: decodeRecorded(result) })

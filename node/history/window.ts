@@ -26,8 +26,8 @@ export interface Change {
 const CHANGE_BYTES = 256
 
 /**
- * The maximum number of changes that may wait to enter the window. If more pile up, we discard the history. Waiting
- * changes are all added in one go, which blocks the event loop for about 30 ms at this limit.
+ * The maximum number of changes waiting to be added to the window. If this limit is exceeded, we discard the history,
+ * because adding so many changes would block the event loop for more than about 30 ms.
  */
 const WAITING_CHANGES_MAX = 100_000
 
@@ -43,13 +43,13 @@ interface Decree {
 const DROPPED: Decree = { revision: 0, tick: 0, bytes: 0, changes: [] }
 
 /**
- * Keeps recent changes in memory, so that the store can be read as of any revision from `start` to `revision`.
+ * Keeps a sliding window of recent changes in memory, so that the store can be read as of any revision from `start` to
+ * `revision`.
  *
- * The store may merge decrees late and out of order, but the history must be in slot order. So we buffer each decree's
- * patch, along with the rows that it overwrites. Once the store has finished merging, we replay the patches in order.
+ * The store may apply decrees out of order, so we buffer their changes and add them to the window in slot order.
  *
- * Installing a snapshot skips decrees and would leave a gap in the history, so it closes the window. The window then
- * stays empty until `open` is called.
+ * The history must not have gaps. When the store skips decrees by installing a snapshot, the window is closed: it is
+ * cleared, and stays empty until `open` is called.
  */
 export class HistoryWindow implements MergeObserver {
   readonly #bounds: HistoryBounds
@@ -89,8 +89,8 @@ export class HistoryWindow implements MergeObserver {
   }
 
   /**
-   * Starts an empty window. The store must hold exactly the state at the end of `slot`. `revision` is that slot's last
-   * revision.
+   * Starts an empty window at `revision`, the last revision of `slot`. The store must hold exactly the state at the end
+   * of that slot.
    */
   open(slot: number, revision: number): void {
     this.slot = slot

@@ -31,8 +31,8 @@ const CHUNK_PAUSE_FACTOR = 5
 const CHUNK_PAUSE_MS_MAX = 250
 
 /**
- * Returns how long to pause after spending `tookMs` on reading a chunk of a snapshot or backup. The pause leaves time
- * to serve clients.
+ * Returns how long to pause between the chunks of a snapshot or backup, so that the node has time to serve clients.
+ * `tookMs` is the time spent reading the last chunk.
  */
 export function restMs(tookMs: number): number {
   return Math.min(CHUNK_PAUSE_MS_MAX, CHUNK_PAUSE_FACTOR * tookMs)

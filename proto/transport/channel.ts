@@ -12,10 +12,7 @@ const PLAINTEXT_FALLBACK_MS = 2_000
 
 /** How connections are encrypted and authenticated. */
 export interface Access {
-  /**
-   * Null disables TLS. Otherwise, this function supplies the certificates for each new connection, and may throw an
-   * Error.
-   */
+  /** Returns the certificates for each new connection, and may throw. Set this field to null to disable TLS. */
   readonly tls: (() => SecureContext) | null
   /** The access token sent with every call, if any. */
   readonly token: string | null
@@ -31,14 +28,14 @@ export interface Access {
 }
 
 /**
- * When the certificates change, the old connections are closed one at a time, this many ms apart. That way, most
- * connections are open at any moment.
+ * The delay between closing one connection and the next after the certificates change. The delay keeps the connections
+ * from all going down at the same time.
  */
 const RENEWAL_MS = 300
 
 /**
- * Custom `ChannelCredentials`, which are the grpc-js extension point for securing sockets. They are needed because the
- * built-in credentials cannot send a token without TLS, fall back to plaintext, or detect a silent socket.
+ * Custom grpc-js credentials. Unlike the built-in credentials, they can send a token without TLS, fall back to
+ * plaintext, and detect an unresponsive peer.
  */
 class NodeCredentials extends ChannelCredentials {
   readonly #access: Access
@@ -99,8 +96,8 @@ class NodeCredentials extends ChannelCredentials {
   /**
    * Starts TLS on a new connection to `address`, if TLS is enabled. Returns the socket to use.
    *
-   * A handshake can fail just because the caller cancelled it, which says nothing about the server. So if `isAbandoned`
-   * returns true, we do not fall back to plaintext or call `onInsecure`.
+   * `isAbandoned` must return true if the caller has cancelled the connection attempt, so that we do not blame the
+   * server for the failed handshake.
    */
   async secure(address: string, socket: Socket, isAbandoned = () => false): Promise<Socket> {
     const { tls, isTlsOptional = false, onInsecure } = this.#access

@@ -246,8 +246,8 @@ describe('client member', () => {
 
       await cluster.kill(third)
       const majority = `Without ${second}, the cluster would have no majority, because ${third} is down. Start or replace it first.`
-      // With `third` down, removing `second` would leave no majority. The leader must notice the failure before it can
-      // reject the removal. Either survivor may be the leader, so wait for both.
+      // The leader will refuse to remove `second` only once it knows that `third` is down. Either survivor may be the
+      // leader, so wait until both have noticed.
       await waitFor('both survivors to notice the failure', async () => {
         const told = await Promise.all([first, second].map((address) => statusOf(address)))
         const silences = told.map(({ peers }) => peers.find(({ address }) => address === third)?.silentMs)

@@ -62,8 +62,8 @@ it('a deleted key stays deleted on a node that wins an election and fetches rows
   course.do('A', { type: 'propose' })
   course.persist('A')
   course.settle('A>B accept 1', 'B>A voted')
-  // A proposes slot 2, which deletes key 1. B receives the proposal but does not persist it yet. C missed slot 1, so it
-  // starts to catch up.
+  // Node A proposes slot 2, which deletes key 1. B receives the proposal but does not persist it yet. C missed slot 1,
+  // so it starts to catch up.
   course.do('A', { type: 'propose' })
   course.persist('A')
   course.deliver('A>B accept 2', 'A>C accept 2')
@@ -84,7 +84,7 @@ it('a deleted key stays deleted on a node that wins an election and fetches rows
   // key 1.
   course.settle('B>C promise', 'C>B syncRequest', 'B>C syncChunk')
   expect(course.local('C').disk.rows.get(1)?.body).toBe('1A/1')
-  // A leads again, and C receives the rest of the snapshot.
+  // Node A becomes the leader again, and C receives the rest of the snapshot.
   course.deliver('C>A heartbeat')
   course.do('A', { type: 'stand' })
   course.persist('A')

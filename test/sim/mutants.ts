@@ -185,7 +185,7 @@ export const MUTANTS: readonly Mutant[] = [
     'Math.floor(config.members.length / 2)',
   ),
   {
-    // This bug shows only if two nodes miss the same chosen decree. That takes five nodes, because the rest must still
+    // This bug appears only if two nodes miss the same chosen decree. We need five nodes, so that the other three still
     // form a majority.
     nodes: 5,
     ...mutant(
@@ -869,8 +869,8 @@ export const MUTANTS: readonly Mutant[] = [
         'RENEW = `if !exists $place { return null; }\nput $place get $place ttl $ms;',
         'RENEW = `put $place "renewed" ttl $ms;',
       ),
-      // Renewing a lost lock recreates its key, so the simulator would complain that the key's version did not
-      // increase. Exempt lock keys from that check, because we want the lock workload to catch this bug.
+      // We want the lock workload to catch this bug. Exempt lock keys from the simulator's check on key versions, which
+      // would otherwise catch the bug first.
       change('test/sim/decrees.ts', "key.startsWith('mixed')", "key.startsWith('lock/') || key.startsWith('mixed')"),
     ],
   },

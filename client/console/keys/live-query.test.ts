@@ -4,7 +4,7 @@ import { LiveQuery } from './live-query.ts'
 beforeEach(() => vi.useFakeTimers())
 afterEach(() => vi.useRealTimers())
 
-/** Creates a query that takes ten steps of 20 ms per run. Its result is the total number of steps across all runs. */
+/** Creates a query that runs in ten steps of 20 ms each. Its result is the total number of steps across all runs. */
 function counter(): LiveQuery<number> {
   let steps = 0
   return new LiveQuery(async function* () {

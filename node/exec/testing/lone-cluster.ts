@@ -156,7 +156,7 @@ export class LoneCluster {
     this.merge(this.#unmerged.length)
   }
 
-  /** Merges the next `count` chosen decrees. */
+  /** Merges the next `count` chosen decrees into the node's state. */
   merge(count: number): void {
     for (const { slot, body } of this.#unmerged.splice(0, count)) this.view.merge(slot, body)
     this.executor.merged(this.view.applied)

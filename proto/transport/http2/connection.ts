@@ -101,12 +101,11 @@ const FRAMES_PER_TURN_MAX = 256
 const DROPPED = 'Connection dropped'
 
 /**
- * One end of an HTTP/2 connection that carries gRPC streams. This class works directly on a socket and sends a small
- * message in one system call, with far less overhead than `node:http2` and grpc-js.
+ * One end of an HTTP/2 connection that carries gRPC streams. This class works directly on a socket, with far less
+ * overhead than `node:http2` and grpc-js.
  *
- * If both ends used `node:http2` instead, transaction throughput would drop by a sixth (measured with 64 callers in 8
- * processes), and a leader could not send heartbeats while it runs a long program. See "What a frame costs" in
- * docs/internals/performance.md.
+ * With `node:http2`, transaction throughput would drop by a sixth, and a leader could not send heartbeats while running
+ * a long program. See "What a frame costs" in docs/internals/performance.md.
  */
 export class Http2Connection implements StreamConnection {
   isReady = false
@@ -117,8 +116,8 @@ export class Http2Connection implements StreamConnection {
   readonly #profile: ServerProfile
   readonly #table: HeaderTable
   /**
-   * Whether our header blocks start with a dynamic table size update. HPACK requires this update after the client
-   * shrinks the table, even though we never use the table.
+   * Whether our header blocks start by announcing the size of the HPACK dynamic table. We never use that table, but
+   * HPACK still requires the announcement if the client lowers the table's size limit.
    */
   #sendsTableSizeUpdate = false
   #socket: Socket | null = null
@@ -158,8 +157,8 @@ export class Http2Connection implements StreamConnection {
   }
 
   /**
-   * Attaches the connection to a socket. A client must already have sent the HTTP/2 connection preface. A server must
-   * already have checked the preface, but left it in the socket's read buffer.
+   * Attaches the connection to a socket. A client must first send the HTTP/2 connection preface. A server must first
+   * validate the preface without consuming it.
    */
   attach(socket: Socket): void {
     this.#socket = socket
