@@ -334,7 +334,7 @@ describe('the limits', () => {
       cost = units
     }
     store.run(text, {}, { onCost })
-    // Require 10% of headroom below the cost limit.
+    // The program must stay at least 10% below the cost limit.
     expect(cost).toBeLessThan(0.9 * limits.costMax)
   })
 

@@ -83,8 +83,8 @@ export class Changes {
     const known = this.#queues.get(key)
     if (known !== undefined) return known.add(next, options)
     const queue = new ChangeQueue(this.#ask, encodeValue(key, '$key'), () => {
-      // A slow callback may finish after its queue was removed, so this cleanup can run again. Take care not to remove
-      // a newer queue for the same key.
+      // A slow callback can keep this queue in use after it has been removed from the map. By then, the map may contain
+      // a newer queue for the same key, which we must keep.
       if (this.#queues.get(key) === queue) this.#queues.delete(key)
     })
     this.#queues.set(key, queue)
@@ -206,8 +206,8 @@ class ChangeQueue {
     } catch (thrown) {
       const error = DecreeError.from(thrown)
       const others = made.slice(0, -1)
-      // If a key owns many other keys, deleting and recreating it in one transaction exceeds a limit. Our batching
-      // caused that failure, so retry the last call in a later batch.
+      // Deleting and recreating a key in one transaction can exceed a limit if the key owns many other keys. The same
+      // changes could succeed separately, so move the last call to a later batch.
       if (error.code === 'limit_exceeded' && recreates(made, state.revision)) this.#enqueue(last.call)
       else last.call.reject(error)
       // The server may have rejected the value itself, e.g. as too large. That value came from the last call, so retry
@@ -225,8 +225,8 @@ class ChangeQueue {
     const given = { key: this.#key, revision: encodeValue(seen, 'revision'), value }
     const write = (text: string) => request(programOf(text, given))
     if (ttl === null) return write(`${start}put $key $value;`)
-    // An undefined TTL means "keep the current expiry". A recreated key has no expiry to keep, so this case never needs
-    // `CHECK_AND_DELETE`.
+    // An undefined TTL means "keep the current expiry". The TTL is never undefined if the batch deletes the key, so
+    // this write does not need to include a deletion.
     if (ttl === undefined) return writePreservingExpiry(COMMITS_KEEPING_EXPIRY, COMMIT, write)
     return requireTtlSupport(
       request(programOf(`${start}put $key $value ttl $ttl;`, { ...given, ttl: encodeValue(ttl, 'ttl') })),
@@ -271,7 +271,7 @@ class ChangeQueue {
  * Runs the callbacks in order, passing each one the previous callback's result.
  *
  * A callback may await another change to the same key, so waiting indefinitely could deadlock. We therefore end the
- * batch if a callback is slow. After each write conflict, the callback gets twice as much time.
+ * batch if a callback is slow.
  *
  * We also end the batch after a large value. If the server rejects that value, only the call that produced it fails.
  */

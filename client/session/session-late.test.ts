@@ -78,8 +78,8 @@ test('calls that are too close to their deadlines do not hold up new calls', asy
   const refused = run(3_000)
   await vi.advanceTimersByTimeAsync(50)
   expect(await refused).toMatchObject({ end: 'overloaded none' })
-  // Send 16 calls to reach the in-flight limit, hold them for over half of their timeout, and then redirect them. Given
-  // the overload and the slow responses, the client considers it too late to resend them.
+  // Send 16 calls to reach the in-flight limit. The server holds them for over half of their timeout and then redirects
+  // them. By then, the client estimates that a retry would not finish in time.
   const held: Answer[] = []
   serve = (_, answer) => held.push(answer)
   const late = Array.from({ length: 16 }, () => run(3_000))

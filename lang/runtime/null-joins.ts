@@ -2,9 +2,10 @@ import { TokenError } from '../errors.ts'
 import type { Value } from '../value.ts'
 
 /**
- * Tracks the values that one execution builds by concatenating a string with null. Such values are dangerous in a
- * `delete scan` statement. For example, a misspelled field evaluates to null, and `"tenant/" + null` is `"tenant/"`, so
- * the statement would delete every tenant. Only whole variables are tracked, not individual elements of lists or maps.
+ * Tracks the values that a running program builds by concatenating a string with null. Such values are dangerous as the
+ * prefix of a `delete scan`. For example, `"tenant/" + null` is `"tenant/"`, which would match every tenant.
+ *
+ * A list or map is tracked as a whole, not element by element.
  */
 export class NullJoins {
   /** Whether the expression being evaluated depends on a string that was concatenated with null. */

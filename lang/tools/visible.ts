@@ -1,7 +1,6 @@
 /**
- * Characters that control a terminal, reorder other characters, or are invisible: control characters other than tabs
- * and line endings, bidirectional marks, and zero-width spaces. Joiners are excluded, because words and emoji need
- * them.
+ * Matches control characters, bidirectional marks and invisible characters. Tabs and line endings are excluded.
+ * Zero-width joiners are also excluded, because emoji and some languages need them.
  */
 const HIDDEN =
   // biome-ignore lint/suspicious/noControlCharactersInRegex: the pattern is meant to match control characters.

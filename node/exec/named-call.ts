@@ -10,8 +10,8 @@ export interface NamedCall {
    * Whether the client has declared the call read-only. If not, we record the result so that a retry does not run the
    * program again.
    *
-   * We cannot infer this flag from the program's code, because the module may be redeployed between attempts. A retry
-   * could find a read-only version even though the first attempt wrote data.
+   * We cannot infer this flag from the program's code. A program that wrote data on the first attempt could be replaced
+   * by a read-only program before the retry.
    */
   readonly isReadOnly: boolean
   /** Whether the client explicitly marked the call as a read or a write. Older clients do not. */

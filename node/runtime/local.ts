@@ -107,7 +107,7 @@ export class LocalNode {
     return this.#options.network.isIsolated(this.address)
   }
 
-  /** Null if the node is not running. */
+  /** The underlying `Node`, or null if it is not running. */
   get running(): Node | null {
     return this.#run?.node ?? null
   }

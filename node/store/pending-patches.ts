@@ -13,7 +13,7 @@ interface Pending {
   /** Iterators over the rows that the background merge has not processed yet. */
   entries: Iterator<[string, PatchEntry]>
   sessions: Iterator<[string, SessionUpdate]>
-  /** The ids of this patch's sessions that have been merged, so that we do not merge them again for every request. */
+  /** The ids of the sessions already merged from this patch. Used to avoid repeating the merge on every request. */
   readonly mergedSessions: Set<string>
 }
 

@@ -90,8 +90,8 @@ const SCENARIOS: readonly Scenario[] = [
     name: 'expensive programs',
     alerts: ['DecreeBusyEventLoop'],
     happens: async () => {
-      // Block the event loop several times, because a single stall would go unnoticed. Each scrape resets the Node.js
-      // event loop monitor, which then needs two iterations to measure a delay.
+      // Block the event loop several times, because the Node.js event loop monitor misses the first stall after a
+      // scrape.
       for (let turn = 0; turn < 4; turn += 1) {
         Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 150)
         await setImmediate()

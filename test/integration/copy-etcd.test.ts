@@ -81,7 +81,8 @@ it('reports how many entries were written to etcd during the copy', async () => 
   let reads = 0
   etcd.onRange = () => {
     reads += 1
-    // The command reads from etcd first to get the revision, then to validate the keys, and a third time to copy them.
+    // The command reads from etcd to get the revision, to validate the keys, and then to copy them. Write a key during
+    // the third read.
     if (reads === 3) etcd.put('b', '2')
   }
   expect(await copyError()).toMatch(

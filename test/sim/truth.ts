@@ -19,12 +19,12 @@ export interface TruthBounds extends DecreeBounds {
   readonly absentTicks: number
 }
 
-/** The known content of a node's disk. */
+/** The simulator's record of what a node has written to disk. */
 interface Durable {
   promised: Ballot
   accepted: { readonly slot: number; readonly body: string } | null
   complete: number
-  /** The slots whose decrees the node has merged. May omit slots up to `complete`, which are all merged anyway. */
+  /** The node has merged every slot up to `complete`, plus the slots in this set. */
   readonly merged: Set<number>
 }
 
@@ -85,7 +85,7 @@ export class Truth {
     return this.#initialConfig !== null && this.#founders.size === this.#initialConfig.members.length
   }
 
-  /** Whether the last membership change is complete and the new configuration has chosen a slot. */
+  /** Whether the last membership change is complete and a decree has been chosen under the new configuration. */
   get areMembersSettled(): boolean {
     const { config } = this
     const latest = this.#configs.get(Math.max(1, this.slots))
@@ -146,9 +146,9 @@ export class Truth {
           break
         }
         case 'chunk':
-          // A node needs a whole snapshot only if it missed deletes and its peers have dropped the tombstones. So if
-          // this run keeps tombstones for absent members indefinitely, a whole snapshot indicates a bug. Nodes that
-          // joined or left are exempt, because no tombstones are kept for non-members.
+          // A node needs a full snapshot only if its peers have dropped tombstones that it has not seen. That must not
+          // happen in a run that keeps tombstones for absent members indefinitely. Nodes that joined or left are
+          // exempt, because no tombstones are kept for non-members.
           if (write.whole !== null && this.#bounds.absentTicks >= LONG_TICKS && this.#isFounderAndMember(node)) {
             fail(`${node} needed a whole snapshot, although it was only briefly absent`)
           }

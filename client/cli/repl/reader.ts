@@ -15,7 +15,7 @@ export type ReplInput =
 export interface Reader {
   /** Prompts for the next program, expression or command. Resolves with undefined at the end of the input. */
   next(): Promise<ReplInput | undefined>
-  /** Ends the input. If a `next` call is waiting for input, it stops waiting. */
+  /** Signals the end of the input, which unblocks any pending call to `next`. */
   end(): void
   close(): void
 }

@@ -20,9 +20,8 @@ import {
 // request with several mistakes gets the same error. A failed check throws an `EtcdError`.
 
 /**
- * As in etcd, this limit applies separately to a transaction's comparisons, its success operations and its failure
- * operations. A nested transaction gets what is left: if the largest of the parent's three counts is 100, the nested
- * limit is 28.
+ * The maximum length of each list in a transaction: `compare`, `success` and `failure`. As in etcd, the limit for a
+ * nested transaction is reduced by the length of its parent's longest list.
  */
 const OPERATIONS_MAX = 128
 /**
@@ -97,7 +96,7 @@ function checkWrites(branch: readonly RequestOp[]): Writes {
   for (const { request } of branch) {
     if (request?.$case !== 'requestTxn') continue
     const [success, failure] = [checkWrites(request.value.success), checkWrites(request.value.failure)]
-    // Only one of the two branches runs, so both may put the same key.
+    // A key that is put in both branches is not a duplicate, because only one branch runs.
     for (const key of new Set([...success.puts, ...failure.puts])) addPut(key)
     writes.deletes.push(...success.deletes, ...failure.deletes)
   }

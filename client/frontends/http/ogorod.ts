@@ -17,8 +17,8 @@ const PUT = 'put $key $value; return version $key;'
 /**
  * The compare-and-swap program. It sends back the current value only on a conflict.
  *
- * `key = $key` is not redundant. The server always returns the value for `get $key`, even if that statement never runs.
- * Using a variable avoids this.
+ * Do not simplify `key = $key; get key` to `get $key`. When `get` is applied directly to a parameter, the server
+ * includes the key's value in every response, whichever branch runs.
  */
 const CAS = `
 if version $key != $expected { key = $key; get key; abort version key; }

@@ -19,7 +19,7 @@ interface NodeAccess {
   readonly token: string
   /** Whether the calls come from the etcd port. Such calls run with higher program limits. See `ThreadCall`. */
   readonly isEtcd?: boolean
-  /** The credentials for latency measurements and reports, which are the channel's only network traffic. */
+  /** The credentials used to measure and report latency. All other traffic stays within this process. */
   readonly credentials: ChannelCredentials
 }
 
@@ -40,7 +40,7 @@ export function nodeChannel({ address, callNode, token, isEtcd = false, credenti
       else events.message(Buffer.from(message.buffer, message.byteOffset, message.length))
     })
     // The second argument of `ended` is true if a request may have run. The node always sends headers before reading
-    // any request. So if we received only a final status, nothing has run.
+    // any request. So if the node ended the call without sending headers, nothing has run.
     port.on('close', () => events.ended(ending ?? OK_STATUS, hasResponded || ending === null))
     callNode({ method, token, isEtcd, port: port2 })
     return { write: (bytes) => port.postMessage(unshared(bytes)), cancel: () => port.close() }

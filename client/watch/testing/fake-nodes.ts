@@ -67,10 +67,7 @@ export class FakeCall {
   }
 }
 
-/**
- * Fake in-process nodes. Every program commits at the revision in the `revision` field. The test supplies the watch
- * responses.
- */
+/** Fake in-process nodes. Every program commits at `this.revision`. The test supplies the watch responses. */
 export class FakeNodes {
   readonly frames: ClientFrame[] = []
   readonly calls: FakeCall[] = []
@@ -82,8 +79,8 @@ export class FakeNodes {
   /** The simulated number of bytes received from each node. */
   arrivedBytes = 0
   /**
-   * The simulated number of bytes received on the watch stream alone. Set this to simulate a proxy: the client then
-   * ignores `arrivedBytes`.
+   * Set this to simulate a connection through a proxy. The value is the number of bytes received on the watch stream,
+   * and takes precedence over `arrivedBytes`.
    */
   proxiedBytes: number | undefined
 

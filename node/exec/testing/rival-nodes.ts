@@ -102,8 +102,7 @@ export class RivalNodes {
   /**
    * Makes `node` the leader and brings its state up to date.
    *
-   * The election may turn up an earlier leader's unfinished proposal. `recoveredIndex` is that proposal's index in
-   * `#unchosen`. Pass an index that is out of range to have the leader find none.
+   * The new leader recovers the unfinished proposal at `#unchosen[recoveredIndex]`, if there is one.
    */
   elect(node: number, recoveredIndex: number): void {
     const rival = this.#rival(node)

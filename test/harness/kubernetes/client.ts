@@ -100,8 +100,8 @@ export class KubeClient {
   }
 
   /**
-   * Returns two counts of consistent list requests. `cached` counts the requests that the watch cache served.
-   * `fallbacks` counts those that went to the store because the cache did not catch up in time.
+   * Returns statistics on the API server's consistent reads. `cached` is the number served from the watch cache.
+   * `fallbacks` is the number that went to the store because the cache did not catch up in time.
    */
   async consistentReads(): Promise<{ readonly cached: number; readonly fallbacks: number }> {
     const metrics = await this.text('/metrics')
