@@ -33,8 +33,8 @@ export async function readEntryAt(
 }
 
 /**
- * Reads one page of entries as they were at revision `options.at` (by default, the current revision). If the values are
- * large, the page may hold fewer than `limit` entries even though more follow.
+ * Reads one page of entries as they were at revision `options.at` (by default, the current revision). A short page does
+ * not imply the end of the scan, because large values can fill the page before `limit` is reached.
  */
 export function readPageAt(session: Executor, prefix: string, options: ScanOptions | KeysOptions): Promise<RowsPage> {
   const { limit = LIMITS.pageEntriesMax, reverse = false, keysOnly = false } = options

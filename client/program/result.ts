@@ -15,8 +15,8 @@ export type Result<Returned extends Value = Value, Aborted extends Value = Retur
       /** The commit revision. If the program wrote nothing, this is the revision at which it read the store. */
       readonly revision: bigint
       /**
-       * The keys that the program read, with their values from before the transaction, in key order. Keys without a
-       * value are left out.
+       * Maps each key that the program read to its value before the transaction. The map is sorted by key, and omits
+       * keys that did not exist.
        */
       readonly reads: ReadonlyMap<string, Value>
       /** The value that the program returned. Null if the program returned nothing, or if `complete` is false. */
@@ -43,7 +43,10 @@ export type Result<Returned extends Value = Value, Aborted extends Value = Retur
  */
 export type CallResult<Returned = Value> = { readonly notes?: readonly Note[] } & (
   | { readonly status: 'committed'; readonly revision: bigint; readonly complete: true; readonly value: Returned }
-  /** The transaction committed, but its result was large and had been discarded by the time the request was retried. */
+  /**
+   * The transaction committed, but its result is unavailable. This can happen after a retry, because the cluster does
+   * not always keep large results.
+   */
   | { readonly status: 'committed'; readonly revision: bigint; readonly complete: false; readonly value: null }
   /** `value` is untyped because a program's signature does not declare the type of its abort values. */
   | { readonly status: 'aborted'; readonly complete?: undefined; readonly value: Value }
@@ -74,7 +77,7 @@ export function withoutReads<Answer extends ProgramResult>(answer: Answer): Answ
   return answer.value.reads.length === 0 ? answer : { ...answer, value: { ...answer.value, reads: [] } }
 }
 
-/** Decodes the outcome of an earlier request. Throws as `decodeAnswer` does. */
+/** Decodes the outcome of an earlier request. Throws `protocol_error` for a value of unknown type. */
 export function decodeConclusion(conclusion: Conclusion): Ended {
   if (conclusion.$case === 'failed') return { status: 'failed', error: conclusion.error }
   return conclusion.$case === 'not_executed' ? { status: 'not_executed' } : decodeAnswer(conclusion)

@@ -16,7 +16,7 @@ export class OpenSubject {
     const failed = new Promise<never>((_, reject) => {
       fail = reject
     })
-    // Avoid an unhandled rejection if the storage fails while no operation is waiting for it.
+    // Avoid an unhandled rejection if the storage fails while no operation is in progress.
     failed.catch(() => undefined)
     return new OpenSubject(await withTimeout(storage.open(fail), 'the storage is not open'), failed)
   }

@@ -65,19 +65,17 @@ function newestAccepted(promises: Iterable<{ readonly accepted: Accepted | null 
 }
 
 /**
- * Brings a new leader up to date, because it must not execute programs on incomplete data. First fetches any missing
- * slots that precede the newest accepted decree, and then re-proposes that decree.
+ * Brings a new leader up to date, so that programs never run on incomplete data. The leader fetches any missing slots
+ * that precede the newest accepted decree, and then re-proposes that decree.
  */
 function catchUpBeforeLeading(step: Step, phase: Leading): void {
   const { state, rules } = step
   const last = (phase.reproposed?.slot ?? 1) - 1
   if (rules.completeThrough(state.marks) < last && phase.reproposed !== null) {
-    // A promise may carry a decree for slot `last`, which can save us a fetch. We can trust that decree if it was
-    // accepted in ballot `origin` or later.
+    // We can avoid fetching slot `last` if one of the promises contains that slot's chosen decree.
     //
-    // `origin` is the ballot that first proposed our decree for slot `last + 1`. A leader starts a slot only after the
-    // previous one is chosen, so `last` was chosen by then. From that ballot on, Paxos allows only the chosen decree to
-    // be accepted for `last`.
+    // Slot `last` was already decided when ballot `origin` proposed a decree for the following slot. Any decree
+    // accepted for `last` in that ballot or a later one must therefore be the chosen decree.
     for (const { accepted } of phase.promises.values()) {
       if (accepted?.slot === last && rules.isChosenOne(accepted, phase.reproposed.origin)) {
         merge(step, last, accepted.decree)
@@ -90,8 +88,9 @@ function catchUpBeforeLeading(step: Step, phase: Leading): void {
   if (phase.union === null && best !== undefined && best[1].complete >= last) {
     return startSync(step, best[0])
   }
-  // Every node that elected us has gaps, so sync from each in turn. Together they have every slot up to `last`:
-  // - The node that accepted `last + 1` had to merge `last` first.
+  // None of the nodes that elected us has all the slots up to `last`, so sync from each node in turn. Together they
+  // cover every slot:
+  // - The node that accepted slot `last + 1` had to merge slot `last` first.
   // - Every earlier slot was merged by a majority, and any majority includes a node that elected us.
   phase.union ??= [...phase.promises.keys()].filter((id) => id !== state.id)
   const source = phase.union[0]
@@ -198,8 +197,8 @@ export function onVoted(step: Step, from: NodeId, { ballot, slot }: Body<'voted'
 }
 
 /**
- * Handles a follower's request for the latest chosen decree. Sends the decree if we still have it. Also resends any
- * pending `accept`, which the follower had to ignore while the decree was missing.
+ * Sends the latest chosen decree to a follower that missed it, provided that the decree is still cached. Also resends
+ * any pending `accept`, because the follower could not vote while it was behind.
  */
 export function onMissing(step: Step, from: NodeId, message: Body<'missing'>): void {
   const { state } = step
@@ -219,11 +218,11 @@ export function onMissing(step: Step, from: NodeId, message: Body<'missing'>): v
 }
 
 /**
- * Handles a refusal. The leader abandons its ballot only if the sender has promised a higher one (rule C).
+ * Handles a `refused` message (rule C). A node sends one for either of two reasons:
  *
- * A node also refuses if it has accepted a later slot than ours. We ignore that refusal: the nodes that elected us
- * reported no such slot, and their votes are enough. Starting a new election could livelock, with the same majority
- * electing us and the same node refusing every time.
+ * - The node has promised a higher ballot. We abandon our ballot.
+ * - The node has accepted a later slot than ours. We ignore the refusal, because the majority that elected us reported
+ *   no such slot and can still vote for our decrees. A new election could end in the same refusal, causing a livelock.
  */
 export function onRefused(step: Step, message: Body<'refused'>): void {
   const { state, options } = step

@@ -4,7 +4,7 @@ import { SlotTiming } from './slot-timing.ts'
 
 const DONE: Response = { type: 'committed', revision: 1, reads: new Map(), value: null, complete: true }
 
-/** Builds a caller's next request. `settled` is the number of responses that it has received so far. */
+/** Builds a caller's next request. `settled` is the number of responses that the caller has received so far. */
 const requestOf = (session: string, settled = 0) => ({ session, number: settled + 1, acked: settled + 1 })
 
 /**

@@ -8,7 +8,7 @@ import type { RedactedFailure, RedactionContext } from './redaction.ts'
 import type { Respond, Response } from './requests.ts'
 import type { StoredPrograms } from './stored-programs.ts'
 
-/** A member that may not support a feature. Either its version is too old, or it has not reported its version yet. */
+/** A member that might not support a feature. Either its version is too old, or it has not reported its version yet. */
 export interface LaggingMember {
   readonly address: string
   readonly isOutdated: boolean
@@ -28,8 +28,8 @@ export type MemberBelow = (level: number) => LaggingMember | string | null
 /** The node operations that an executor uses. None of them may call back into the executor synchronously. */
 export interface ExecutorHost {
   /**
-   * The cluster's wall-clock time in ms since 1970, or null if too few members have reported their clocks. Unlike the
-   * time that programs see, it may go backwards.
+   * The cluster's wall-clock time in ms since 1970, or null if too few members have reported their clocks. This value
+   * can go backwards, unlike the time that programs see.
    */
   clockMs(): number | null
   /**
@@ -37,7 +37,7 @@ export interface ExecutorHost {
    * during an outage, so the executor allows a grace period before it expires keys again.
    */
   servedMs(): number
-  /** Finds a member that may not support a feature level. Called before a new feature is allowed. */
+  /** Finds a member that might be too old for a feature level. Called before a new feature is allowed. */
   readonly memberBelow: MemberBelow
   /**
    * Whether the caller presented a member's admin secret. That secret is kept in the member's data directory and grants
@@ -47,9 +47,8 @@ export interface ExecutorHost {
   /**
    * Whether the leader can skip the heartbeat round for a read that a follower forwarded. Default: false.
    *
-   * Before answering a read, the leader must confirm that a majority still follows it. `backing` contains the
-   * follower's promised ballot, so it can stand in for that follower's heartbeat reply. In a three-node cluster, one
-   * follower and the leader are already a majority.
+   * The round confirms that a majority still supports the leader. It is unnecessary if `backing` proves the follower's
+   * support, and the two nodes together form a majority.
    */
   isBackedBy?(backing: Backing): boolean
   /**
@@ -87,8 +86,8 @@ export interface ExecutionContext extends Pick<AccessRules, 'isLocalAdmin'>, Red
   isStorageSlow(): boolean
   answer(respond: Respond, response: Response): void
   /**
-   * Responds to a read immediately. The caller must have confirmed that this node was still the leader when the read
-   * was made.
+   * Responds to a read immediately. Before calling this, confirm that this node was still the leader at the time of the
+   * read.
    */
   answerRead(respond: Respond, response: Response): void
   /** Returns the timestamp for the decree being built. The result is at least `lastMs`. */

@@ -82,7 +82,7 @@ function readStream(call: PeerCall, provesPeers: boolean, events: IncomingEvents
     call.sendMetadata(new Metadata())
   }
 
-  /** Ends the stream. Messages that still arrive are ignored. Idempotent. */
+  /** Closes the stream. Any messages that arrive afterwards are ignored. Idempotent. */
   const end = (): void => {
     if (hasEnded) return
     hasEnded = true
@@ -105,7 +105,7 @@ function readStream(call: PeerCall, provesPeers: boolean, events: IncomingEvents
     }
     if (peer === null) greet(decoded.hello)
     for (const message of decoded.messages) {
-      // Stop if the peer's hello was rejected, or if the handler of an earlier message closed the transport.
+      // Stop if the peer's `hello` message was rejected, or if the handler of an earlier message closed the transport.
       if (hasEnded) return
       events.received(message)
     }

@@ -15,7 +15,7 @@ export class PostgresRefusal extends Error {
   }
 }
 
-/** The connection broke before the server had answered. */
+/** The connection was lost before the server responded. */
 export class ConnectionLost extends Error {
   override readonly name = 'ConnectionLost'
 }

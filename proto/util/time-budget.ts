@@ -51,8 +51,8 @@ export class TimeBudget {
   }
 
   /**
-   * Clears `isOverdrawn` but leaves the budget spent. Call this instead of `renew` after a very slow step. The caller
-   * then skips exactly one event loop turn, which lets other work run.
+   * Clears `isOverdrawn` but leaves the budget spent. After a very slow step, call this instead of `renew` to leave the
+   * next event loop turn free for other work.
    */
   forgiveOverdraft(): void {
     this.#spentMs = Math.min(this.#spentMs, this.#msMax)

@@ -4,7 +4,7 @@ import { expand, formatValue, parseValue, readValue } from './notation.ts'
 
 /**
  * Parses a case file in the format described in README.md. The placeholder `@n` in a value stands for `revisions[n]`.
- * If the file is invalid, throws an Error whose message begins with `file:line:`.
+ * Throws an Error if the file is invalid. The error message begins with `file:line:`.
  */
 export function parseCases(text: string, file: string, revisions: readonly number[] = []): readonly Case[] {
   const lines = text.split('\n')

@@ -12,9 +12,8 @@ import { render } from './spelling.ts'
 const KINDS: readonly Kind[] = ['null', 'bool', 'int', 'float', 'string', 'bytes', 'list', 'map']
 
 /**
- * Adds a parameter with a random value, and returns an expression that refers to the parameter. `texts` lists valid
- * example strings for a built-in function that expects a particular format. Half of the time, the value is one of those
- * examples.
+ * Adds a parameter with a random value, and returns an expression that refers to the parameter. If `texts` is provided,
+ * half of the string values are picked from that list.
  */
 type Parameter = (kind: Kind, texts?: readonly string[]) => Expression
 

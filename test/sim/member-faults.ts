@@ -32,10 +32,13 @@ function newcomer(world: World, random: Random): Machine | undefined {
 /** How long `removeLeader` drops handoff messages: long enough for the leader to try all the other members and fail. */
 const HANDOFF_LOSS_MS = 1_000
 
-/** How often to repeat a request to remove a member. The request is lost if the leadership changes hands. */
+/** The interval between attempts to remove a member. We retry because the request is lost if the leader changes. */
 const RETRY_INTERVAL_MS = 1_000
 
-/** Removes the leader, and makes its first handoffs fail. Returns the leader, or null if it cannot be removed. */
+/**
+ * Removes the leader from the cluster, and makes its first attempts to hand off leadership fail. Returns the leader, or
+ * null if it cannot be removed.
+ */
 export function removeLeader(world: World): Machine | null {
   const leader = leaderOf(world)
   if (leader?.engine == null || (world.truth.config?.members.length ?? 0) <= 2) return null

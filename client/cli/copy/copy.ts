@@ -130,8 +130,8 @@ export async function copyEntries(
   const backup = { head: state, trailer: { entries: state.entries, sha256: hash.digest('hex') }, read }
   const targetAheadMs = (await to.timeAheadMs?.()) ?? 0
   await restoreBackup(backup, to.write, onProgress, targetAheadMs)
-  // Verification must tolerate some drift in expiry times. If a cluster's clock is ahead of real time, we adjust its
-  // expiry times by the difference. That difference shrinks over time, so two reads of the same key can disagree.
+  // Expiry times are corrected for each cluster's clock offset. The offset can shrink between the copy and its
+  // verification, so the verification must tolerate some drift.
   return { ...state, driftMsMax: Math.max(sourceAheadMs, targetAheadMs) }
 }
 
@@ -179,8 +179,8 @@ function isCopied(
   from: DataSource,
   { revision, driftMsMax = 0 }: CopiedSnapshot,
 ): boolean {
-  // The token entries can differ even after a correct copy. The target may have kept its own tokens, or stored the
-  // copied ones at a new revision. So only check that the source's tokens have not changed since the snapshot.
+  // Access tokens can differ even after a correct copy: the target may have kept its own tokens, or stored the copied
+  // ones at a new revision. Just check that the source's tokens have not changed since the snapshot.
   if (TOKEN_KEYS.has((entry ?? copy)?.key ?? '')) return (entry?.revision ?? 0) <= revision
   return (
     entry !== undefined &&

@@ -25,8 +25,8 @@ export interface WholeEntry {
 type Lifetime = Pick<WholeEntry, 'expiresMs' | 'owner'>
 
 /**
- * A program that reads a key and returns its metadata as a map. The value is left out of the map, because the extra
- * level could exceed the nesting limit. We take the value from the response's `reads` field instead.
+ * A program that reads a key and returns its metadata as a map. Putting the key's value inside the map could exceed the
+ * nesting limit, so we take the value from the response's `reads` field instead.
  */
 const READ = `
 if !exists $key { return null; }
@@ -74,8 +74,8 @@ async function readWithProgram(program: string, key: string, signal?: AbortSigna
 export type Outcome = { readonly revision: string } | { readonly theirs: WholeEntry | null }
 
 /**
- * Writes a value, given as JSON text, if the key is still at `revision`. If `revision` is null, the key must not exist.
- * `current` is the key's expiry time and owner before the write.
+ * Writes a JSON value if the key is still at `revision`. If `revision` is null, the key must not exist. `current`
+ * contains the key's existing expiry time and owner.
  */
 export async function writeEntry(
   key: string,
@@ -84,8 +84,8 @@ export async function writeEntry(
   { expiresMs, owner }: Lifetime = { expiresMs: null, owner: null },
   current: Lifetime | null = null,
 ): Promise<Outcome> {
-  // A PUT detaches the key from its owner unless we name the owner again. But the owner may be hidden from our access
-  // token. So to change only the value, run a program that preserves the owner.
+  // If only the value is changing, run a program that preserves the key's owner. A PUT request would have to name the
+  // owner, and we might not have permission to see that name.
   if (revision !== null && expiresMs === null && current?.expiresMs === null && current.owner === owner) {
     const answer = await run(REPLACE, key, revision, json)
     if (answer?.get('value') === 'true') return { revision: answer.get('revision') ?? '' }

@@ -46,8 +46,8 @@ export const leases = {
   async leaseGrant(call, { ID, TTL }) {
     const seconds = TTL < SECONDS_MIN ? SECONDS_MIN : TTL
     if (seconds > SECONDS_MAX) throw leaseTooLong()
-    // Generated ids have only 49 bits, so they fit in a JavaScript or JSON number. Take care when changing the format:
-    // CoreDNS reads the low 32 bits as a time.
+    // Generated ids have only 49 bits, so they fit in a JavaScript or JSON number. Changing the format can affect
+    // CoreDNS, which uses the low 32 bits of a lease id as a DNS record's TTL.
     const id = ID === 0n ? BigInt(randomBytes(6).readUIntBE(0, 6)) + (1n << 48n) : ID
     const answer = await run(call, GRANT, { lease: leaseKey(id), seconds }, LEASE_ACCESS)
     if (answer.$case === 'aborted') throw leaseExists()
@@ -97,7 +97,7 @@ export const leases = {
 
 /**
  * Returns a lease's remaining time as etcd would report it. `leftMs` is the time until the lease's key expires. The
- * key's TTL is capped at `TTL_MS_MAX`, so we add back whatever the cap cut off.
+ * key's TTL is capped at `TTL_MS_MAX`, so we add any time that was granted beyond the cap.
  */
 function secondsLeft(leftMs: bigint, grantedSeconds: bigint): bigint {
   const cutOffMs = grantedSeconds * 1_000n - TTL_MS_MAX
@@ -114,7 +114,7 @@ async function readLease(call: EtcdCall, lease: string, text = READ_LEASE, param
   return { answer, owned: isNull(value) ? [] : listOf(listOf(value)[2]).map(textIn) }
 }
 
-/** Reads the keys of a lease in one transaction if possible, and otherwise in pages. */
+/** Reads a lease and its attached keys. Falls back to paging if the keys do not fit in one transaction. */
 async function readLeaseWithKeys(call: EtcdCall, lease: string): ReturnType<typeof readLease> {
   try {
     return await readLease(call, lease, READ_LEASE_WITH_KEYS)
@@ -129,7 +129,7 @@ async function readLeaseWithKeys(call: EtcdCall, lease: string): ReturnType<type
       if (owned.length < limit) return { answer, owned: all }
     } catch (error) {
       if (!isTooLarge(error) || limit === 1) throw error
-      // Long keys or large values exceeded a limit, so retry with a smaller page.
+      // The page was too large for one transaction, so retry with fewer keys.
       limit = Math.ceil(limit / 8)
     }
   }

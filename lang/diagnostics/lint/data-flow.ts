@@ -18,9 +18,7 @@ export interface Change {
 }
 
 /**
- * A read of a variable. Only assignments between the token indexes `from` and `to` can affect the value that it sees.
- * The range runs from the last overwrite to the read itself. If the value carries over between loop iterations, the
- * range extends to the end of the loop.
+ * A read of a variable. Only assignments between the token indexes `from` and `to` can affect the value that is read.
  */
 export interface Use {
   readonly statement: Statement
@@ -83,10 +81,7 @@ export class DataFlow {
     } else this.#blocks.at(-1)?.set(name, assignment)
   }
 
-  /**
-   * Records a `Use` for each variable that `node` reads. The variable named by `ignored` is skipped, and the return
-   * value shows whether it was read.
-   */
+  /** Records a `Use` for each variable that `node` reads, except `ignored`. Returns true if `node` reads `ignored`. */
   #recordReads(node: TreeNode, statement: Statement, ignored?: string): boolean {
     const names = freeVariables(node)
     const readsIgnored = ignored !== undefined && names.delete(ignored)
@@ -105,8 +100,8 @@ export class DataFlow {
   }
 
   /**
-   * Whether `node` calls another program in the module. Such a program might write its argument to the store, so
-   * `x = f(x)` then counts as a real use of `x`.
+   * Whether `node` calls another program in the module. Such a call might have side effects, such as writing an
+   * argument to the store.
    */
   #hasEffect(node: TreeNode | null): boolean {
     if (node === null || this.#scope === undefined) return false

@@ -129,13 +129,8 @@ async function throwIfNotEmpty(connection: Connection, instance: Instance): Prom
 /**
  * Rejects with a StoreError if the data has a newer format, is damaged, or comes from a replica.
  *
- * A promoted replica is unsafe, because it may be missing writes that its master acknowledged. There are two ways to
- * detect one:
- * - The `MARK_REPLICAS` script leaves a mark on replicas. A replica that was connected only briefly may lack this mark.
- * - On promotion, Redis sets `master_replid2` to the former master's replication id.
- *
- * Redis loses `master_replid2` when it restarts from the append-only file. This function therefore marks a replica's
- * data as damaged, so that later startups reject it too.
+ * A promoted replica is unsafe, because it may be missing writes that its master acknowledged. Redis forgets the
+ * promotion when it restarts, so we permanently mark the replica's data as damaged.
  */
 async function throwIfUnusable(connection: Connection, head: Head, { place, info }: Instance): Promise<void> {
   if (head.size === 0) return

@@ -94,7 +94,7 @@ class UnseenAppends {
     }
   }
 
-  /** Orders the operation `node` before all unseen appends except its own. */
+  /** Adds edges so that an operation precedes all unseen appends made by other operations. */
   follow(node: number, kind: number): void {
     const place = this.#places.get(node)
     if (place === undefined) return this.#link(node, this.#onwards[0], kind)
@@ -103,10 +103,8 @@ class UnseenAppends {
   }
 
   /**
-   * Creates one link of a chain: a helper node that points to the operation `node`.
-   *
-   * A path through a chain represents a single dependency, and only the first edge determines the kind of dependency.
-   * We label the remaining edges write-write, because every search follows write-write edges.
+   * Creates a helper node with an edge to `node`. Edges out of helper nodes are labelled write-write (`WW`), because
+   * cycle detection never filters out that kind of edge.
    */
   #helper(node: number): number {
     const helper = this.#graph.helper()

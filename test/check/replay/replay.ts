@@ -11,8 +11,8 @@ export interface ReplayOptions {
   /** Compiles the programs. Default: a cache shared by all replays in this process. */
   readonly programs?: Programs
   /**
-   * How many program runs we may spend on working out which of the programs with an unknown outcome committed, and
-   * when. The first full replay does not count. Default: 200,000.
+   * The maximum number of program executions that the checker can use to resolve unknown outcomes. The first full
+   * replay does not count towards this limit. Default: 200,000.
    */
   readonly runsMax?: number
 }
