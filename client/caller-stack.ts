@@ -27,22 +27,22 @@ export async function withCallerStack<T>(call: Promise<T>): Promise<T> {
 export async function addCallerStack(error: unknown): Promise<unknown> {
   if (!(error instanceof DecreeError) || errorsWithCallerStack.has(error)) return error
   errorsWithCallerStack.add(error)
-  // A caller appears in V8's trace only once it is awaiting our promise. With `return promise` in an async function,
-  // that takes one extra microtask, so yield first.
+  // Yield for one microtask, so that all callers have started awaiting our promise. Otherwise, V8's trace would omit
+  // async callers that use `return promise` without `await`.
   await undefined
   if (error.retryable) {
-    // An overloaded cluster causes thousands of retryable errors, so keep this path cheap. Overwrite the stack trace
-    // instead of appending to it.
+    // Overwrite the stack trace, because merging two traces is slower and an overloaded cluster causes thousands of
+    // retryable errors.
     Error.captureStackTrace(error)
     return error
   }
   const { stack } = error
   const { stack: current } = new Error()
-  // `stack` may not be a string if the application has overridden `Error.prepareStackTrace`.
+  // `stack` can have any type if the application has overridden `Error.prepareStackTrace`.
   if (typeof stack !== 'string' || typeof current !== 'string') return error
   // Skip the first two lines: the error message and this function's own frame.
   const frames = current.split('\n').slice(2)
-  // If the error was created within the caller's own call chain, its trace already contains these frames.
+  // There is nothing to add if the error's trace already includes the outermost caller.
   if (stack.includes(frames.at(-1) ?? '')) return error
   error.stack = [stack, ...frames.filter((frame) => !stack.includes(frame))].join('\n')
   return error

@@ -15,8 +15,8 @@ import { callersOf, directAddressOf, injectRegionDelays, REGIONS, ROUND_TRIPS_MS
  */
 const OVERHEAD_MS_MAX = 1
 /**
- * Calls per second while measuring round-trip times. The rate must be low enough for even the slowest round trip to
- * finish before the next call.
+ * The number of round trips to measure per second. The rate must be low enough for each round trip to finish before the
+ * next one starts.
  */
 const RATE = 5
 const MEASURE_MS = 5_000
@@ -24,8 +24,8 @@ const MEASURE_MS = 5_000
 /** The measured round-trip times between the regions. */
 export interface Distances {
   /**
-   * The median overhead that the proxies add to each round trip in `ROUND_TRIPS_MS`, in ms, capped at
-   * `OVERHEAD_MS_MAX`. We subtract this overhead from the injected delay.
+   * The median proxy overhead in ms, with one value per element of `ROUND_TRIPS_MS`. Each value is capped at
+   * `OVERHEAD_MS_MAX` and subtracted from the injected delay.
    */
   readonly ownMs: readonly number[]
   /** The round-trip times measured after correcting for the overhead, in ms. */

@@ -68,9 +68,9 @@ export async function addToken(
   const { tokens } = await callLeader(access, patienceMs, add).catch((error: unknown) => {
     const isLockedOut = error instanceof DecreeError && error.code === 'not_allowed' && !hasToken(access.credentials)
     if (!isLockedOut) throw error
-    // We may have locked ourselves out, because adding the cluster's first token turns authentication on. If our
-    // request succeeded but the response was lost, the automatic retry was rejected for lack of a token. Try again with
-    // the new token as the credential. This is safe, because the request is idempotent.
+    // Adding the cluster's first token turns authentication on. If that response is lost, the automatic retry is
+    // rejected because it carries no token. The request is idempotent, so we can safely send it again, authenticated
+    // with the new token.
     return callLeader<TokensResponse>(access, patienceMs, (client, metadata, ...rest) => {
       metadata.set('authorization', `Bearer ${secret}`)
       return add(client, metadata, ...rest)

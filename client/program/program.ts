@@ -8,7 +8,7 @@ import { checkText, encodeValue, type Input, type Storable } from '../value.ts'
 import type { EncodedValue } from '../wire/encoded-value.ts'
 import type { NoteWarningsOption } from './note-warnings.ts'
 
-/** A program's parameter values, by name. The property `name` supplies the value of `$name` in the program text. */
+/** A program's parameter values, by name. For example, `{ id: 7 }` sets the parameter `$id` to 7. */
 export type Parameters = { readonly [name: string]: Input }
 
 /** The text of a program and the values of its parameters. */

@@ -166,8 +166,8 @@ export class Stream {
       this.#waiting = waiting.splice(1)
       this.#soleRequest = waiting[0]?.request.number
     }
-    // The liveness check allows extra time for large uploads. Count only the size of programs, because all other
-    // requests are small. An outcome query can look large, but only because it inherits `bytes` from the original call.
+    // The liveness check allows extra time for large uploads. Only programs can be large, so ignore `bytes` for all
+    // other requests.
     for (const { request, bytes } of waiting) this.#liveness?.sent(request.kind?.$case === 'program' ? bytes : 0)
     const passOn = performance.now() < this.#forwardUntilMs
     splitIntoFrames(waiting).forEach((frame, index) => {

@@ -197,7 +197,7 @@ export function shortened(name: string): string {
   return name.length > SHOWN_UNITS_MAX ? `${name.slice(0, SHOWN_UNITS_MAX).toWellFormed()}…` : name
 }
 
-/** Throws if adding an element to a list or map of size `before` would exceed the element limit. */
+/** Throws if a list or map cannot take another element. `before` is the current number of elements. */
 function checkElements(before: number): void {
   if (before >= limits.elementsMax) throw new BeyondLimit('elementsMax', before + 1)
 }

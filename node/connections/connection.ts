@@ -13,8 +13,8 @@ const SILENT_MS_MAX = 60_000
 /**
  * How many streams a client may reset before we ask it to reconnect.
  *
- * Node.js allows a burst of 1,000 resets plus 33 per second, and then closes the connection. We allow only half as
- * many, because our count misses any reset that arrives after the response.
+ * Node.js closes a connection that exceeds 33 resets per second after an initial burst of 1,000. Our limits are half as
+ * high, because we cannot count resets that arrive after the response.
  */
 const RESETS_MAX = 500
 const RESETS_PER_MS = 0.016

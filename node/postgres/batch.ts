@@ -167,8 +167,8 @@ class Batch {
   #seenAtLeast: number | undefined
 
   /**
-   * Set `commitsEarly` if the programs are read-only and their keys are known in advance. We can then fetch those keys
-   * and close the database transaction in a single round trip, and run the programs afterwards.
+   * `commitsEarly` is for read-only programs whose keys are known in advance. If it is true, the batch fetches the keys
+   * and commits in a single round trip, and runs the programs afterwards.
    */
   constructor(connection: Connection, options: BatchOptions, commitsEarly: boolean) {
     this.#connection = connection
@@ -193,10 +193,10 @@ class Batch {
   }
 
   /**
-   * Wraps a read to correct the revision in its result.
+   * Wraps a read-only request so that its result reports a revision up to which our snapshot is complete.
    *
-   * Transactions can commit out of order, so our snapshot may have gaps. For example, it may include revisions 1 to 5
-   * and 7, but not 6. The read then reports revision 5 and is marked `inexact`.
+   * Transactions can commit out of order. If the snapshot includes revisions 1 to 5 and 7, but not 6, the result
+   * reports revision 5 and is marked `inexact`.
    */
   #withSnapshotRevision(work: Work): Work {
     const revision = this.#seenAtLeast
@@ -219,8 +219,8 @@ class Batch {
       if (this.#options.mayWrite && highest > revision) throw new RevisionCounterBehind(highest)
       this.#deleteExpired(term, deleted)
       const unready: Work[] = []
-      // The budget limits how long we block the event loop. We yield between iterations of the outer loop, so each one
-      // gets a new budget. The first request always runs, which guarantees progress.
+      // Limit how long we block the event loop. The first request always runs, so the batch is guaranteed to make
+      // progress.
       const budget = new TimeBudget(RUN_MS_MAX).renew()
       for (const work of waiting) {
         this.#ids.begin(work)
@@ -378,8 +378,8 @@ class Batch {
     const restoring = restore !== null && isRestoreInProgress(restore) ? restore.session : null
     if (restoring !== this.#restoring) sent.push(this.#connection.run(statements.restoring, [restoring]))
     const hasRestored = [...building.sessions.keys()].some((id) => isOfKind('restore', id))
-    // Restored entries keep their original revisions. Advance the revision counter past them when a restore starts or
-    // ends. This also forces watches to reload, since they would otherwise miss entries with old revisions.
+    // Restored entries keep their original revisions, so watches would not see them as changes. When a restore starts
+    // or finishes, force all watches to reload, and advance the revision counter past the restored revisions.
     if (hasRestored && (restoring === null || this.#restoring === null)) {
       sent.push(this.#connection.run(statements.continueAbove, [building.revision]))
     }

@@ -29,8 +29,8 @@ test('a transaction is known to have seen only what had finished two samples bef
   expect(seenBy(3)).toEqual({ ended: REVISIONS_PER_TRANSACTION - 1, unseen: unseen(3) })
   expect(seenBy(10)).toMatchObject({ ended: 2 * REVISIONS_PER_TRANSACTION - 1 })
   expect(horizons.highest).toBe(4 * REVISIONS_PER_TRANSACTION - 1)
-  // Each transaction reserves a block of revisions. Reads report the last revision of a block, and writes never do. So
-  // a client with such a revision got it from a read, and has seen every change up to that point.
+  // The last revision in a transaction's block can only come from a read. A client at that revision has seen every
+  // earlier change.
   expect(horizons.knownAt(2 * REVISIONS_PER_TRANSACTION - 1)).toEqual({
     ended: 2 * REVISIONS_PER_TRANSACTION - 1,
     unseen: [allFrom(2 * REVISIONS_PER_TRANSACTION)],
@@ -47,8 +47,8 @@ test("another application's long transaction does not hold back the horizon", ()
   const before = horizons.from(row(foreign - 1, next, [foreign, own]), horizons.floor)
   const ownRange = [own, own + REVISIONS_PER_TRANSACTION - 1]
   expect(before.unseen).toEqual([[foreign, foreign + REVISIONS_PER_TRANSACTION - 1], ownRange, allFrom(next)])
-  // `add` returns true because a running transaction is holding back the horizon. Like `sampleHorizon`, respond by
-  // skipping ahead to the oldest running transaction that belongs to Decree.
+  // `add` returns true to report a possibly long-running transaction. Raising the floor then skips the other
+  // application's transaction.
   expect(horizons.add(before)).toBe(true)
   horizons.raiseFloor(own)
   const after = horizons.from(row(foreign - 1, next, [foreign, own]), horizons.floor)

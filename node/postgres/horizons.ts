@@ -20,9 +20,7 @@ export interface Horizon {
   readonly unseen: readonly Range[]
 }
 
-/**
- * Describes which changes a reader has seen. It has seen every change whose revision is outside the `unseen` ranges.
- */
+/** The changes that a reader has seen: all those whose revisions are outside the `unseen` ranges. */
 export type SeenChanges = Pick<Horizon, 'ended' | 'unseen'>
 
 /** The number of `Horizon` samples to retain. At two samples per second, they cover ten minutes. */
@@ -41,8 +39,8 @@ export class Horizons {
   #since = 0
 
   /**
-   * All of Decree's transactions below this revision have finished. Other applications may keep older transactions open
-   * for hours, so we do not wait for those.
+   * All of Decree's transactions below this revision have finished. Transactions of other applications are ignored,
+   * because they can stay open for hours.
    */
   get floor(): number {
     return this.#floor
@@ -69,8 +67,8 @@ export class Horizons {
   }
 
   /**
-   * Call this if revisions have gone backwards (see `since`). Clients can then no longer resume from any revision seen
-   * so far, and must reload the full state.
+   * Prevents clients from resuming at any revision seen so far, which forces them to reload the full state. Call this
+   * if revisions have gone backwards (see `since`).
    */
   invalidateRevisions(): void {
     this.#since = this.#highest + 1
@@ -111,16 +109,12 @@ export class Horizons {
   /** Works out which changes a client at `revision` has seen. Returns null if our samples do not go back that far. */
   knownAt(revision: number): SeenChanges | null {
     const first = revision - (revision % REVISIONS_PER_TRANSACTION)
-    // If the client got `revision` from a read, it has seen every change up to that revision. If it got `revision` from
-    // a write, it may have missed earlier transactions that were still running.
-    //
-    // We can distinguish the two cases because each transaction reserves a block of revisions. Reads report the last
-    // revision of a block, and writes never do.
+    // Each transaction reserves a block of revisions. The last revision in a block is never assigned to a write, so a
+    // client at that revision got it from a read, and has seen every earlier change.
     if (revision === first + REVISIONS_PER_TRANSACTION - 1) return { ended: revision, unseen: [allFrom(revision + 1)] }
     const index = this.#horizons.findLastIndex(({ unassigned }) => unassigned <= first)
-    // The client's write saw only the changes in its snapshot, so we need a sample that is older than that snapshot.
-    // The sample at `index` is the last one before the write got its revisions. The snapshot was taken slightly before
-    // that assignment, so go back one more sample.
+    // The client got `revision` from a write, so we need a sample that predates the write's snapshot. The sample at
+    // `index` might be too recent, because a write takes its snapshot shortly before it reserves its revisions.
     const seen = this.#horizons[index - 1]
     if (seen === undefined) return null
     const earlier = seen.unseen.map(([from, to]): Range => [from, Math.min(to, first - 1)])
@@ -135,7 +129,7 @@ export async function sampleHorizon(connection: Connection, horizons: Horizons):
   const [row] = await connection.run(horizon)
   connection.check(row)
   const hasLongTransaction = horizons.add(horizons.from(row, horizons.floor))
-  // Some transaction has been open for a while, and `ended` cannot advance past it. We may ignore it if it belongs to
-  // another application. Finding that out takes an extra query, so we do not ask on every sample.
+  // A long-running transaction holds back the horizon. Run an extra query so that we can skip the transaction if it
+  // belongs to another application.
   if (hasLongTransaction) horizons.raiseFloor(Number((await connection.run(floor))[0]?.floor))
 }

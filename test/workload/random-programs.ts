@@ -2,7 +2,7 @@ import type { Random } from '../support/random.ts'
 import type { Workload, WorkloadCall } from './workload.ts'
 
 const KEYS = 6
-/** The number of distinct programs. It is kept small, because compiling them is the most expensive part of a run. */
+/** The number of distinct programs. We keep it small because compilation is the most expensive part of a run. */
 const TEXTS = 120
 
 /** Runs random programs, including failing ones, on a few keys. Only the replay checker can verify the results. */

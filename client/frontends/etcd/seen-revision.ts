@@ -1,9 +1,8 @@
 import type { SessionPool } from '../shared/session-pool.ts'
 
-// Tracks the highest revision reported to any client, so that serializable (local) reads can wait for that revision.
-//
-// In etcd, a client that writes through a member can immediately read the write back from that member. A Decree node
-// may relay the leader's response before it applies the write locally, so a local read could otherwise miss the write.
+// Tracks the highest revision reported to any client. Serializable (local) reads wait for that revision, so that
+// clients see their own writes, as they do in etcd. The wait is needed because a Decree node can acknowledge a write
+// before applying it locally.
 
 const seen = new WeakMap<SessionPool, number>()
 
