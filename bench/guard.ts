@@ -6,7 +6,7 @@ import type { Figures } from './report.ts'
 /** The CPU time per transaction may exceed the baseline by at most this fraction. */
 const COST_INCREASE_MAX = 0.1
 
-/** The measured CPU time per transaction for one workload and caller count. It is the sum over all processes. */
+/** The CPU time that all processes together spent per transaction, for a given workload and number of callers. */
 export interface Cost {
   readonly workload: Workload
   readonly callers: number

@@ -57,14 +57,14 @@ export function hold(what: string, ttlMs: number, place: LockPlace): Lock {
     if (leaving !== undefined) return leaving
     clearTimeout(renewal)
     clearTimeout(expiry)
-    // We must notify the application (`abort`) before we release the lock (`leave`). Although `leave` is called first,
-    // it does not send its request until this function has returned.
+    // `leave` does not send its request until this function has returned. `abort` therefore notifies the application
+    // before the lock is released, as required.
     leaving = place.leave(place.leftMs)
     end.abort(reason)
     return leaving
   }
   const lose = (message: string, cause?: DecreeError): void => {
-    // If giving up the lock fails, a later call to `release` reports the error.
+    // Ignore any error from `stop` here. A later call to `release` reports it.
     stop(new DecreeError('timeout', `${what} ${message}`, { cause })).catch(() => undefined)
   }
   const renewLater = (): void => {

@@ -34,9 +34,8 @@ export class Deadline {
   }
 
   /**
-   * Returns how long to wait before retrying, given the number of consecutive conflicts. The delay is random, so that
-   * calls that have just conflicted retry at different times. Its upper bound doubles with each conflict. The bound
-   * also scales with the response time, `answerMs`, because responses slow down under contention.
+   * Returns the delay before a retry, using exponential backoff with jitter. `conflicts` is the number of consecutive
+   * conflicts. The base delay is the observed response time, `answerMs`.
    */
   backoffMs(conflicts: number, answerMs: number): number {
     return Math.min(answerMs * 2 ** conflicts, LIMITS.conflictLastMs, this.timeoutMs / 4) * Math.random()
@@ -68,7 +67,7 @@ export class Deadline {
 
   /**
    * Runs `work` and waits for its result. Gives up with `timeout` at the deadline, or with `cancelled` if the abort
-   * signal fires. The work itself keeps running. Pass `late` to replace either error with your own.
+   * signal fires. The work itself keeps running. The optional `late` callback can replace either error.
    */
   wait<T>(work: () => T | Promise<T>, late: (error: DecreeError) => DecreeError = (error) => error): Promise<T> {
     return new Promise<T>((resolve, reject) => {

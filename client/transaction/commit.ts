@@ -33,9 +33,9 @@ export async function commit(request: Request, reads: ReadSet['check'], writes: 
   } catch (error) {
     const isOlder = latest !== PUT_PRESERVING_EXPIRY[0]
     if (!isOlder || !(error instanceof DecreeError) || error.code !== 'limit_exceeded') throw error
-    // Older servers do not support `ttl keep`, so the commit program had to read every key's expiry time. Those reads
-    // may be why it exceeded a limit. Find out in separate requests which keys expire, then retry with plain puts for
-    // all other keys.
+    // Older servers do not support `ttl keep`, so the commit program had to read every key's expiry time. The extra
+    // reads may have exceeded the limit. Look up the expiring keys separately, and retry with plain puts for all other
+    // keys.
     const expiring = await findExpiringKeys(request, writes)
     return send(PUT_PRESERVING_EXPIRY.at(-1) ?? '', (key) => expiring.has(key))
   }
@@ -59,10 +59,8 @@ function buildCommitProgram(
   const deleted = new Set<string>()
   for (const { key: name, value, ttlMs } of writes) {
     if (isNull(value)) deleted.add(name)
-    // Splitting the writes into lists can reorder them, because `lasting` is applied before `kept`. Suppose a
-    // transaction updates a key and then deletes the key's owner, which deletes the key too. If the delete ran first,
-    // the update would bring the key back. So deletes go into `kept` with the updates, as does any put that recreates a
-    // deleted key.
+    // Keep deletions in order with the other writes. For example, a transaction might update a key and then delete the
+    // key's owner, which deletes the key too. In the opposite order, the update would recreate the key.
     const staysInOrder = keeps && deleted.has(name)
     const key = encodeValue(name, 'key')
     if (typeof ttlMs === 'number') timed.push([key, value, encodeValue(ttlMs, 'ttlMs')])

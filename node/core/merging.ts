@@ -7,8 +7,8 @@ import type { Decree, Marks } from './types.ts'
 export function merge(step: Step, slot: number, decree: Decree): void {
   const { state, rules, options } = step
   if (rules.isMerged(state.marks, slot)) {
-    // If we caught up from a snapshot, we have this slot's data but not its decree. Cache the decree now, because
-    // watches get the current revision from the latest decree.
+    // If we caught up from a snapshot, we have this slot's data but not its decree. Cache the decree now, because a
+    // watch needs the latest decree to determine the current revision.
     if (slot === state.marks.complete && options.recentSlotsMax > 0) cacheDecree(step, slot, decree)
     return
   }
@@ -20,8 +20,8 @@ export function merge(step: Step, slot: number, decree: Decree): void {
 }
 
 /**
- * Learns the cluster's configuration from a chosen decree. `header.config` is the configuration that chose the decree.
- * If the decree changes the configuration, `header.next` is the new one.
+ * Learns the cluster's configuration from a chosen decree. The decree was chosen under `header.config`. If the decree
+ * changes the configuration, `header.next` is the new one.
  */
 export function learnConfigFromDecree(step: Step, { header }: Decree): void {
   const { state } = step
@@ -30,8 +30,8 @@ export function learnConfigFromDecree(step: Step, { header }: Decree): void {
 }
 
 /**
- * Records that we have caught up through `slot` with data from our peers. Those peers may have dropped their tombstones
- * up to slot `floor`. We may then be missing those tombstones too, so we raise our own tombstone floor to match.
+ * Records that we have caught up through `slot` with data from our peers. Also records that tombstones up to slot
+ * `floor` may be missing from that data.
  */
 export function completeUpTo(step: Step, slot: number, floor = 0): void {
   const marks = withComplete(step.state.marks, slot)
@@ -46,8 +46,8 @@ export function raiseFloor(step: Step): void {
 }
 
 /**
- * Records which slots we have merged, in memory and on disk. The same write also raises the tombstone floor, so a busy
- * node needs no separate write for that.
+ * Updates and persists the record of merged slots. Also raises the tombstone floor if possible (see `raiseFloor`), to
+ * save a separate write.
  */
 function setMarks(step: Step, merged: Marks): void {
   const { state, rules } = step
@@ -69,7 +69,7 @@ function cacheDecree(step: Step, slot: number, decree: Decree): void {
   if (state.recent.has(slot)) return
   state.recent.set(slot, decree)
   state.recentBytes += decree.body.length
-  // Trimming the cache costs a write to the store. To keep that rare, wait until the cache is full and then free half.
+  // Trimming the cache costs a write to the store, so wait until the cache is full and then shrink it by half.
   if (state.recent.size <= options.recentSlotsMax && state.recentBytes <= options.recentBytesMax) return
   let through = 0
   for (const old of [...state.recent.keys()].sort((a, b) => a - b)) {

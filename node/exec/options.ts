@@ -9,8 +9,7 @@ export interface ExecutorOptions {
   readonly costMax: number | undefined
   /**
    * Replaces `costMax` for etcd requests. etcd deletes a whole range or lease atomically, so one request can be very
-   * expensive. The default of 1,500,000 is enough to delete `etcdWritesMax` keys with 3 KB values, including the cost
-   * of counting them.
+   * expensive. The default of 1,500,000 is enough to delete `etcdWritesMax` keys with 3 KB values.
    */
   readonly etcdCostMax: number
   /**
@@ -40,11 +39,8 @@ export interface ExecutorOptions {
    */
   readonly waitMsMax: number
   /**
-   * Maximum number of requests waiting to be parsed or executed. Further requests fail with `overloaded`. The default
-   * of 50,000 is 2.5 times the limit per stream (`LIMITS.clientRequestsMax`).
-   *
-   * For fairness, a session may use only half of the available space. For example, if other sessions have queued 10,000
-   * requests, it may queue 20,000.
+   * Maximum number of requests waiting to be parsed or executed. Further requests fail with `overloaded`. For fairness,
+   * a session can use at most half of the capacity left by the other sessions. Default 50,000.
    */
   readonly queueMax: number
   /** Like `queueMax`, but limits the total size of the queued requests' source code and parameters. Default 64 MiB. */
@@ -73,8 +69,9 @@ export interface ExecutorOptions {
    */
   readonly answersBytesMax: number
   /**
-   * Size of the compiled-program cache. A program that needs more than 3/8 of the cache is not cached. The default of
-   * 40 MiB is large enough for any program. A separate cache of the same size holds the programs of deployed modules.
+   * Size of the compiled-program cache. Deployed modules have a separate cache of the same size. Default 40 MiB.
+   *
+   * A program is cached only if it fits in 3/8 of the cache. At the default size, every program fits.
    */
   readonly programCacheBytes: number
   /**
@@ -101,8 +98,8 @@ export interface ExecutorOptions {
    */
   readonly oneShotIdleMs: number
   /**
-   * Maximum number of idle sessions removed per batch, so that cleanup does not delay transactions. To keep up under
-   * load, the limit rises to twice the number of transactions in the batch. Default 100.
+   * Maximum number of idle sessions removed per batch. The limit keeps cleanup from delaying transactions. Under load,
+   * it rises to twice the number of transactions in the batch. Default 100.
    */
   readonly dropsMax: number
   /**

@@ -32,8 +32,8 @@ export interface WaitingWork extends Work {
   /** Approximate memory used by the request. */
   readonly bytes: number
   /**
-   * The result from the parser thread, or null if that thread was not needed. If this is set, we still have to finish
-   * compiling the program and validate the request.
+   * The parser thread's output, or null if the thread was not needed. A request that comes back from the parser thread
+   * still needs compilation and validation.
    */
   readonly parsed: Parsed | null
 }

@@ -5,12 +5,11 @@ import { getHeapSpaceStatistics, setFlagsFromString } from 'node:v8'
 const HEADROOM_BYTES = 64 * 1024 * 1024
 
 /**
- * Lets the heap grow further between full garbage collections. This affects the whole process, so only the `server`
- * command calls it.
+ * Lets the heap grow further between full garbage collections. The setting affects the whole process, so only the
+ * `server` command calls this function.
  *
- * V8 collects when the heap has grown by a certain percentage, and it counts external buffers as growth. A node's heap
- * is small, so the buffers for large values soon trigger a collection. By default, V8 would collect ten times a second
- * and use half of the node's CPU time (see docs/internals/performance.md).
+ * With V8's defaults, the buffers for large values trigger such frequent collections that they can take half of a
+ * node's CPU time (see docs/internals/performance.md).
  */
 export function keepHeapHeadroom(): void {
   let current = 0

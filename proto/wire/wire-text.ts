@@ -14,8 +14,8 @@ export function decodeString(bytes: Buffer, start: number, end: number): string 
 }
 
 /**
- * Like `decodeString`, for the key of a map. V8 must intern each new string before using it as a property name. We
- * avoid that cost by reusing the strings of recent keys.
+ * Decodes a map key from UTF-8. Recent keys are cached, because V8 must intern each new string before using it as a
+ * property name.
  */
 export function decodeKey(bytes: Buffer, start: number, end: number): string {
   const length = end - start

@@ -202,8 +202,8 @@ describe('a promoted replica', () => {
     expect(await rejectionMessage(openRedisStore(replica.url))).toBe(sentence())
     await store.close()
 
-    // After a restart, Redis no longer reports that it was a replica. It may still be missing writes, so it must still
-    // be rejected.
+    // After a restart, Redis no longer reports that it was a replica. The node must reject the data anyway, because
+    // writes may be missing.
     await waitForAofRewrite()
     await replica.kill()
     await replica.restart()
@@ -224,7 +224,7 @@ describe('a promoted replica', () => {
     await replica.kill()
     await replica.restart()
     expect(await rejectionMessage(openRedisStore(replica.url))).toBe(sentence())
-    // Marking the replica as a copy must not mark the original server too, either in memory or on disk.
+    // The original server must remain usable, even after a restart.
     await put(store, 2)
     await store.close()
     await server.kill()

@@ -42,8 +42,8 @@ export const keyValues = {
       const [{ entries, count, current }, confirmed] = await Promise.all([history.read(request, revision), latest])
       return { header: headerAt(Math.max(current, confirmed)), ...buildRangeResponse(request, entries, count) }
     } catch (error) {
-      // If the server keeps no history, fall back to reading without it. Do the same if we asked for the current
-      // revision, but it was compacted during the read.
+      // Fall back to reading the current state if the server keeps no history. Do the same if the request specified no
+      // revision, and the revision that we started reading has since been compacted.
       const isCompacted = revision === 0 && error instanceof EtcdError && error.code === status.OUT_OF_RANGE
       if (!isCompacted && !lacksHistory(error)) throw error
       return rangeWithoutHistory(call, request)

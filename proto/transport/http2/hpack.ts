@@ -87,8 +87,8 @@ for (const [byte, digit] of [...CODE_BITS].entries()) BYTES_BY_BITS[Number.parse
 function decodeHuffman(coded: Buffer): Buffer {
   const bytes: number[] = []
   /**
-   * We read each Huffman code one bit at a time. `bits` is the code's length so far, and `rank` is the code's index
-   * among the codes of that length. If `BYTES_BY_BITS[bits]` has no element at `rank`, the code is still incomplete.
+   * The state of the Huffman code being read. `bits` counts the bits read so far. Once the code is complete,
+   * `BYTES_BY_BITS[bits][rank]` is the decoded byte.
    */
   let [bits, rank] = [0, 0]
   for (const byte of coded) {
