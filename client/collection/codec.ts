@@ -88,7 +88,10 @@ export class Codec<T> {
     return replaced === undefined ? decoded : withJson({ ...decoded, previous: replaced.value })
   }
 
-  /** Decodes a scanned entry or a watched change. Returns undefined if its value was reported to `onInvalid`. */
+  /**
+   * Decodes an entry from a scan or a change from a watch. If the value is invalid, calls `onInvalid` and returns
+   * undefined. Without that callback, throws the error instead.
+   */
   async decodeEntry<Entry extends { readonly key: string; readonly value: Value }>(
     entry: Entry,
     { onInvalid }: InvalidOption,

@@ -63,8 +63,8 @@ export class Watches {
   }
 
   /**
-   * Registers `end` to run when the connection closes, and returns an unregister function. This class stops only the
-   * watches that it started. If you subscribe directly to the feed, unsubscribe in `end`.
+   * Registers `end` to run when the connection closes, and returns an unregister function. Use this method to clean up
+   * subscriptions that were not created through this class.
    */
   onClose(end: (error: DecreeError) => void): () => void {
     this.#onClose.add(end)

@@ -5,8 +5,8 @@ import { limits } from '../limits.ts'
  * Tracks how deeply the parser would recurse at the current position. Each enclosing bracket or prefix operator adds
  * one level. For example, `x` in `!(-x)` is at depth 3.
  *
- * We never underestimate the depth of the syntax tree, even for invalid source text. The only exception is `ttl -x`: we
- * do not count the minus sign, because this could be a subtraction from a variable named `ttl`.
+ * The minus sign in `ttl -x` is not counted, because it could be a subtraction from a variable named `ttl`. Apart from
+ * that case, we never underestimate the depth of the syntax tree, even for invalid source text.
  *
  * Throws a `SourceTextError` if the depth exceeds `limits.nestingMax`.
  */
@@ -48,7 +48,7 @@ export class Nesting {
     this.#prefixes = prefixes
   }
 
-  /** Marks the start of a new expression or statement, where earlier prefix operators no longer add to the depth. */
+  /** Resets the count of prefix operators. Call this at the start of a new expression or statement. */
   resetPrefixes(): void {
     this.#prefixes = 0
   }

@@ -188,7 +188,9 @@ function adviceOnNumbers(left: Value, right: Value): string {
   return '; the operands must be numbers'
 }
 
-/** The size below which string concatenation has no per-byte cost. Applies to the result's worst-case UTF-8 size. */
+/**
+ * A program is not charged per byte for a string concatenation if the result is certain to be below this size in UTF-8.
+ */
 const SMALL_BYTES = 256
 const REFERENCE_BYTES = 10
 /** The maximum length of a string that `adviceToConvert` tries to parse as a number. */

@@ -53,7 +53,7 @@ export class Retention {
 
   /**
    * Returns the slot up to which tombstones may be dropped. Call this on every tick. `isWatched` is true if this node
-   * knows of a watching client anywhere in the cluster.
+   * knows of a watcher anywhere in the cluster.
    */
   tick(tick: number, complete: number, isWatched: boolean, tombstones: () => number): number {
     if (isWatched) this.#watchedAt = tick
@@ -66,11 +66,8 @@ export class Retention {
     this.#tombstones = tombstones
     const samples = [...this.#samples, { tick, slot, tombstonesCreated: this.#tombstonesCreated }]
     const { keptTicks, tombstonesMax } = this.#options
-    // Pick a sample as the cutoff: tombstones older than that sample may be dropped. Normally the cutoff is `keptTicks`
-    // ago. If there are too many tombstones, move it forward until at most `tombstonesMax / 2` remain.
-    //
-    // To see how many would remain, count those created since the sample. The `tombstones` total is no help here,
-    // because it does not shrink until the next checkpoint.
+    // Pick a sample as the cutoff for dropping tombstones. Normally we keep the tombstones from the last `keptTicks`.
+    // If there are too many, advance the cutoff until at most `tombstonesMax / 2` tombstones are newer than the cutoff.
     const old = samples.findLastIndex((sample) => tick - sample.tick >= keptTicks)
     const isOverLimit = tombstones > tombstonesMax
     const half = isOverLimit

@@ -4,14 +4,14 @@ import { hostOf, portOf } from '../../proto/transport/address.ts'
 import { describeListenError } from '../../proto/util/listen-error.ts'
 
 /**
- * The maximum number of connections to the metrics server. Keep it low, because each connection takes a file descriptor
- * from the node's reserve for files and peers.
+ * The maximum number of connections to the metrics server. The limit is low so that the node has enough file
+ * descriptors left for its data files and peer connections.
  */
 const CONNECTIONS_MAX = 8
 
 /**
- * How long a client may take to send its request, in ms. With Node's defaults, idle clients could occupy all available
- * connections for a minute. The header and request timeouts are equal because requests have no body.
+ * How long a client may take to send its request, in ms. With the Node.js defaults, idle clients could occupy all
+ * available connections for a minute.
  */
 const HTTP_TIMEOUTS = { headersTimeout: 3_000, requestTimeout: 3_000, connectionsCheckingInterval: 500 } as const
 

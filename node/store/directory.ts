@@ -88,8 +88,8 @@ function permissionHint(thrown: unknown): string {
 }
 
 /**
- * Creates the directory and its parents. Node's `recursive` option would loop forever under /proc, where `mkdir` fails
- * with ENOENT although the parent exists.
+ * Creates the directory and its parents. We avoid the `recursive` option of `mkdirSync`, because it loops forever on
+ * paths under /proc.
  */
 function createDirectories(path: string, mode?: number): void {
   try {
@@ -105,8 +105,8 @@ function createDirectories(path: string, mode?: number): void {
 /** Creates one directory. An existing directory is not an error, because another process may create it concurrently. */
 function createDirectory(path: string, mode?: number): void {
   ignoring(['EEXIST'], () => mkdirSync(path, { mode }))
-  // Sync the parent even if the directory existed, because the process that created it may have stopped before syncing.
-  // If a crash loses the parent's entry for the directory, all data in the directory is lost.
+  // Sync the parent, or the directory and all its data could be lost in a crash. Do this even if the directory already
+  // existed, because its creator may have exited before syncing.
   ignoring(UNSYNCABLE, () => syncDirectory(dirname(path)))
 }
 
@@ -143,7 +143,7 @@ export function syncDirectory(path: string): void {
   }
 }
 
-/** A temporary file for testing the free space. */
+/** The temporary file that we write to check for free disk space. */
 export const SPACE_CHECK_FILE = 'room.tmp'
 
 /** The size of `SPACE_CHECK_FILE`. It is slightly more than lmdb needs to open a new environment. */

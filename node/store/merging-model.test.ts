@@ -16,8 +16,8 @@ const history = fc.array(fc.dictionary(fc.constantFrom(...KEYS), fc.boolean(), {
 })
 
 /**
- * Generates an event that occurs between two decrees. To test unfinished checkpoints, `go on` and `crash` start a
- * checkpoint and wait only `turns` event loop turns before continuing or crashing.
+ * Generates an event that occurs between two decrees. The `go on` and `crash` events test unfinished checkpoints: they
+ * start a checkpoint, then continue or crash after a few turns of the event loop.
  */
 const event = fc.oneof(
   fc.record({ type: fc.constantFrom('look', 'collect', 'checkpoint') }),

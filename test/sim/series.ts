@@ -71,7 +71,7 @@ const UNDECIDED_MAX = 0.01
 /** The smallest acceptable mean number of committed transactions per run. */
 const COMMITTED_MIN = 30
 
-/** Runs the seeds in parallel. Each worker takes the next seed as soon as it is free. */
+/** Runs the seeds in parallel on a pool of workers. */
 export async function runSeries(options: SeriesOptions): Promise<Series> {
   const { from, seeds, size, workers, msMax, failuresMax, onProgress } = options
   const series = new Series()

@@ -19,8 +19,8 @@ const THROTTLE_PAUSE_MS_MAX = 200
 export interface BulkRunner {
   readonly request: Request
   /**
-   * How far the cluster's time is ahead of real time, in ms, e.g. after a clock fault. Keys expire by the cluster's
-   * time.
+   * How many ms the cluster's clock is ahead of real time, e.g. after a clock fault. Key expiry is based on the
+   * cluster's clock.
    */
   readonly aheadMs: number
   /** The id of the cluster, if it is known. */

@@ -65,8 +65,8 @@ export async function openCopyTarget(
 }
 
 /**
- * Determines whether `text` is an etcd URL, a PostgreSQL URL, a directory or a list of node addresses. A directory must
- * contain a slash or start with a dot. Throws a UsageError for an unsupported URL scheme.
+ * Determines whether `text` is an etcd URL, a PostgreSQL URL, a directory or a list of node addresses. A directory path
+ * must contain a slash or start with a dot. Throws a UsageError for an unsupported URL scheme.
  */
 function kindOf(text: string): 'etcd' | 'postgres' | 'directory' | 'nodes' {
   if (/^etcds?:/.test(text)) return 'etcd'

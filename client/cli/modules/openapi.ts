@@ -67,7 +67,7 @@ function committedSchema({ result }: ExportedProgram): object {
   return object({ status: literal('committed'), revision, value }, { complete })
 }
 
-/** Where a type is used. This affects its schema, because only a result may contain undeclared record fields. */
+/** Whether a type describes an argument or a result. Undeclared record fields are allowed only in results. */
 type Use = 'argument' | 'result'
 
 function schemaOf(type: Type, use: Use): object {

@@ -9,8 +9,8 @@ import { readNumber } from './number.ts'
 import { contentOf, type Entry, entryOf, type FieldWarner, type ParsedRecord, VALUE, validateEntry } from './record.ts'
 
 /**
- * Maximum record length, in UTF-16 code units. A longer record cannot be a valid entry. It means that the file is in a
- * different format, or is missing a quotation mark or bracket.
+ * Maximum record length, in UTF-16 code units. No valid entry is this long, so a longer record indicates the wrong file
+ * format or a missing quotation mark or bracket.
  */
 const RECORD_UNITS_MAX = 16 * 2 ** 20
 
@@ -124,8 +124,8 @@ function parseRecord(
 /**
  * Parses one `"key": value` member of a JSON object.
  *
- * Rejected records are saved for a later import, so their `raw` text must be valid JSON on its own. We therefore
- * rewrite the member as `[key, value]`.
+ * If the import rejects a record, we save the record's `raw` text so that the user can retry later. That text must be
+ * valid JSON on its own, so we format it as `[key, value]`.
  */
 function parseMember(piece: JsonPiece, note: FieldWarner): ParsedRecord {
   const parts = splitMember(piece.text)

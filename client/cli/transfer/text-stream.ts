@@ -6,8 +6,8 @@ import { withDecodeErrors } from '../text-input.ts'
 const MARK_BYTES = 4
 const LINE_FEED = 10
 /**
- * The input can safely be split after any code unit below this value, such as a space or a comma. In every supported
- * encoding, such a unit is a complete character. A code unit is two bytes in UTF-16, and one byte otherwise.
+ * In every supported encoding, a code unit below this value is a complete character, such as a space or a comma. The
+ * input can safely be split after such a character.
  */
 const DIGIT_ZERO = 0x30
 

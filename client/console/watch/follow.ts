@@ -22,8 +22,8 @@ interface Watch {
   /** Called when the connection is lost, before reconnecting. */
   readonly onLost?: (why: string) => void
   /**
-   * Called when the watch skips to the current revision after a long interruption, and may have missed changes. Without
-   * this callback, the watch never skips.
+   * Called when the watch skips to the current revision after a long interruption. Some changes may have been missed.
+   * Without this callback, the watch never skips.
    */
   readonly onGap?: () => void
   readonly signal: AbortSignal

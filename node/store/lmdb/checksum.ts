@@ -52,7 +52,7 @@ function readChecksum(bytes: Uint8Array, at: number): number {
   return (byte(0) | (byte(1) << 8) | (byte(2) << 16) | (byte(3) << 24)) >>> 0
 }
 
-/** Like `verifyChecksum`, but if the checksum is invalid, throws a StoreError `corrupt` that names the row. */
+/** Like `verifyChecksum`, but throws a StoreError with the code `corrupt` if the checksum is invalid. */
 export function verifyOrThrow(place: string, table: Table, key: Uint8Array, sealed: Uint8Array): Uint8Array {
   const value = verifyChecksum(table, key, sealed)
   if (value !== null) return value

@@ -6,8 +6,8 @@ import { State } from './state.ts'
 /** A difference between the replay and the recorded history. The replay stops at the first difference. */
 export interface Mismatch {
   /**
-   * The index of the program's group in `Sequence.groups`. A program with an unknown outcome belongs to no group, so it
-   * uses the index of the next group.
+   * The index in `Sequence.groups` where the mismatch occurred. For a program that was inserted between two groups,
+   * this is the index of the later group.
    */
   readonly at: number
   readonly entry: Entry
@@ -19,8 +19,8 @@ export interface Mismatch {
   /** A description of the difference, phrased to complete a sentence about the program, such as "writes nothing". */
   readonly difference: string
   /**
-   * The writes made by another program in `entry`'s group. `entry` sees these values, so older writes to the same keys
-   * cannot explain the mismatch.
+   * The writes that another program made at the same revision. The mismatched program sees these values, so older
+   * writes to the same keys cannot explain the mismatch.
    */
   readonly groupWrites: ReadonlyMap<string, Written>
   /** Another program that definitely wrote at the same revision as `entry`, if there is one. */
@@ -63,8 +63,8 @@ export class Sequence {
   }
 
   /**
-   * Inserts a program with an unknown outcome just before group `at`. `before` is the program's position among those
-   * already inserted there.
+   * Inserts a program with an unknown outcome between groups `at - 1` and `at`. The `before` argument is its index
+   * among the programs inserted there.
    */
   place(entry: Entry, at: number, before: number): void {
     this.#placed[at]?.splice(before, 0, entry)
@@ -77,8 +77,8 @@ export class Sequence {
   }
 
   /**
-   * Runs the replay and returns the first mismatch, if any. Later calls skip the initial groups that have already
-   * passed and have not changed.
+   * Runs the replay and returns the first mismatch, if any. Later calls resume from the first group that has failed or
+   * changed.
    */
   run(): Mismatch | undefined {
     this.state.rollBackTo(this.#savepoints[this.#next] ?? 0)
@@ -106,7 +106,7 @@ export class Sequence {
     return revisions
   }
 
-  /** Whether each program inserted before group `at` can get an unused revision at which it could have committed. */
+  /** Whether we can assign a valid, unused revision to every program inserted before group `at`. */
   fits(at: number): boolean {
     return this.revisions(at, this.groups[at]?.lastFree ?? 0) !== undefined
   }
@@ -156,10 +156,8 @@ export class Sequence {
   }
 
   /**
-   * Whether `entry` could have been a reader of `revision` rather than its writer.
-   *
-   * Readers and the writer report the same revision, and a program that branches on revision numbers may fit either
-   * role. So we rerun `entry` as if another program had written `revision`.
+   * Whether `entry` would produce its reported result without writing anything, assuming that another program wrote
+   * `revision`. If so, we cannot be sure which program was the writer.
    */
   #readsAt(revision: number, entry: Entry): boolean {
     if (!entry.reach.asksRevision) return false
