@@ -209,11 +209,11 @@ export function convertFailure(
   code: ErrorCode,
   { message, position, unknown, notes, readable, subject = legacySubject(code, message) }: Failed,
 ): { readonly error: DecreeError; readonly isRecord: boolean } {
-  // Decide whether this error rules out a commit by an earlier attempt. A run-time error does, because the cluster
-  // records it as the request's final result.
+  // The cluster records a run-time error as the request's final result, so such an error proves that no earlier attempt
+  // committed.
   //
-  // A compile error does not. During a rolling upgrade, an upgraded leader may commit a program that uses new syntax.
-  // The retry may then reach an older leader that cannot parse the program.
+  // A compile error proves nothing. During a rolling upgrade, an upgraded leader may commit a program that uses new
+  // syntax. The retry may then reach an older leader that cannot parse the program.
   const isRecord =
     !unknown &&
     (call.kind.$case === 'outcome'

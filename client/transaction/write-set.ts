@@ -19,8 +19,8 @@ export class WriteSet {
   readonly #ordered = new Set<Write>()
   readonly #latest = new Map<string, Write>()
   /**
-   * The first delete of each key. Repeated deletes need no tracking: the first one removes all the keys attached to an
-   * owner, and a transaction cannot attach new ones.
+   * The first delete of each key. A second delete never needs to be sent: the keys that the deleted key owned are
+   * already gone, and a transaction cannot attach new ones.
    */
   readonly #deletes = new Map<string, Write>()
 

@@ -2,11 +2,11 @@ import { exceeded, SourceTextError } from '../errors.ts'
 import { limits } from '../limits.ts'
 
 /**
- * Tracks how deeply the parser would recurse at the current position. Each enclosing bracket or prefix operator adds
- * one level. For example, `x` in `!(-x)` is at depth 3.
+ * Tracks the nesting depth at the current position, to limit the parser's recursion. Each enclosing bracket or prefix
+ * operator adds one level. For example, `x` in `!(-x)` is at depth 3.
  *
- * The minus sign in `ttl -x` is not counted, because it could be a subtraction from a variable named `ttl`. Apart from
- * that case, we never underestimate the depth of the syntax tree, even for invalid source text.
+ * The only exception is the minus sign in `ttl -x`. The keyword `ttl` is also a valid variable name, so that expression
+ * could be a subtraction.
  *
  * Throws a `SourceTextError` if the depth exceeds `limits.nestingMax`.
  */

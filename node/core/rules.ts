@@ -68,9 +68,9 @@ export interface Rules {
    */
   isQuorum(config: Config, has: (id: NodeId) => boolean): boolean
   /**
-   * Whether a node is up to date enough for a membership change in `slot`: it must have durably merged everything
-   * through `slot - 2`. A majority of the new configuration must pass this check. Otherwise, after several changes, an
-   * old decree could be missing from a majority of the nodes.
+   * Whether a node has durably merged enough decrees to allow a membership change in `slot`. A majority of the new
+   * configuration must pass this check. Otherwise, a series of changes could replace the nodes that store an old decree
+   * with nodes that never received it.
    */
   hasEnough(complete: number, slot: number): boolean
   /** Whether one decree may both add and remove a member. Always false: replacing a member takes two decrees. */

@@ -1,9 +1,9 @@
 /**
- * Estimates how long a request will wait for its response: the number of requests ahead of it, times the average
- * interval between responses.
+ * Estimates how long a request will wait for its response: the queue length times the average interval between
+ * responses.
  *
- * Requests are processed in batches, and a large batch takes barely longer than a small one. To avoid overestimating
- * the wait during a sudden burst, we cap the number of requests at the peak of the previous measurement period.
+ * That formula would overestimate the wait during a sudden burst, because the extra requests are batched and add little
+ * time. We therefore cap the length used in the formula at its peak in the previous measurement period.
  */
 export class WaitEstimator {
   /** The average interval between responses in the previous measurement period, or 0 before the first measurement. */

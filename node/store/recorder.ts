@@ -28,9 +28,10 @@ export interface RecorderOptions {
   /** A checkpoint also begins after this many changed rows. Default 100,000. */
   readonly checkpointRows: number
   /**
-   * A checkpoint also begins after this many log records (default 2,000), plus 10 for each changed row.
+   * A checkpoint also begins after this many log records. Default 2,000. Each changed row raises the threshold by 10
+   * records.
    *
-   * This limit keeps startup fast when many records change the same few rows. In that case, a checkpoint costs less
+   * This threshold keeps startup fast when many records change the same few rows. In that case, a checkpoint costs less
    * than replaying the log.
    */
   readonly checkpointRecords: number
@@ -277,8 +278,8 @@ export class Recorder {
   }
 
   /**
-   * Returns how much has been written since the last checkpoint began. A value of 1 or more means that a new checkpoint
-   * is due.
+   * Returns the amount of data written since the last checkpoint began, as a fraction of the amount that triggers a new
+   * checkpoint.
    */
   #load(): number {
     const { checkpointBytes, checkpointRows } = this.#options

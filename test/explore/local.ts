@@ -283,11 +283,11 @@ class EventRunner {
   }
 
   /**
-   * Raises the node's tombstone floor, the slot up to which it may drop tombstones.
+   * Raises and persists the node's tombstone floor, the slot up to which it may drop tombstones.
    *
    * A real node waits for the leader's permission. We skip that step, because the protocol must be safe without it.
    *
-   * We persist the new floor immediately, because losing the update in a crash is equivalent to never making it.
+   * We do not explore a crash during this write, because the result would be the same as never raising the floor.
    */
   #collect(): void {
     if (this.#local.pending.length > 0) return

@@ -202,8 +202,8 @@ describe('a promoted replica', () => {
     expect(await rejectionMessage(openRedisStore(replica.url))).toBe(sentence())
     await store.close()
 
-    // After a restart, Redis no longer reports that it was a replica. The node must reject the data anyway, because
-    // writes may be missing.
+    // A restart makes Redis forget that it was a replica. Its data may still be incomplete, so opening the store must
+    // still fail.
     await waitForAofRewrite()
     await replica.kill()
     await replica.restart()

@@ -168,10 +168,7 @@ export class SimFiles {
     this.#notifyDurable(writes)
   }
 
-  /**
-   * Reports the writes whose bytes are on the disk. This can include a failed write, if a later write stored the same
-   * bytes.
-   */
+  /** Calls the `landed` callback of each write whose bytes match the contents of the disk. */
   #notifyDurable(writes: readonly Write[]): void {
     for (const { segment, offset, bytes, landed } of writes) {
       const there = this.#files.get(segment)?.subarray(offset, offset + bytes.length)

@@ -45,11 +45,11 @@ export class Shadow {
   }
 
   /**
-   * Checks the response to a request that arrived after this process lost its disk. The new process may have promised a
-   * higher ballot, so the old process must not count itself toward a majority. The old process may answer a read only
-   * if its peers alone form a majority.
+   * Checks that this process answers a read only if its peers form a majority without it. Its own vote no longer
+   * counts, because a new process has taken over the disk and may have promised a higher ballot. Call this method only
+   * for requests that arrived after the takeover.
    *
-   * We check this rule directly, because a violation rarely results in a stale read that other checks could detect.
+   * Other checks would usually miss a violation of this rule, because few violations cause a stale read.
    */
   checkResponse({ kind }: Request, response: Response): void {
     if (kind.type !== 'program' || canWrite(kind.text) || response.type !== 'committed') return

@@ -117,8 +117,7 @@ export async function writeOwned(request: Request, writes: readonly Write[], che
     if (!(error instanceof DecreeError) || error.outcome !== 'none') throw error
     const isForbidden = error.code === 'not_allowed'
     const hasOneOwner = writes.every(({ owner }) => owner === writes[0]?.owner)
-    // Check whether the server supports owners. If it does not, the error has no source position, unlike an error
-    // raised by a statement in the program.
+    // A server that does not support owners rejects the program as a whole, so its error has no source position.
     const { position } = error.cause instanceof DecreeError ? error.cause : error
     const isUnsupported = position === undefined && ['invalid_argument', 'version_mismatch'].includes(error.code)
     if ((isForbidden && hasOneOwner) || isUnsupported) return { written: 0, blocked: writes }

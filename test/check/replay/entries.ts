@@ -83,8 +83,8 @@ function groupsOf(byRevision: ReadonlyMap<number, readonly Entry[]>): readonly G
       if (!entry.program.canWrite) readers.push(entry)
       else if (!isCertain(entry)) uncertain.push(entry)
       else if (writesOf(entry, viewFromReads(entry)).size > 0) writers.push(entry)
-      // The replay wrote nothing, but it ran against only the keys that the program read. The real run may still have
-      // deleted some other key.
+      // The replay wrote nothing, but the real run may have deleted a key without reading it. The replay would miss
+      // that delete, because `viewFromReads` omits unread keys.
       else uncertain.push(entry)
     }
     const group = { revision, writers, uncertain, readers, firstFree, lastFree: revision - Math.min(writers.length, 1) }
