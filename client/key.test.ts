@@ -72,8 +72,8 @@ describe('a key built from parts', () => {
   })
 
   test('sorts by its string parts', () => {
-    // Exclude all characters up to the separator `/`, because they can change the order. For example, `a` sorts before
-    // `a-b`, but `a/x` sorts after `a-b/x`.
+    // Exclude the separator `/` and all characters with lower code points, because they can change the sort order. For
+    // example, `a` sorts before `a-b`, but `a/x` sorts after `a-b/x`.
     const word = fc.string({ unit: 'binary', maxLength: 5 }).map((string) => string.replace(/[\0-/]/g, 'x'))
     const list = fc.tuple(word, fc.oneof(word, word), word)
     fc.assert(

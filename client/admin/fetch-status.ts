@@ -154,8 +154,8 @@ export function subjectOfStatus({ code, details, metadata }: ServiceError): stri
 
 function classifyStatusError(error: ServiceError): Pick<NoStatus, 'isRefusal' | 'isUnauthenticated' | 'isStopped'> {
   const { code, details } = error
-  // The status code alone is not enough: a node that is cut off from the cluster rejects unknown tokens with
-  // UNAVAILABLE.
+  // We cannot detect a rejected token from the status code alone, because a node that is cut off from the cluster
+  // returns UNAVAILABLE for unknown tokens.
   const isAboutAccess = code === codes.PERMISSION_DENIED || subjectOfStatus(error) === TOKEN_SUBJECT
   return {
     isRefusal: isAboutAccess || describeTlsError(details) !== undefined,

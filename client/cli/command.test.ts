@@ -385,7 +385,7 @@ describe('client status', () => {
     const told = { address: gone, slots: null, sinceMs: null, leftMs: null, ...delay }
     expect(nodes.map(({ held }) => held)).toContainEqual(expect.objectContaining({ entries: 100_000, delay: told }))
     expect(nodes.map(({ held }) => held)).toContain(null)
-    // `status` must report the lagging node even if the cluster is keeping nothing but expired sessions for it.
+    // `status` must also report a node that delays the cleanup of expired sessions, even if there are no tombstones.
     Object.assign(leader.status!.held!, { tombstones: 0, expiredSessions: 1 })
     expect((await run(['status', '--server-ip', leader.address])).stdout).toMatch(/: 1 expired session is kept /)
     Object.assign(leader.status!.held!, { expiredSessions: 0 })

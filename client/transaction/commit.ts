@@ -33,9 +33,9 @@ export async function commit(request: Request, reads: ReadSet['check'], writes: 
   } catch (error) {
     const isOlder = latest !== PUT_PRESERVING_EXPIRY[0]
     if (!isOlder || !(error instanceof DecreeError) || error.code !== 'limit_exceeded') throw error
-    // Older servers do not support `ttl keep`, so the commit program had to read every key's expiry time. The extra
-    // reads may have exceeded the limit. Look up the expiring keys separately, and retry with plain puts for all other
-    // keys.
+    // The commit exceeded a limit on an older server that does not support `ttl keep`. On such servers, the commit
+    // program reads each key's expiry time in order to preserve it. To reduce these reads, find out which keys have an
+    // expiry time, then retry with plain puts for all other keys.
     const expiring = await findExpiringKeys(request, writes)
     return send(PUT_PRESERVING_EXPIRY.at(-1) ?? '', (key) => expiring.has(key))
   }

@@ -222,8 +222,8 @@ class Estimator {
     const reached = new Set<string>()
     for (const branch of branches) {
       conditions = sumCosts(costs.step, conditions, this.#expression(branch.condition))
-      // Only the first condition is guaranteed to run. Save the set of certain accesses here, and restore it after the
-      // last branch to exclude accesses that might be skipped.
+      // Only the first condition is guaranteed to run, so save `#certainAccesses` here and restore it after the last
+      // branch.
       certain ??= new Set(this.#certainAccesses)
       const maybe = new Set(this.#possiblyRead)
       const inside = this.#conditionally(() => taken(branch))

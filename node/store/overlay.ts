@@ -35,8 +35,8 @@ export class Overlay<T extends { readonly slot: number }> {
     }
     const frozen = this.#frozen?.rows.get(key)
     this.#changed.set(key, value, frozen === undefined ? isStored : !this.#isDead(frozen))
-    // Live rows and tombstones are scanned separately, so neither kind shadows the other. If this write deletes or
-    // recreates the key, we must therefore hide the old, frozen row explicitly.
+    // If this write deletes or recreates the key, hide the outdated frozen row. Otherwise, the key would appear in both
+    // `living()` and `dead()`.
     if (frozen !== undefined && this.#isDead(frozen) !== isDead) this.#frozen?.hide(key)
   }
 

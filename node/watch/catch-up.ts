@@ -92,11 +92,11 @@ export class CatchUp {
   /**
    * Whether ending the batch now could expose a half-finished deletion.
    *
-   * Deleting a lease or another owner also deletes its keys, which can take several decrees. A client that asked for
-   * all entries (e.g. for an export) must see either all of those keys or none.
+   * Deleting an owner, such as a lease, also deletes the keys attached to it. This can take several decrees. A client
+   * that asked for all entries (e.g. for an export) must see either all of the attached keys or none.
    *
-   * The store reports only its current state. While the batch lags behind the store, we therefore assume that a
-   * deletion is in progress.
+   * We can check for an unfinished deletion only at the store's current slot. If the batch is at an earlier slot, we
+   * assume the worst.
    */
   #mayShowHalfDeleted(): boolean {
     const { rows, shown } = this.#source
@@ -197,8 +197,8 @@ export class CatchUp {
     if (decree.hasValues && recent.slot - this.slot <= options.nearSlots) return block.change(index)
     work.rows += 1
     const latest = this.#readLatest(key)
-    // The key was deleted and its tombstone is gone, so fall back to the change in the decree. If that change's value
-    // is no longer in memory, send a deletion, which matches the key's final state.
+    // Null means that the key has been deleted and its tombstone is gone. Send the original change if the decree's
+    // values are still in memory. Otherwise, report the key as deleted.
     if (latest === null) return decree.hasValues ? block.change(index) : encodeDeletion(key, revision)
     this.#slotBySentKey.set(key, recent.slot)
     return latest

@@ -15,8 +15,8 @@ export class Symmetry {
   readonly #bounds: Bounds
   readonly #duringElections: readonly number[]
   /**
-   * The renamings that are valid once no more elections can start. They depend on which nodes have been candidates, so
-   * the array is indexed by a bitmask of those nodes.
+   * The permutations of node ids that are allowed once no more elections can start. The array is indexed by a bitmask
+   * of the nodes that have stood for election.
    */
   readonly #afterElections: readonly (readonly number[])[]
 

@@ -136,8 +136,8 @@ describe('a Redis that is unsuitable for this node', () => {
 
   it('is rejected if the password is wrong, and the error does not reveal the password', async () => {
     vi.stubEnv('REDISCLI_AUTH', 'right')
-    // Connecting to a server without a password must still work, because `REDISCLI_AUTH` may be meant for another
-    // server.
+    // The server does not require a password yet. Connecting must work even though `REDISCLI_AUTH` is set, because the
+    // variable may be meant for another server.
     expect(await tryOpen(server.url)).toBe('')
     await server.command('CONFIG', 'SET', 'requirepass', 'right')
     expect(await tryOpen(server.url)).toBe('')

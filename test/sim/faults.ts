@@ -87,8 +87,8 @@ export const LEADER_CRASH_DURING_CATCH_UP: Fault = {
       const leader = machines.find(({ leads, isPaused }) => leads && !isPaused)
       if (leader === undefined) return
       const running = machines.filter((machine) => machine.isRunning && machine !== leader && machine !== returned)
-      // Choose the nodes that will crash: the largest possible minority, including the leader. We cut them off from the
-      // other followers, so that the leader needs the vote of the member that is catching up.
+      // `lost` is the largest possible minority, including the leader. Before crashing these nodes, disconnect them
+      // from every node except the one that is catching up. The leader then needs that node's vote to reach a majority.
       const lost = [leader, ...running.splice(0, Math.ceil((running.length + 2) / 2) - 2)]
       for (const late of running) {
         late.pause()

@@ -94,7 +94,10 @@ class UnseenAppends {
     }
   }
 
-  /** Adds edges so that an operation precedes all unseen appends made by other operations. */
+  /**
+   * Adds edges that order the operation `node` before every append that no read observed. The operation's own appends
+   * are excluded.
+   */
   follow(node: number, kind: number): void {
     const place = this.#places.get(node)
     if (place === undefined) return this.#link(node, this.#onwards[0], kind)
