@@ -87,7 +87,7 @@ export interface DecreeHeader {
   readonly config: Config
   /** The configuration that takes effect in the next slot. Absent if the configuration does not change. */
   readonly next?: Config
-  /** Always 0, because the leader announces in its heartbeats which tombstones may be dropped. */
+  /** Unused and always 0. See the heartbeat message's `collectable` field instead. */
   readonly collectable: number
   /** Number of transactions in the body. */
   readonly count: number

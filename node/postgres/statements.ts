@@ -45,8 +45,8 @@ const DISTRIBUTED_REVISION_OFFSET = 520
 /**
  * An upper bound on how many transactions can begin during the lifetime of a single transaction.
  *
- * A read takes its revision from the oldest running transaction, so it can lag this far behind the revision counter. A
- * restore adds this margin to the counter, so that every later read reports a higher revision than any restored entry.
+ * A restore advances the revision counter past the restored entries, and adds this many transactions as a margin. The
+ * margin is needed because reads lag behind the counter: they report the revision of the oldest running transaction.
  */
 const CONCURRENT_MAX = 1_000_000
 
@@ -92,10 +92,9 @@ export type Statements = ReturnType<typeof statementsFor>
  * On PostgreSQL, `n` is the transaction id plus `meta.base`. Transactions can commit out of order, so readers must ask
  * the database which ones are still running.
  *
- * The other engines cannot answer that question, so each writer increments `meta.base` to keep `n` in commit order. We
- * also advance an SQL sequence, for compatibility with older releases. The sequence alone would be unsafe: a write
- * could commit at revision 5 after a client had read at revision 6, and the client's `transact` would miss the
- * conflict.
+ * The other engines cannot answer that question, so writers must commit in order. Otherwise a client's `transact` could
+ * miss a conflict. Each writer gets `n` by incrementing `meta.base`, which locks the row until the commit. The SQL
+ * sequence in the schema exists only for compatibility with older releases.
  */
 export function statementsFor(engine: Engine, schema: string, revisions: number) {
   const name = (table: string): string => `${quoteIdentifier(schema)}.${table}`

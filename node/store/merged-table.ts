@@ -227,9 +227,9 @@ export class MergedTable<T extends { readonly slot: number }> {
    * Deletes the local rows that are missing from another node's full snapshot. `rows` is the snapshot's content for the
    * given key range.
    *
-   * A tombstone in the snapshot counts as a missing row. We cannot leave this case to a normal merge, which applies a
-   * tombstone only if it is newer than the local row. The sender may have dropped the key's latest tombstone and kept
-   * an older one. The two slots can also be equal, because this method creates tombstones with the deleted row's slot.
+   * A tombstone in the snapshot counts as a missing row. A normal merge is not enough here, because it ignores
+   * tombstones that are no newer than the local row. The snapshot can contain such a tombstone if, for example, the
+   * sender dropped a key's latest tombstone but kept an older one.
    */
   dropAbsent({ behind: after, through, upTo }: KeyRange, rows: readonly Keyed<T>[]): void {
     const slots = new Map(rows.flatMap(([key, row]) => (this.#kind.isDead(row) ? [] : [[key, row.slot]])))

@@ -55,8 +55,8 @@ function spansBetween(from: Buffer, to: Buffer): readonly Span[] {
 /**
  * Whether we can read the range with a prefix scan. For example, the range from `a/` to `a0` is the prefix `a/`.
  *
- * The prefix must not end in the middle of a UTF-8 character. An incomplete character is escaped in a Decree key, so it
- * would no longer match the start of the complete character.
+ * The prefix must not end in the middle of a UTF-8 character. We escape invalid UTF-8, so a scan for such a prefix
+ * would miss the keys that contain the complete character.
  */
 function isPrefixRange(from: Buffer, to: Buffer): boolean {
   const last = from.length - 1

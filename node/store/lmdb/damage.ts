@@ -52,8 +52,8 @@ export async function setAside(directory: string): Promise<string | null> {
   const aside = join(place, DAMAGED_DIRECTORY)
   const lock = await lockDirectory(place)
   try {
-    // Delete the files that an earlier call set aside, but only if that call finished. The data file is moved last, so
-    // it marks a finished call.
+    // The data file is moved last. If `aside` contains a data file, the previous call finished and we can delete its
+    // files. Otherwise keep the files, because we may be resuming an interrupted call.
     if (existsSync(join(aside, DATA_FILE))) rmSync(aside, { recursive: true })
     mkdirSync(aside, { recursive: true, mode: OWNER_ONLY })
     syncDirectory(place)

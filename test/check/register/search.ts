@@ -208,7 +208,7 @@ class Linearization {
     for (let place = this.#next[this.#knownCount] ?? 0; place !== this.#knownCount; place = this.#next[place] ?? 0) {
       waiting += 1
       name += `/${place}`
-      // Stop once we are past the last applied access. The remaining accesses would add no information to `name`.
+      // To keep `name` short, stop once we are past the last applied access.
       if (place + 1 - waiting === appliedCount) break
     }
     if (this.#visited.has(name)) return false

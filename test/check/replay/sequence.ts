@@ -156,8 +156,8 @@ export class Sequence {
   }
 
   /**
-   * Whether `entry` would produce its reported result without writing anything, assuming that another program wrote
-   * `revision`. If so, we cannot be sure which program was the writer.
+   * Whether `entry` could also have produced its reported result as a read-only program at `revision`. If so, we cannot
+   * be sure that `entry` wrote anything.
    */
   #readsAt(revision: number, entry: Entry): boolean {
     if (!entry.reach.asksRevision) return false
