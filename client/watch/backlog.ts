@@ -85,7 +85,7 @@ export class Backlog {
   /**
    * Switches this reader to `list` when two subscriptions are combined. The reader keeps its unread batches.
    *
-   * The first call redirects every reader of the old list, so all those readers must call `join` together.
+   * All readers of the old list must switch at the same time.
    */
   join(list: BatchList): void {
     this.#list.end.forward = list.end

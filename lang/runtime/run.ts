@@ -14,8 +14,8 @@ export interface ViewEntry {
   /** The key that owns this one, if any. Deleting the owner also deletes this key. */
   readonly owner?: string
   /**
-   * The revision at which the key was created. If `version` is 0, this field defaults to `revision`. Otherwise, a
-   * missing field means that the creation revision is unknown.
+   * The revision at which the key was created, if known. For a key that has never been overwritten, this field can be
+   * omitted because it equals `revision`.
    */
   readonly created?: number
 }

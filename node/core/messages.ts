@@ -116,8 +116,8 @@ export type MessageBody =
       /** For a snapshot, the row to resume after. Empty to start from the beginning. */
       readonly cursor: string
       /**
-       * Asks the receiver to include all of its slots in the snapshot, even those after a gap. A new leader catches up
-       * by combining such snapshots from several nodes (rule C).
+       * Asks for a snapshot that reflects every decree the receiver has applied, even if the receiver is missing some
+       * earlier decrees. A new leader catches up by combining such snapshots from several nodes (rule C).
        */
       readonly everything: boolean
       /**

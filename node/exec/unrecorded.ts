@@ -11,8 +11,8 @@ import type { Term } from './term.ts'
  * Retries need care, because a token's permissions can change between attempts:
  *
  * - If the token loses write access, a request that has already run must still get its recorded result.
- * - If the token gains write access, a retry of a rejected request must still fail. The caller's session was never
- *   stored, so the leader treats the session as expired.
+ * - If the token gains write access, a rejected request must not succeed on retry. The retry fails because the leader
+ *   finds no stored session for the caller.
  */
 
 /**
@@ -45,8 +45,8 @@ export function tryAnswerWithoutRunning(
   const { session, number } = request
   if (isUnrecorded(session)) return false
   if (tryAnswerFromRecord(term, session, number, respond, context)) return true
-  // In a single-request session, just run the program and let it fail if it tries to write. We need not record the
-  // failure, because such a session does not guarantee that a retry will also be rejected.
+  // In a single-request session, just run the program and let it fail if it tries to write. A retry could succeed if
+  // the token later gains write access, but single-request sessions allow that.
   if (!isOfKind('client', session)) return false
   term.reads.add(respond, WRITE_ACCESS_LOST, term.layers.unsettled)
   return true

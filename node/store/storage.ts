@@ -49,11 +49,12 @@ export interface OpenStorage {
    */
   isDeleted?(): boolean
   /**
-   * Saves the data by copying the tables to new files with an empty log. Called as soon as `isDeleted` returns true,
-   * and never before.
+   * Rescues the data after the storage's files have been deleted (see `isDeleted`). This method is not called in any
+   * other situation.
    *
-   * The latest writes may exist only in the old log. `checkpoint` flushes them to the tables and then calls `act`. Take
-   * a snapshot of the tables in `act`, and copy from the snapshot. Writes made after the snapshot never become durable.
+   * The implementation must copy a snapshot of the tables to new files with an empty log. Take the snapshot in a
+   * callback passed to `checkpoint`, which first flushes the log to the tables. Writes made after the snapshot never
+   * become durable.
    *
    * Rejects with an Error if saving is currently impossible. A `locked` StoreError means that another process is using
    * the same data, so this process must shut down.

@@ -22,9 +22,7 @@ export function isObsolete({ from, body }: Message, local: NodeModel): boolean {
         if (phase.type !== 'leading' || !leads(body.ballot)) return true
         return body.slot <= phase.chosen || (phase.inFlight?.slot === body.slot && phase.inFlight.votes.has(from))
       }
-      // Votes can be sent to all members here, not just to the leader. A vote is obsolete if its receiver will never
-      // count it. A member counts the votes for a decree only after accepting that decree, and stops counting after a
-      // restart.
+      // In this mode, votes are broadcast to all members. A vote is obsolete if its receiver will never count it.
       if (covers(disk.marks, body.slot)) return true
       if (matchesVote(disk.accepted, body))
         return !matchesVote(accepted, body) || votesHeard === null || votesHeard.has(from)

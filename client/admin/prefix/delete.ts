@@ -79,8 +79,8 @@ export async function countPrefix(request: Request, prefix: string): Promise<Pre
   return { entries, outside, largeOwners, example, revision }
 }
 
-// Deletes each key unless it was written after `$revision`. `result` holds two counts: the entries deleted inside the
-// prefix, and those deleted outside it.
+// Deletes each key unless it was written after `$revision`. `result[0]` counts the deleted entries. `result[1]` is
+// always 0, and exists to match the result format of `DELETE_WITH_OWNED`.
 
 const DELETE = pageProgram(`
   result = [0, 0];

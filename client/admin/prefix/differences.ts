@@ -74,8 +74,8 @@ function differenceOf(
 ): Difference | null {
   if (saved === undefined) return present === undefined ? null : 'added'
   if (present === undefined) return 'missing'
-  // Allow the expiry times to differ by up to `aheadMs`. We added that clock offset to the backup's entry, but the
-  // cluster's entry may have been written before the clock jumped ahead.
+  // The cluster's clock is `aheadMs` ahead of real time, but may have been correct when the entry was written. Allow
+  // the expiry times to differ by up to that amount.
   const isSame =
     (present.owner ?? '') === saved.owner &&
     Math.abs((present.expiresMs ?? 0) - saved.expiresMs) <= aheadMs &&

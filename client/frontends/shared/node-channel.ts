@@ -19,7 +19,10 @@ interface NodeAccess {
   readonly token: string
   /** Whether the calls come from the etcd port. Such calls run with higher program limits. See `ThreadCall`. */
   readonly isEtcd?: boolean
-  /** The credentials used to measure and report latency. All other traffic stays within this process. */
+  /**
+   * The credentials for the network connections that measure and report latency. Ordinary requests reach the node
+   * in-process and do not use these credentials.
+   */
   readonly credentials: ChannelCredentials
 }
 

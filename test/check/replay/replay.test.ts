@@ -124,9 +124,8 @@ describe('committed programs', () => {
     const story = (seen: number, reads: Json) =>
       new HistoryBuilder().run(0, asks).run(0, runs('get "x";', seen, reads === null ? {} : { x: reads }))
     expect(anomalies(story(1, 1))).toEqual([])
-    // The checker cannot rule out that `x` is absent. Suppose that an unrecorded transaction committed at revision 1.
-    // The program would then run at revision 2, create `x` and delete it again. Having changed nothing, the program
-    // would report the store's current revision, which is still 1.
+    // A read that finds no `x` could also be correct. If an unrecorded transaction took revision 1, the program would
+    // see revision 2 and delete `x`. With no net change to commit, the program would still report revision 1.
     expect(anomalies(story(1, null))).toEqual(['undecided'])
   })
 
