@@ -56,8 +56,8 @@ export async function bundle(directory) {
 }
 
 /**
- * Whether an import is left out of the bundle. Our dependencies are always left out. Our peer dependencies are optional
- * and might not be installed, so we bundle them if a third-party package imports them.
+ * Whether an import is left out of the bundle. We normally leave out our dependencies and peer dependencies. However,
+ * if a third-party package needs one of our peer dependencies, we bundle a copy in case the user has not installed it.
  * @param {string} id
  * @param {string | undefined} importer
  */

@@ -4,12 +4,11 @@ import { LIMITS } from '../limits.ts'
 /**
  * Measures how long a stream has been silent.
  *
- * A healthy stream may be stuck behind other streams on the same connection. So we estimate how long their data would
- * take to arrive over a slow network, and do not count that time as silence.
+ * A healthy stream may be stuck behind other streams on the same connection. We estimate how long their data would take
+ * to arrive over a slow network, and do not count that time as silence.
  *
- * This allowance is limited to one flow-control window, which is the most data that can be queued. The limit matters
- * when a proxy serves several nodes over one connection: traffic from a healthy node could otherwise make a dead node
- * look alive forever.
+ * The estimate covers at most one flow-control window of data. Without this cap, a dead node could look alive forever
+ * if it shared a proxy connection with a busy node.
  */
 export class Silence {
   #ms = 0

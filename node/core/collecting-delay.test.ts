@@ -92,8 +92,7 @@ describe('collectingDelay', () => {
   it('reports an outdated member in preference to a lagging one', () => {
     const state = leading({ [C]: { complete: 200, lag: 300 } }, { collectable: 0, collectors: new Set([C]) })
     expect(delay(state)).toMatchObject({ member: B, why: 'outdated', slots: 0 })
-    // Once the cluster has begun to drop tombstones (`collectable` > 0), the leader stops checking for members that run
-    // an old release. It therefore reports the lagging member C instead of B.
+    // The leader checks for outdated members only until tombstone cleanup begins (`collectable` > 0).
     expect(delay({ ...state, collectable: 1 })).toMatchObject({ member: C, why: 'behind' })
   })
 

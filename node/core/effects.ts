@@ -50,9 +50,9 @@ export type Write =
    * Applies the decree chosen for `slot`, including any configuration change, and adds it to the recent decrees.
    * Decrees can be applied out of order, so for each key the write from the highest slot wins.
    *
-   * Snapshots can omit tombstones, so during a snapshot transfer, an old decree could resurrect a deleted key. If the
-   * snapshot already covers `slot` (see `SyncMark.upTo`), the store therefore ignores the decree's puts in the key
-   * range received so far. Puts beyond that range are harmless, because a later chunk will correct them.
+   * If an incoming snapshot already covers `slot` (see `SyncMark.upTo`), the store ignores the decree's puts in the key
+   * range received so far. Otherwise, a put could resurrect a deleted key whose tombstone was omitted from the
+   * snapshot. Puts beyond that range are harmless, because a later chunk will correct them.
    */
   | { readonly type: 'merge'; readonly slot: number; readonly decree: Decree }
   /** Records which slots this node has applied. Tombstones from slots up to `floor` may now be dropped. */

@@ -90,8 +90,8 @@ function catchUpBeforeLeading(step: Step, phase: Leading): void {
   }
   // None of the nodes that elected us has all the slots up to `last`, so sync from each node in turn. Together they
   // cover every slot:
-  // - The node that accepted slot `last + 1` had to merge slot `last` first.
-  // - Every earlier slot was merged by a majority, and any majority includes a node that elected us.
+  // - One of these nodes accepted slot `last + 1`, so it must already have merged slot `last`.
+  // - Every earlier slot was merged by a majority, and any majority includes one of these nodes.
   phase.union ??= [...phase.promises.keys()].filter((id) => id !== state.id)
   const source = phase.union[0]
   if (source !== undefined) return startSync(step, source, true)

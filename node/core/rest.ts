@@ -14,8 +14,8 @@ const OVERDUE_TICKS = 2
 export function restTicks(state: Readonly<State>, options: CoreOptions, rules: Rules): number {
   const { phase, tick } = state
   if (state.sync !== null || state.marks.complete < state.knownChosen) return 1
-  // Do not sleep during a write, because a slow disk can freeze the whole process. On waking, the core would see the
-  // elapsed ticks before the messages that arrived in the meantime, and wrongly conclude that its peers were silent.
+  // Do not sleep during a write, because a slow disk can stall the whole process. A stall is normally ignored, but a
+  // stall during sleep counts as elapsed time, so healthy peers could appear to have timed out.
   if (state.durableToken < state.token) return 1
   if (phase.type === 'leading') {
     const heartbeatAt = tick - (tick % options.heartbeatTicks) + options.heartbeatTicks
@@ -24,8 +24,8 @@ export function restTicks(state: Readonly<State>, options: CoreOptions, rules: R
     return Math.max(1, Math.min(heartbeatAt, rotateAt) - tick)
   }
   if (phase.type !== 'follower') return 1
-  // Wake up as soon as the next heartbeat is overdue. With a longer sleep, a machine stall could trigger a needless
-  // election, because the core sees the elapsed ticks before any heartbeats that arrived during the stall.
+  // Wake up as soon as the next heartbeat is overdue. A process stall counts towards the election timeout only while we
+  // are asleep, so sleeping longer would risk a needless election.
   const overdueAt = state.leaderHeardAt + options.heartbeatTicks + OVERDUE_TICKS
   return state.electionAt > overdueAt + 1 ? Math.max(1, overdueAt - tick) : 1
 }

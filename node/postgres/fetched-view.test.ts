@@ -4,7 +4,7 @@ import { FetchedView, type FetchSet, NotFetched } from './fetched-view.ts'
 
 const entryOf = (revision: number) => ({ slot: 1, revision, version: 0, value: 'v' })
 
-/** Runs `use`. Returns null if it succeeds, or what `view` needs to fetch if `use` throws `NotFetched`. */
+/** Returns what `view` must fetch for the `use` callback to proceed, or null if nothing is missing. */
 function missingDataOf(view: FetchedView, use: () => unknown): FetchSet | null {
   try {
     use()

@@ -19,7 +19,7 @@ export interface MergeProgress {
   readonly shown: number
   /** The body of the decree in slot `complete`. Null if the node does not have it, e.g. after a snapshot. */
   readonly body: Uint8Array | null
-  /** Whether the current revision is known. True if `body` is available, or if `complete` is 0. */
+  /** Whether the current revision is known. The revision is read from `body`, or is 0 before the first decree. */
   readonly isKnown: boolean
 }
 

@@ -174,8 +174,8 @@ export async function restorePrefix(
   for await (const { difference, write } of needsSecondPass ? compare() : []) {
     if (difference === null || write.owner === '') continue
     found[difference] += 1
-    // In a dry run, skip the entry if a real run would have restored its owner by now. Otherwise `ownedPuts` would
-    // report the owner as missing.
+    // A dry run does not restore owners, so `ownedPuts` could wrongly report this entry's owner as missing. Skip the
+    // entry if a real run would have restored the owner.
     if (check && write.owner.startsWith(prefix) && !expired.has(write.owner)) continue
     if (difference === 'missing' || (exact && !check)) await ownedPuts.add(write)
   }

@@ -30,8 +30,9 @@ export interface Group {
   /** Programs that definitely wrote nothing. */
   readonly readers: readonly Entry[]
   /**
-   * The range of revisions since the previous group that have no known writer. A program with an unknown outcome may
-   * have committed at any of these revisions. If `writers` is empty, the range includes this group's own revision.
+   * The range of revisions between the previous group and this one. If `writers` is empty, the range also includes this
+   * group's revision. These revisions have no known writer, so a program with an unknown outcome may have committed at
+   * any of them.
    */
   readonly firstFree: number
   readonly lastFree: number
