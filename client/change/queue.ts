@@ -225,8 +225,8 @@ class ChangeQueue {
     const given = { key: this.#key, revision: encodeValue(seen, 'revision'), value }
     const write = (text: string) => request(programOf(text, given))
     if (ttl === null) return write(`${start}put $key $value;`)
-    // An undefined TTL means "keep the current expiry". The TTL is never undefined if the batch deletes the key, so
-    // this write does not need to include a deletion.
+    // An undefined TTL means "keep the current expiry". A batch that deletes the key never takes this branch, because
+    // deleting a key clears its expiry.
     if (ttl === undefined) return writePreservingExpiry(COMMITS_KEEPING_EXPIRY, COMMIT, write)
     return requireTtlSupport(
       request(programOf(`${start}put $key $value ttl $ttl;`, { ...given, ttl: encodeValue(ttl, 'ttl') })),

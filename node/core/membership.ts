@@ -126,9 +126,8 @@ function knownComplete({ state }: Step, phase: Leading, id: NodeId): number {
   const follower = phase.followers.get(id)
   if (follower === undefined) return -1
   const { complete, votedFrom, votedTo } = follower
-  // Under load, `complete` is often out of date, so we also use the follower's votes. A vote for slot n proves that the
-  // follower has applied slot n - 1. The votes therefore cover slots `votedFrom - 1` to `votedTo - 1`. That range
-  // counts only if no gap separates it from `complete`.
+  // Under load, `complete` is often out of date, so we also use the follower's recent votes. A vote for slot n proves
+  // that the follower has applied slot n - 1. We ignore the votes if they leave any earlier slot unaccounted for.
   return complete >= votedFrom - 2 ? Math.max(complete, votedTo - 1) : complete
 }
 

@@ -2,8 +2,8 @@ import { isOfKind } from '../codec/session-name.ts'
 import type { Request, Respond } from '../exec/index.ts'
 
 /**
- * The minimum round-trip time, in ms, at which the leader may pause between slots. If the leader can reach a majority
- * faster than this, slots are too short for a pause to be worthwhile.
+ * The leader may pause between slots to collect more requests, but only if a round trip to a majority takes at least
+ * this many ms. On a faster network, pausing is not worthwhile.
  */
 const DISTANCE_MS_MIN = 5
 /** Maximum number of callers that are remembered. The caller with the oldest response is forgotten first. */

@@ -29,8 +29,7 @@ test('a transaction is known to have seen only what had finished two samples bef
   expect(seenBy(3)).toEqual({ ended: REVISIONS_PER_TRANSACTION - 1, unseen: unseen(3) })
   expect(seenBy(10)).toMatchObject({ ended: 2 * REVISIONS_PER_TRANSACTION - 1 })
   expect(horizons.highest).toBe(4 * REVISIONS_PER_TRANSACTION - 1)
-  // The last revision in a transaction's block can only come from a read. A client at that revision has seen every
-  // earlier change.
+  // The last revision that a transaction reserves has a special meaning: the client has seen every earlier change.
   expect(horizons.knownAt(2 * REVISIONS_PER_TRANSACTION - 1)).toEqual({
     ended: 2 * REVISIONS_PER_TRANSACTION - 1,
     unseen: [allFrom(2 * REVISIONS_PER_TRANSACTION)],
@@ -47,8 +46,8 @@ test("another application's long transaction does not hold back the horizon", ()
   const before = horizons.from(row(foreign - 1, next, [foreign, own]), horizons.floor)
   const ownRange = [own, own + REVISIONS_PER_TRANSACTION - 1]
   expect(before.unseen).toEqual([[foreign, foreign + REVISIONS_PER_TRANSACTION - 1], ownRange, allFrom(next)])
-  // `add` returns true to report a possibly long-running transaction. Raising the floor then skips the other
-  // application's transaction.
+  // `add` returns true because there are unfinished transactions. Raise the floor so that the horizon ignores the
+  // `foreign` transaction.
   expect(horizons.add(before)).toBe(true)
   horizons.raiseFloor(own)
   const after = horizons.from(row(foreign - 1, next, [foreign, own]), horizons.floor)

@@ -109,12 +109,13 @@ export class Horizons {
   /** Works out which changes a client at `revision` has seen. Returns null if our samples do not go back that far. */
   knownAt(revision: number): SeenChanges | null {
     const first = revision - (revision % REVISIONS_PER_TRANSACTION)
-    // Each transaction reserves a block of revisions. The last revision in a block is never assigned to a write, so a
-    // client at that revision got it from a read, and has seen every earlier change.
+    // Each transaction reserves a block of revisions, but never uses the last one for a write. That revision is
+    // reported only to clients that have seen every earlier change.
     if (revision === first + REVISIONS_PER_TRANSACTION - 1) return { ended: revision, unseen: [allFrom(revision + 1)] }
     const index = this.#horizons.findLastIndex(({ unassigned }) => unassigned <= first)
-    // The client got `revision` from a write, so we need a sample that predates the write's snapshot. The sample at
-    // `index` might be too recent, because a write takes its snapshot shortly before it reserves its revisions.
+    // The client got `revision` from a write, so it has seen the changes in that write's snapshot. We approximate the
+    // snapshot with an older sample. The sample at `index` might be newer than the snapshot, so use the previous
+    // sample.
     const seen = this.#horizons[index - 1]
     if (seen === undefined) return null
     const earlier = seen.unseen.map(([from, to]): Range => [from, Math.min(to, first - 1)])

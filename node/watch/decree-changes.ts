@@ -89,8 +89,8 @@ export class DecreeChanges implements DecreePosition {
   }
 
   /**
-   * Groups one block's changes into batches for a client. If `isWhole` is true, each transaction forms one batch.
-   * Otherwise, the entire decree forms a single batch. A large batch can span several blocks.
+   * Groups one block's changes into batches for a client. Each transaction normally forms one batch. If the decree
+   * cannot be split into transactions, all of its changes form a single batch.
    *
    * @param indexes The positions in `block` of the changes that the client watches.
    * @param known The client already has all changes up to this revision.

@@ -9,8 +9,8 @@ export interface Spent {
   readonly syncs: number
   readonly collects: number
   /**
-   * The highest slot whose results a client may have seen. It is used to detect stale reads, and is reset to 0 once the
-   * run has used up its budget of reads.
+   * The highest slot whose results a client may have seen, used to detect stale reads. Once no more reads are allowed,
+   * the value no longer matters and is reset to 0.
    */
   readonly answered: number
   /** A bit set of the nodes that have ever been candidates. */

@@ -71,8 +71,9 @@ export class RestingTicks {
 
   #tick(engine: Engine): void {
     const { now } = this.#world.schedule
-    // If the previous tick ran at this same instant, it had been deferred. A tick that sends an urgent message must
-    // never be deferred. Skip this check if the timer is overdue, because then the process was paused.
+    // Two ticks at the same instant mean that the node is catching up, so the first tick ran late. Fail if that tick
+    // sent an urgent message. Skip the check if the timer is overdue, which means that the simulator paused the
+    // process.
     if (now === this.#tickedAt && now <= this.#timerDueAt) {
       this.#world.witness.record('tick postponed')
       if (this.#urgent !== null) this.#fail(`deferred the tick for its ${this.#urgent}`)

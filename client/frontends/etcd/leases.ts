@@ -46,8 +46,8 @@ export const leases = {
   async leaseGrant(call, { ID, TTL }) {
     const seconds = TTL < SECONDS_MIN ? SECONDS_MIN : TTL
     if (seconds > SECONDS_MAX) throw leaseTooLong()
-    // Generated ids have only 49 bits, so they fit in a JavaScript or JSON number. Changing the format can affect
-    // CoreDNS, which uses the low 32 bits of a lease id as a DNS record's TTL.
+    // Generated ids have only 49 bits, so they fit in a JavaScript or JSON number. Note that not all clients treat
+    // lease ids as opaque: CoreDNS uses the low 32 bits as a DNS record's TTL.
     const id = ID === 0n ? BigInt(randomBytes(6).readUIntBE(0, 6)) + (1n << 48n) : ID
     const answer = await run(call, GRANT, { lease: leaseKey(id), seconds }, LEASE_ACCESS)
     if (answer.$case === 'aborted') throw leaseExists()

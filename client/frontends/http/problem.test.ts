@@ -8,8 +8,7 @@ it('reports an unknown outcome for a retry unless the cluster has checked for an
   expect(['timeout', 'overloaded', 'unreachable', 'closed'].map((code) => outcomeOf(code as ErrorCode))).toEqual(
     Array.from({ length: 4 }, () => 'unknown'),
   )
-  // These errors occur after the cluster has looked for an earlier result and found none, so neither attempt took
-  // effect.
+  // If a retry fails with one of these errors, the cluster has already checked that the original request had no effect.
   expect(['type_error', 'limit_exceeded', 'not_allowed'].map((code) => outcomeOf(code as ErrorCode))).toEqual(
     Array.from({ length: 3 }, () => 'none'),
   )
