@@ -21,8 +21,8 @@ export async function* expiryPages(
   } catch (error) {
     const isOld = error instanceof DecreeError && ['syntax_error', 'version_mismatch'].includes(error.code)
     if (!isOld || hasBegun) throw error
-    // `version_mismatch` comes from a partly upgraded cluster, which may contain expiring keys. `syntax_error` needs no
-    // warning, because it comes from a cluster that is too old to support expiry.
+    // Warn only if the cluster is partly upgraded. A `syntax_error` means that the cluster is too old to support
+    // expiry, so there are no expiry times to lose.
     if (error.code === 'version_mismatch') warn(`The export does not include expiry times: ${error.message}.`)
     yield* scanPages(request, prefix, range)
   }

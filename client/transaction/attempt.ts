@@ -188,8 +188,8 @@ export class Attempt implements Transaction {
   /**
    * Yields the stored entries in the range. Throws `conflict` if the transaction's earlier reads have become stale.
    *
-   * The caller must enforce `range.limit`, because entries that this transaction has deleted do not count towards the
-   * limit.
+   * The scan does not stop at `range.limit`, because the caller skips deleted entries and may need more to replace
+   * them. The caller must enforce the limit.
    */
   async *#scanStored(
     prefix: string,

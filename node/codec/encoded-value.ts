@@ -19,7 +19,7 @@ class EncodedValue extends Encoded {
   readonly #source: Buffer
   readonly #start: number
   readonly #end: number
-  /** This value can be wrapped in at least this many lists or maps without exceeding the nesting limit. */
+  /** The greatest depth at which the value is known to fit within the nesting limit. */
   #depth: number
   readonly #onOpen: ((bytes: number) => void) | undefined
   #decodedBytes: number | undefined

@@ -49,15 +49,15 @@ export function classifyMismatch({ own, deleted, other }: Slots, merged: Merged)
 export type RecheckVerdict = 'difference' | 'restorable' | 'damaged' | 'pending'
 
 /**
- * Rechecks a row whose first verdict was `unclear`. At the time of the first check, no slot after `bound` had been
- * chosen or merged.
+ * Rechecks a row that differs between two nodes, after `classifyMismatch` returned `unclear`. At the time of that first
+ * check, no slot after `bound` had been chosen or merged.
  *
  * Suppose that node A has the row and node B does not. B may have merged a delete before A did, so we wait for A to
  * merge all slots up to `bound`. If A's row is still unchanged, there was no delete and the mismatch is real.
  *
  * If our own row is unreadable, we wait for both nodes to reach `bound`. We can then restore the row from the peer,
- * provided that the peer's copy was written at or before slot `bound`. This repair cannot undo a newer write: if we had
- * merged one, our row would be readable again.
+ * provided that the peer's copy was written at or before slot `bound`. This repair cannot undo a newer write, because
+ * such a write would already have replaced our unreadable row.
  */
 export function recheckMismatch(before: Slots, now: Slots, merged: Merged, bound: number): RecheckVerdict {
   if (before.own !== now.own) return 'pending'

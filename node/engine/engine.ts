@@ -147,8 +147,8 @@ export class Engine {
     this.#executor = new Executor(
       options.view,
       {
-        // This node's clock may be wrong, so allow it as a fallback only if no decree has supplied a timestamp yet.
-        // That includes a decree that is accepted but not yet chosen, because the leader will propose it again.
+        // This node's clock may be wrong, so we fall back on it only in a new cluster with no decrees. Even a decree
+        // that is merely accepted rules out the fallback, because the leader will propose that decree again.
         clockMs: () => this.time.read(options.view.timeMs === 0 && this.#core?.state.accepted === null),
         memberBelow: (level) =>
           this.#config === null ? null : this.#peerStatus.findMemberBelow(level, this.#config, host.nowMs()),

@@ -9,8 +9,8 @@ export interface HubState {
   readonly rows: WatchedRows
   readonly ticks: number
   /**
-   * The highest slot whose decree may already have been merged into `rows`. A snapshot can add rows from later slots,
-   * so readers must also check each row's slot.
+   * An upper bound on the slots that have been merged into `rows`. The bound does not cover rows received in a
+   * snapshot, so readers must also check each row's slot.
    */
   readonly shown: number
 }

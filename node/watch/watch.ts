@@ -62,8 +62,8 @@ export class Watch {
    * `after` is the last revision that the client has seen. Pass 0 to receive all existing entries first, or null to
    * receive only future changes.
    *
-   * `unreadRevision` overrides the starting revision when `after` is null. Pass the store's revision if `source` lags
-   * behind the store, and 0 otherwise.
+   * If `after` is null, the watch starts at the current revision. When `source` lags behind the store, pass the store's
+   * current revision as `unreadRevision`. Otherwise pass 0 to use the revision from `source`.
    */
   constructor(
     prefix: string,

@@ -41,12 +41,11 @@ export function spansFrom(prefix: string, bound: Buffer): readonly Span[] {
     }
 
     mark(head + escapeOf(0), false)
-    // In etcd, the bytes 0x80 to 0xFF sort after all ASCII bytes. If `byte` is ASCII, include the keys in which `head`
-    // is followed by an escaped byte in that range.
+    // The bytes 0x80 to 0xFF are greater than any ASCII `byte`, so include the keys that continue with their escapes.
     if (byte > 0 && byte < 0x80) return mark(head + escapeOf(0x80), true)
-    // Also visit the keys in which `byte` is escaped. A character that needs no escaping is never stored as escaped
-    // bytes. So if `rest` starts with such a character, these keys cannot match it in full, and we can ignore the bytes
-    // after that character.
+    // Also visit the keys in which `byte` is stored in escaped form. If `rest` starts with a valid multi-byte
+    // character, these keys must differ from `rest` within that character, or they would not have been escaped. We
+    // therefore do not need to compare any later bytes.
     visit(head + escapeOf(byte), rest.subarray(1, length || rest.length))
     if (byte < 0xff) mark(head + escapeOf(byte + 1), true)
   }

@@ -25,10 +25,8 @@ const RETRY_DELAY_MS = 1_000
 const saved = new Map<string, SavedDataFile>()
 
 /**
- * Keeps the new data file open until the store reopens, so that `openSaved` can recover its contents even if the file
- * is deleted.
- *
- * Call this immediately after replacing a deleted data file in `directory`.
+ * Call this immediately after replacing a deleted data file in `directory`. It holds the replacement file open until
+ * the store reopens, so that `openSaved` can recover the data even if the replacement is deleted too.
  */
 export function keepSaved(directory: string, segment: string, writeLog: () => Promise<void>): void {
   release(directory)

@@ -71,8 +71,8 @@ export function redisWriter(options: WriterOptions) {
   /** A check to run before the next write. */
   let check: ((connection: Connection) => Promise<void>) | null = null
   /**
-   * The last successful write, which proves that we still own the store. `agoMs` returns the time since the write was
-   * sent, so we never underestimate the write's age.
+   * The last successful write, which proves that we owned the store at the time. To be conservative, `agoMs` measures
+   * from when the write was sent rather than when it was acknowledged.
    */
   let owned: { readonly over: Connection; readonly agoMs: () => number } | null = null
 

@@ -157,8 +157,8 @@ export class Http2Connection implements StreamConnection {
   }
 
   /**
-   * Attaches the connection to a socket. A client must first send the HTTP/2 connection preface. A server must first
-   * validate the preface without consuming it.
+   * Attaches the connection to a socket. Before calling this method, a client must send the HTTP/2 connection preface,
+   * and a server must validate the preface without consuming it.
    */
   attach(socket: Socket): void {
     this.#socket = socket
