@@ -188,9 +188,7 @@ function adviceOnNumbers(left: Value, right: Value): string {
   return '; the operands must be numbers'
 }
 
-/**
- * A program is not charged per byte for a string concatenation if the result is certain to be below this size in UTF-8.
- */
+/** The size below which a concatenated string counts as short. Short strings are exempt from the per-byte cost. */
 const SMALL_BYTES = 256
 const REFERENCE_BYTES = 10
 /** The maximum length of a string that `adviceToConvert` tries to parse as a number. */

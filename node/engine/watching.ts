@@ -159,8 +159,8 @@ export class ContactMonitor {
   /** The latest heartbeat round that a majority confirmed while this node was the leader. */
   #confirmed = 0
   /**
-   * The slot that this node must reach next, and the tick at which that target was set. The target's age measures the
-   * node's lag. Null while the node is cut off.
+   * The latest slot that was known to be chosen at tick `at`. The node is lagging if it takes too long to reach that
+   * slot. Null while the node is out of contact with a majority.
    */
   #target: { readonly slot: number; readonly at: number } | null = null
 

@@ -206,8 +206,8 @@ export class Executor {
    * Processes queued work until the time budget is spent. Call this at the end of each event loop turn in which
    * requests were submitted or `wantsTurn` is true. `nowMs` is the monotonic time.
    *
-   * Returns whether the budget was renewed for the next turn. The budget is renewed unless this turn overran it (see
-   * `isTurnLong`).
+   * Returns false if a slow request overran the budget. The host should then wait until the next turn to propose the
+   * batch (see `isTurnLong`).
    */
   turn(nowMs: number): boolean {
     this.#nowMs = Math.max(this.#nowMs, nowMs)
@@ -398,8 +398,8 @@ export class Executor {
     const timeMs = this.#timeMs(term.layers.building.timeMs)
     this.#expiry.findIdle(this.#view, timeMs, this.#options)
     const isRestoring = term.restore !== null && isRestoreInProgress(term.restore)
-    // Clients cannot renew their keys during an outage, so we pause expiry for a while afterwards. We still finish
-    // removing any partly deleted owner key (such as a lease), because it can no longer be renewed.
+    // Clients cannot renew their keys during an outage, so we pause expiry for a while afterwards. Deletions that are
+    // already in progress (`markedOwners`) continue, because it is too late to renew those keys.
     const isRenewing = this.#host.servedMs() < this.#options.renewalMs
     const dueMs = isRenewing ? (term.layers.markedOwners.size > 0 ? MARKED_MS : null) : timeMs
     term.keyExpiry.findExpired(this.#view, isRestoring ? null : dueMs)

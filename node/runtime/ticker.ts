@@ -63,8 +63,8 @@ export class Ticker {
   rest(): void {
     if (this.#isTicking) return
     const ticks = this.#target.restTicks()
-    // Do not start deferring ticks while one is overdue, because the event loop may have stalled. Ticks missed during a
-    // stall must be dropped, but we would mistake them for deferred ticks and deliver them.
+    // An overdue tick may mean that the event loop has stalled. In that case, do not start deferring ticks yet, or the
+    // ticks missed during the stall would be delivered instead of dropped.
     this.#restFor(ticks > 1 && this.#restTicks === 1 && this.#dueTicks() > 0 ? 1 : ticks)
   }
 

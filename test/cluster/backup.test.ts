@@ -292,9 +292,8 @@ describe('client restore', () => {
   it('makes the cluster reject programs until it completes, and can be undone', () =>
     withCluster([], async (cluster, db) => {
       await beginRestore(cluster, file)
-      // We want both errors to come from the server. After an `overloaded` error, the client may reject queued calls
-      // without sending them, so make the calls one at a time. The write goes first, because it may be queued while a
-      // session opens.
+      // Both calls must reach the server, but after the first `overloaded` error the client may reject queued calls
+      // locally. A write can be queued while its session opens, so finish the write before starting the read.
       const options = { timeoutMs: 500 }
       for (const call of [() => db.put('k', 1, options), () => db.get('key 000000001', options)]) {
         const why = `^no program can run until the restore of a backup is completed, 1000 of ${COUNT} entries are restored`

@@ -49,8 +49,8 @@ export interface Bounds {
 /**
  * Whether the search must model the progress that followers report in their heartbeat responses.
  *
- * During a membership change, the leader must know how far each follower has caught up. Votes alone provide that
- * information only if there are at most two slots.
+ * The leader needs these reports during a membership change. They are redundant in a search of up to two slots, because
+ * a vote for slot 2 already proves that the follower has applied slot 1.
  */
 export function needsFollowerProgress({ change, slots }: Bounds): boolean {
   return change !== '' && slots > 2

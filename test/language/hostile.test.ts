@@ -91,8 +91,7 @@ describe('a chain of calls', () => {
     ['functions', 'abs(', ')'],
     ['templates', '$"{', '}"'],
   ])('does not overflow the stack at the limit if every call is nested in %s', (_name, open, close) => {
-    // Nest each call as deeply as possible. The programs in the chain share one nesting limit, and each program needs
-    // two levels even without extra nesting.
+    // Nest each call as deeply as possible without exceeding `callNestingMax`, which applies to the whole chain.
     const text = nestedChain(open, close, Math.floor((limits.callNestingMax - 2) / (limits.callDepthMax - 1)) - 2)
     expect(runsWithoutCrash(text, 1_000)).toBe(true)
     expect(new Memory().run(text).value).toBe(1n)

@@ -4,8 +4,8 @@ import { signal } from '@preact/signals'
 const COOLDOWN_FACTOR = 10
 const COOLDOWN_MS_MIN = 500
 /**
- * The cap on a request's measured duration, in ms. Without the cap, one stalled request would cause a long pause before
- * the next refresh.
+ * The most that one request can add to a query's measured running time, in ms. Slow queries are refreshed less often,
+ * and this cap prevents one stalled request from delaying the next refresh for too long.
  */
 const STEP_MS_MAX = 50
 

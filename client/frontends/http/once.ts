@@ -74,8 +74,8 @@ export async function executeOnce(
       'Another request has used this Idempotency-Key within the last ten minutes. Each request needs a new one.'
     throw new HttpError('key_reused', 422, detail)
   }
-  // The claim expires slightly before the program's result does, so a different request could reuse the idempotency key
-  // and receive that result. To prevent this, include the request's digest in the id.
+  // Include the request's digest in the id. Our claim on the idempotency key expires slightly before the stored result
+  // does, and a different request that reuses the key in that interval must not receive our result.
   return execute(program, `${id}.${request}`)
 }
 
@@ -116,11 +116,10 @@ export function retryingExecutor({ session, credentials }: PooledSession, { time
   return async (program: Program, requestId: string): Promise<ProgramResult> => {
     let lastFailure = 'there is no leader'
     let wasRedirected = false
-    // During an upgrade, a compile error does not prove that the program never ran. An upgraded leader may have run it
-    // before the retry reached a leader on the old version.
+    // Whether an earlier attempt may have run the program. If so, even a compile error leaves the outcome unknown:
+    // during an upgrade, one leader may run a program that the next leader cannot compile.
     //
-    // Modules are validated in advance, so a compile error in a module suggests exactly that situation. For modules, we
-    // therefore assume that an earlier HTTP request may have run the program.
+    // A module is already known to compile on some version, so assume that an earlier HTTP request may have run it.
     let mayHaveRun = isModule(program.text)
     for (;;) {
       const leftMs = untilMs - performance.now()

@@ -104,8 +104,8 @@ export class LmdbTables implements Tables {
     const rows = this.#tables[table]
     let large: Uint8Array | undefined
     for (const { key, value } of rows.getRange(range)) {
-      // Copy small values into the Node.js buffer pool for speed. Otherwise V8 would have to move each one off its heap
-      // before we could checksum the value.
+      // V8 keeps small byte arrays on the JavaScript heap, where they are slow to access from native code. Copying a
+      // small value into a `Buffer` makes the checksum faster to compute.
       yield new ChecksummedRow(this.place, table, key, () =>
         value.length <= ON_HEAP_BYTES_MAX ? Buffer.from(value) : value,
       )

@@ -45,8 +45,8 @@ export class DiskSync {
   readonly #slowMs: number
   readonly #system: typeof SYSTEM
   /**
-   * The number of consecutive slow syncs. After a timeout, this counter restarts below zero to delay the next use of
-   * the thread pool.
+   * The number of consecutive slow syncs. When the count reaches `SLOW_IN_A_ROW`, we switch to background syncs. If a
+   * background sync times out, we make the count negative to delay the next switch.
    */
   #slowInARow = 0
   #syncsUntilMeasurement = 0
