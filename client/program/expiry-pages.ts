@@ -21,8 +21,8 @@ export async function* expiryPages(
   } catch (error) {
     const isOld = error instanceof DecreeError && ['syntax_error', 'version_mismatch'].includes(error.code)
     if (!isOld || hasBegun) throw error
-    // Warn only if the export could lose expiry times. That can happen on a partly upgraded cluster, which reports
-    // `version_mismatch`. A syntax error means that the cluster is too old to support expiry at all.
+    // Warn only if the cluster is partly upgraded. A `syntax_error` means that the cluster is too old to support
+    // expiry, so there are no expiry times to lose.
     if (error.code === 'version_mismatch') warn(`The export does not include expiry times: ${error.message}.`)
     yield* scanPages(request, prefix, range)
   }

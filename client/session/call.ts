@@ -209,8 +209,8 @@ export function convertFailure(
   code: ErrorCode,
   { message, position, unknown, notes, readable, subject = legacySubject(code, message) }: Failed,
 ): { readonly error: DecreeError; readonly isRecord: boolean } {
-  // This attempt failed, but another attempt may have committed. A run-time error proves that none did, because the
-  // cluster records that error as the request's final result.
+  // The cluster records a run-time error as the request's final result, so such an error proves that no earlier attempt
+  // committed.
   //
   // A compile error proves nothing. During a rolling upgrade, an upgraded leader may commit a program that uses new
   // syntax. The retry may then reach an older leader that cannot parse the program.

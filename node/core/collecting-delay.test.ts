@@ -92,8 +92,7 @@ describe('collectingDelay', () => {
   it('reports an outdated member in preference to a lagging one', () => {
     const state = leading({ [C]: { complete: 200, lag: 300 } }, { collectable: 0, collectors: new Set([C]) })
     expect(delay(state)).toMatchObject({ member: B, why: 'outdated', slots: 0 })
-    // A nonzero `collectable` means that the cluster has begun to drop tombstones, which an outdated member would have
-    // prevented. So member B no longer counts as outdated, and the lagging member C is reported instead.
+    // The leader checks for outdated members only until tombstone cleanup begins (`collectable` > 0).
     expect(delay({ ...state, collectable: 1 })).toMatchObject({ member: C, why: 'behind' })
   })
 

@@ -9,8 +9,8 @@ export interface HubState {
   readonly rows: WatchedRows
   readonly ticks: number
   /**
-   * `rows` may already reflect the decrees up to this slot. Rows received in a snapshot can be newer still, so readers
-   * must also check each row's slot.
+   * An upper bound on the slots that have been merged into `rows`. The bound does not cover rows received in a
+   * snapshot, so readers must also check each row's slot.
    */
   readonly shown: number
 }

@@ -292,9 +292,8 @@ describe('client restore', () => {
   it('makes the cluster reject programs until it completes, and can be undone', () =>
     withCluster([], async (cluster, db) => {
       await beginRestore(cluster, file)
-      // After an `overloaded` error, the client may fail a queued call without sending it, e.g. a write that had to
-      // wait for a session. We want the server's error for both calls, so make them one at a time, starting with the
-      // write.
+      // Both calls must reach the server, but after the first `overloaded` error the client may reject queued calls
+      // locally. A write can be queued while its session opens, so finish the write before starting the read.
       const options = { timeoutMs: 500 }
       for (const call of [() => db.put('k', 1, options), () => db.get('key 000000001', options)]) {
         const why = `^no program can run until the restore of a backup is completed, 1000 of ${COUNT} entries are restored`
@@ -342,7 +341,7 @@ describe('client restore', () => {
     ))
 })
 
-/** Waits until `count` entries are restored or the restore finishes. Returns the leader. */
+/** Waits until `count` entries have been restored or the restore has finished. Returns the leader's address. */
 function waitForRestoredEntries(cluster: ProcessCluster, count: number, restoring: ChildProcess): Promise<string> {
   const look = async (): Promise<string | false | undefined> => {
     const [leader] = await leaders(cluster.addresses)

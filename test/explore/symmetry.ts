@@ -15,8 +15,8 @@ export class Symmetry {
   readonly #bounds: Bounds
   readonly #duringElections: readonly number[]
   /**
-   * The valid renamings after the election limit has been reached. No new candidates can appear, so only past
-   * candidates must keep their order. The array index is the bit set of those candidates.
+   * The permutations of node ids that are allowed once no more elections can start. The array is indexed by a bitmask
+   * of the nodes that have stood for election.
    */
   readonly #afterElections: readonly (readonly number[])[]
 

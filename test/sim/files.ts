@@ -10,7 +10,7 @@ export type DiskFailure = 'fsync' | 'full'
  */
 export type CrashKind = 'kill' | 'power'
 
-/** The process that uses a disk. */
+/** A simulated process, as seen by its disk. */
 export interface DiskUser {
   /**
    * Runs a function in the process immediately. If the process is paused, the call is deferred. If the process has
@@ -168,10 +168,7 @@ export class SimFiles {
     this.#notifyDurable(writes)
   }
 
-  /**
-   * Reports the writes that have reached the disk. Even a failed write counts if a later write stored the same bytes,
-   * so we check the file's contents.
-   */
+  /** Calls the `landed` callback of each write whose bytes match the contents of the disk. */
   #notifyDurable(writes: readonly Write[]): void {
     for (const { segment, offset, bytes, landed } of writes) {
       const there = this.#files.get(segment)?.subarray(offset, offset + bytes.length)

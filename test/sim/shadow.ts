@@ -45,12 +45,11 @@ export class Shadow {
   }
 
   /**
-   * Checks the response to a request that arrived after this process lost its disk. The new process may have promised a
-   * higher ballot, so the old process must not count itself toward a majority. It may answer a read only if its peers
-   * form a majority without it.
+   * Checks that this process answers a read only if its peers form a majority without it. Its own vote no longer
+   * counts, because a new process has taken over the disk and may have promised a higher ballot. Call this method only
+   * for requests that arrived after the takeover.
    *
-   * Looking for stale reads would rarely catch a violation of this rule. The old process usually receives a write or
-   * hands off leadership before a new leader can commit anything.
+   * Other checks would usually miss a violation of this rule, because few violations cause a stale read.
    */
   checkResponse({ kind }: Request, response: Response): void {
     if (kind.type !== 'program' || canWrite(kind.text) || response.type !== 'committed') return

@@ -25,10 +25,8 @@ const RETRY_DELAY_MS = 1_000
 const saved = new Map<string, SavedDataFile>()
 
 /**
- * Holds the replacement for a deleted data file open until the store reopens. An open file stays readable after
- * deletion. So if the replacement gets deleted too, `openSaved` can copy it back.
- *
- * Call this as soon as the replacement is in `directory`.
+ * Call this immediately after replacing a deleted data file in `directory`. It holds the replacement file open until
+ * the store reopens, so that `openSaved` can recover the data even if the replacement is deleted too.
  */
 export function keepSaved(directory: string, segment: string, writeLog: () => Promise<void>): void {
   release(directory)
@@ -57,7 +55,7 @@ export async function openSaved(
         release(directory)
         return store
       }
-      // The files vanished after our check, so `open` created an empty store. Restore them and try again.
+      // The files vanished after our check, so `open` created an empty store. Restore the files and try again.
       isReplaced = true
       await store.close()
     } catch (thrown) {

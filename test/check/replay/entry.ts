@@ -30,11 +30,9 @@ export interface Group {
   /** Programs that definitely wrote nothing. */
   readonly readers: readonly Entry[]
   /**
-   * The range of free revisions since the previous group. A revision is free if it has no known writer, so a program
-   * with an unknown outcome may have committed there.
-   *
-   * For example, if the previous group has revision 4 and this group has revision 7, then 5 and 6 are free. Revision 7
-   * is also free if `writers` is empty.
+   * The range of revisions between the previous group and this one. If `writers` is empty, the range also includes this
+   * group's revision. These revisions have no known writer, so a program with an unknown outcome may have committed at
+   * any of them.
    */
   readonly firstFree: number
   readonly lastFree: number
