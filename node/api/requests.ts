@@ -66,7 +66,7 @@ function readProgramFields(reader: WireReader, end: number): Request['kind'] {
     const tag = reader.uint32()
     if (tag === ProgramTag.parameters) {
       count += 1
-      // Each parameter takes up a token in the program text, so the token limit also bounds the number of parameters.
+      // A program cannot use more parameters than there are tokens in its source text.
       if (count > limits.programTokensMax)
         throw protocolViolation('A request has more parameters than any program can use.')
       readParameter(reader, reader.partEnd(end), values, parameters)
@@ -139,7 +139,7 @@ export function stringAt(reader: WireReader, at: number): string {
   return text
 }
 
-/** The error for a parameter that exceeds a limit. It is worded like the language's own error for that limit. */
+/** The error for a parameter that exceeds a limit. */
 function limitViolation({ limit, asked }: BeyondLimit, name: string): BadRequest {
   const parameter = `the parameter $${shortened(name)}`
   const subjects = {

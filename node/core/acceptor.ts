@@ -10,7 +10,7 @@ export function onPrepare(step: Step, from: NodeId, { ballot }: Body<'prepare'>)
   const { state } = step
   const isOwner = ballot.node === from
   if (!isOwner || step.rules.refusesPrepare(state.promised, ballot, isOwner)) return refuse(step, from, ballot)
-  // A removed node may not know about its removal, and its elections would disrupt the cluster. Send it the current
+  // A removed node might be unaware of its removal, and its elections would disrupt the cluster. Reply with the current
   // configuration instead of a promise.
   if (from !== state.id && !step.isMember(from) && state.settledVersion >= state.config.version) {
     return sendConfig(step, from)

@@ -2,8 +2,8 @@ import { isOfKind } from '../codec/session-name.ts'
 import type { Request, Respond } from '../exec/index.ts'
 
 /**
- * The leader may pause between slots to collect more requests, but only if a round trip to a majority takes at least
- * this many ms. On a faster network, pausing is not worthwhile.
+ * The minimum quorum round-trip time, in ms, at which the leader may pause between slots to collect more requests. On a
+ * faster network, pausing is not worthwhile.
  */
 const DISTANCE_MS_MIN = 5
 /** Maximum number of callers that are remembered. The caller with the oldest response is forgotten first. */
@@ -57,10 +57,7 @@ export class SlotTiming {
   #slotMs = 0
   /** Number of requests that have arrived since the last slot began and have no response yet. */
   #waiting = 0
-  /**
-   * The leader delays the next slot until `#awaited` more callers have sent a request. `#untilMs` is the deadline for
-   * that wait.
-   */
+  /** When the pause before the next slot ends. The pause can end early if all expected requests have arrived. */
   #untilMs = 0
   #awaited = 0
 
@@ -69,7 +66,7 @@ export class SlotTiming {
     return this.#isOn
   }
 
-  /** Sets the round-trip time to a majority of the members (null if unknown), which turns slot timing on or off. */
+  /** Turns slot timing on or off, based on the quorum round-trip time (null if unknown). */
   set distanceMs(distanceMs: number | null) {
     const isOn = distanceMs !== null && distanceMs >= DISTANCE_MS_MIN
     if (isOn === this.#isOn) return
@@ -108,8 +105,8 @@ export class SlotTiming {
   }
 
   /**
-   * Records that the slot is chosen, and calls `answer` to send its responses. Only responses sent during that call are
-   * timed. If a busy leader defers a response, the next slot will not wait for that caller.
+   * Records that the slot is chosen, and calls `answer` to send the responses. The next slot will not wait for callers
+   * whose responses are sent after `answer` returns.
    */
   onSlotChosen(nowMs: number, answer: () => void): void {
     this.#endedAtMs = nowMs

@@ -16,8 +16,8 @@ interface Cluster {
 }
 
 /**
- * Answers join requests from other nodes, and admits those nodes if this node is the leader. Also sends this node's own
- * join request after an address change or a cancelled join.
+ * Handles incoming join requests. Also sends a join request when this node's address has changed or its attempt to join
+ * was cancelled.
  */
 export class Newcomers {
   readonly #options: EngineOptions

@@ -5,8 +5,8 @@ import type { ExecutorOptions } from './options.ts'
 import { isRestoreInProgress, type Restore } from './restore-record.ts'
 
 /**
- * The minimum and maximum number of sessions to examine per `findIdle` call, not counting the extra sessions described
- * at `EXAMINED_PER_OPENED`. Examining 500 sessions takes about 0.3 ms.
+ * The minimum and maximum number of sessions to examine per `findIdle` call. Extra sessions (see `EXAMINED_PER_OPENED`)
+ * are counted separately. Examining 500 sessions takes about 0.3 ms.
  */
 const EXAMINED_MIN = 10
 const EXAMINED_MAX = 500
@@ -20,7 +20,7 @@ const EXAMINED_PER_OPENED = 2
  * takes about 3 ms.
  */
 const EXAMINED_FOR_OPENED_MAX = 5_000
-/** A full scan of the sessions is spread over this many `findIdle` calls, or more if there are very many sessions. */
+/** The target number of `findIdle` calls per full scan of the sessions. */
 const CALLS_PER_SCAN = 500
 /** Number of `findIdle` calls to skip between full scans of the sessions. */
 const CALLS_BETWEEN_SCANS = 100
@@ -80,8 +80,8 @@ export class SessionExpiry {
     this.isDue = false
     const { building, view } = layers
     this.#extraToExamine += EXAMINED_PER_OPENED * building.opened
-    // We must remove sessions faster than clients can open them. Each transaction in the batch may have opened one, so
-    // allow at least two removals per transaction.
+    // We must remove sessions faster than clients can open them. Each transaction in the batch may have opened a
+    // session, so allow at least two removals per transaction.
     let left = Math.max(options.dropsMax, 2 * building.count)
     for (let id = this.#idleIds.at(-1); id !== undefined && left > 0; id = this.#idleIds.at(-1)) {
       if (building.bytes + sessionBytes(id) > options.batchBytesMax) return

@@ -5,14 +5,14 @@ import { failed, type Request, type Respond } from './requests.ts'
 import type { Term } from './term.ts'
 
 /**
- * Handles requests from callers with read-only access tokens. These callers must not be able to fill the disks, so the
- * cluster stores neither their sessions nor their results.
+ * Handles requests from callers with read-only access tokens. These callers must not be able to use up disk space, so
+ * the cluster stores neither their sessions nor their results.
  *
  * Retries need care, because a token's permissions can change between attempts:
  *
  * - If the token loses write access, a request that has already run must still get its recorded result.
- * - If the token gains write access, a rejected request must not succeed on retry. The retry fails because the leader
- *   finds no stored session for the caller.
+ * - If the token gains write access, a rejected request must not succeed on retry. This rule holds because writes
+ *   require a stored session, and the caller has none.
  */
 
 /**
@@ -23,8 +23,8 @@ export const FIRST_UNRECORDED = 900_000_000_000_000
 
 /** Opens a session for a read-only caller without storing anything. */
 export function openUnrecorded({ reads, layers }: Term, respond: Respond): boolean {
-  // The leader serves sessions round-robin, so each caller needs its own session number to get a fair share. An
-  // occasional collision only affects fairness.
+  // Assign each caller a different session number, because the leader schedules requests round-robin by session. An
+  // occasional duplicate number affects fairness but not correctness.
   reads.add(respond, { type: 'opened', session: FIRST_UNRECORDED + reads.arrived }, layers.unsettled)
   return true
 }
@@ -45,8 +45,8 @@ export function tryAnswerWithoutRunning(
   const { session, number } = request
   if (isUnrecorded(session)) return false
   if (tryAnswerFromRecord(term, session, number, respond, context)) return true
-  // In a single-request session, just run the program and let it fail if it tries to write. A retry could succeed if
-  // the token later gains write access, but single-request sessions allow that.
+  // Unlike client sessions, single-request sessions do not guarantee that a rejected request is also rejected on retry.
+  // So we can simply run the program, which will fail if it tries to write.
   if (!isOfKind('client', session)) return false
   term.reads.add(respond, WRITE_ACCESS_LOST, term.layers.unsettled)
   return true

@@ -43,7 +43,8 @@ export class Ticker {
   }
 
   /**
-   * Delivers any deferred ticks, and stops deferring ticks until `rest` is called. Call this before handling an event.
+   * Delivers any deferred ticks, and resumes regular ticking until the next `rest` call. Call `wake` before handling an
+   * event.
    */
   wake(): void {
     if (this.#restTicks === 1 || this.#isTicking) return
@@ -63,8 +64,8 @@ export class Ticker {
   rest(): void {
     if (this.#isTicking) return
     const ticks = this.#target.restTicks()
-    // An overdue tick may mean that the event loop has stalled. In that case, do not start deferring ticks yet, or the
-    // ticks missed during the stall would be delivered instead of dropped.
+    // Do not start deferring while a tick is overdue. The event loop may have stalled, and ticks missed during a stall
+    // must be dropped rather than deferred.
     this.#restFor(ticks > 1 && this.#restTicks === 1 && this.#dueTicks() > 0 ? 1 : ticks)
   }
 

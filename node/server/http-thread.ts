@@ -71,10 +71,7 @@ export class HttpThread {
     this.#log = log
   }
 
-  /**
-   * Starts the thread and resolves once it is listening. On failure, rejects with an Error whose message can be
-   * embedded in a longer sentence.
-   */
+  /** Starts the thread and resolves once it is listening. Rejects if the thread cannot start. */
   async open(): Promise<void> {
     // Fail fast if the address cannot be bound. Without this check, the error would surface only after the thread had
     // loaded all its code.
@@ -207,10 +204,7 @@ export function startFrontends(
   }
 }
 
-/**
- * Checks that `address` (`host:port`) can be bound. If not, rejects with an Error whose message can be embedded in a
- * longer sentence.
- */
+/** Rejects with a descriptive error if `address` (`host:port`) cannot be bound. */
 async function tryListening(address: string): Promise<void> {
   const server = createServer().listen(portOf(address), hostOf(address))
   try {

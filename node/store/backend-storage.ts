@@ -8,9 +8,9 @@ import { TABLES, type Table } from './tables.ts'
 import { type QueuedWrite, type WriteLimits, writeQueue } from './write-queue.ts'
 
 /**
- * Keeps each `OpenBackend.write` call within 500 key-value pairs, because many databases limit the size of an atomic
- * write. A call can add 100 log records and delete 200. That leaves 200 pairs for checkpoint rows
- * (`RecorderOptions.sliceRows`).
+ * Limits each `OpenBackend.write` call to 500 key-value pairs, because many databases restrict the size of an atomic
+ * write. The budget is 100 new log records, 200 deleted log records and 200 checkpoint rows (see
+ * `RecorderOptions.sliceRows`).
  */
 const LIMITS: WriteLimits = {
   waitingBytesMax: Number.POSITIVE_INFINITY,

@@ -36,7 +36,7 @@ class Scenario {
     while (this.local(name).pending.length > 0) this.do(name, { type: 'persist' })
   }
 
-  /** For each prefix, such as `A>B accept`, delivers the most recently sent message whose text starts with it. */
+  /** For each text prefix, such as `A>B accept`, delivers the most recent matching message. */
   deliver(...beginnings: readonly string[]): void {
     for (const beginning of beginnings) {
       const message = this.#sent.findLast((sent) => messageText(sent, NAMES).startsWith(beginning))

@@ -31,13 +31,13 @@ export function checkDisks({ invariants }: History, diskOf: (id: NodeId) => Disk
 }
 
 /**
- * Checks that a newly elected leader preserves all decrees chosen in lower ballots (rule C). The leader starts by
- * re-proposing `slot`, and these conditions must hold:
+ * Checks that a newly elected leader preserves all decrees chosen in lower ballots (rule C). The leader's first
+ * proposal is for `slot`, and these conditions must hold:
  * - The leader has merged all slots below `slot`.
  * - If a decree was chosen for `slot`, the leader re-proposes that decree.
  * - No decree was chosen above `slot`.
  *
- * Decrees chosen in higher ballots are ignored. If one exists, this leader can no longer get its own decrees chosen.
+ * Decrees chosen in higher ballots are ignored, because they mean that this leader has already been superseded.
  */
 function checkWin({ invariants, chosenIn }: History, node: NodeId, { ballot, view, slot, body }: Win): void {
   for (const [chosen, chosenBody] of invariants.chosen) {

@@ -18,10 +18,7 @@ const THROTTLE_PAUSE_MS_MAX = 200
 /** Runs programs on behalf of a bulk command, such as a prefix restore. */
 export interface BulkRunner {
   readonly request: Request
-  /**
-   * How many ms the cluster's clock is ahead of real time, e.g. after a clock fault. Key expiry is based on the
-   * cluster's clock.
-   */
+  /** How far the cluster's clock is ahead of real time, in ms. Key expiry is based on the cluster's clock. */
   readonly aheadMs: number
   /** The id of the cluster, if it is known. */
   readonly cluster?: string | undefined

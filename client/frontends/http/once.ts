@@ -27,8 +27,8 @@ const ATTEMPT_TIMEOUT_MS = 2_000
 const RETRY_MS = 50
 
 /**
- * Errors after which the request may succeed later or on another node. Retrying is safe, because the request id ensures
- * that the program executes at most once.
+ * Errors that are worth retrying. Retrying is safe, because the request id ensures that the program executes at most
+ * once.
  */
 const TRANSIENT_ERRORS: ReadonlySet<ErrorCode> = new Set(['unreachable', 'overloaded', 'closed', 'timeout'])
 
@@ -48,8 +48,8 @@ export interface WaitOptions {
 const CLAIM = 'for key in [] { delete key; } return $request;'
 
 /**
- * Executes a program under the caller's `Idempotency-Key`. For ten minutes, a retry on any node returns the original
- * result. Idempotency keys are scoped to the access token.
+ * Executes a program, using the caller's `Idempotency-Key` to detect retries. For ten minutes, a retry on any node
+ * returns the original result. Idempotency keys are scoped to the access token.
  *
  * `name` identifies the program. Throws an `HttpError` if the key was already used with a different program or
  * different parameters.
@@ -89,8 +89,8 @@ function digest(data: string | Uint8Array): string {
 }
 
 /**
- * Returns a function that executes a program under a request id. The function retries with the same id, switching nodes
- * as needed. It throws a `DecreeError` if the failure is permanent or the deadline passes.
+ * Returns a function that executes a program with a given request id. The function retries with the same id, switching
+ * nodes as needed. It throws a `DecreeError` if the failure is permanent or the deadline passes.
  */
 export function retryingExecutor({ session, credentials }: PooledSession, { timeoutMs, signal }: WaitOptions) {
   const untilMs = performance.now() + timeoutMs
@@ -119,7 +119,8 @@ export function retryingExecutor({ session, credentials }: PooledSession, { time
     // Whether an earlier attempt may have run the program. If so, even a compile error leaves the outcome unknown:
     // during an upgrade, one leader may run a program that the next leader cannot compile.
     //
-    // A module is already known to compile on some version, so assume that an earlier HTTP request may have run it.
+    // For modules, the flag starts out true. They are validated before use, so a compile error suggests such a change
+    // of leader, and this HTTP request may itself be a retry.
     let mayHaveRun = isModule(program.text)
     for (;;) {
       const leftMs = untilMs - performance.now()

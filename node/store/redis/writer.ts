@@ -35,8 +35,8 @@ export interface WriterOptions {
 }
 
 /**
- * How long we assume that we still own the store after a confirmed write, in ms. This period must expire before another
- * process can take over, so keep it shorter than `IDLE_S_MAX` in `ownership.ts`.
+ * How long we assume that we still own the store after a confirmed write, in ms. Keep this period shorter than
+ * `IDLE_S_MAX` in `ownership.ts`, so that we stop serving reads before another process can take over.
  */
 const HELD_MS_MAX = 15_000
 /** How long Redis may be unresponsive before operators are warned, in ms. */
@@ -150,8 +150,8 @@ export function redisWriter(options: WriterOptions) {
   }
 
   /**
-   * Schedules a no-op check when the connection drops, which forces an immediate reconnect. Otherwise reads would be
-   * blocked until the next write, because a disconnected node cannot be sure that it still owns the store.
+   * When the connection drops, schedules an empty health check to force an immediate reconnect. Otherwise reads would
+   * be blocked until the next write, because a disconnected node cannot be sure that it still owns the store.
    */
   const watch = (watched: Connection): void => {
     void watched.lost.then(() => scheduleCheck(async () => undefined))

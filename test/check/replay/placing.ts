@@ -33,10 +33,7 @@ export function place(groups: readonly Group[], unknown: readonly Entry[], runsM
   return new PlacementSearch(groups, unknown, runsMax).search()
 }
 
-/**
- * The programs that may have caused a replay to fail. All of them were inserted by the search, which must now move or
- * remove at least one.
- */
+/** The inserted programs that may have caused a replay to fail. The search must move or remove at least one of them. */
 type Conflict = ReadonlySet<Entry>
 
 class PlacementSearch {
