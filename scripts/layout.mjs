@@ -9,7 +9,7 @@ export const SOURCE_DIRECTORIES = ['lang', 'node', 'client', 'proto', 'test', 'b
  */
 export const EXPORTS = ['index', 'admin', 'local', 'postgres', 'server', 'extend', 'conformance', 'keyv']
 
-/** The entry points of commands and worker threads. Each file has the same path in dist/ as in the source tree. */
+/** The entry points for executables and worker threads. Each has the same path in dist/ as in the source tree. */
 export const ENTRY_POINTS = [
   'client/main',
   'client/start',
@@ -36,7 +36,7 @@ export const GRAMMAR = 'lang/parse/grammar'
  */
 export const WIRE_VALUE = 'proto/wire/wire-value.ts'
 
-/** This module must run before grpc-js is loaded, so the bundler has to put it in a file of its own. */
+/** The path of the `require` shim. The shim is bundled as a separate file so that it runs before grpc-js is loaded. */
 export const REQUIRE_SHIM = 'proto/transport/require-for-bundles.ts'
 
 /** Everything in dist/ that the bundling step writes. */

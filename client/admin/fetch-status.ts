@@ -61,7 +61,7 @@ const STATUS_TIMEOUT_MS = 2_000
 const HASH_TIMEOUT_MS = 60_000
 
 /**
- * Requests the status of the seed nodes, and of all members and joining nodes that they report. The result is sorted by
+ * Fetches the status of every member and joining node, using the seed nodes to discover them. The result is sorted by
  * address.
  */
 export async function fetchClusterStatus(
@@ -154,8 +154,8 @@ export function subjectOfStatus({ code, details, metadata }: ServiceError): stri
 
 function classifyStatusError(error: ServiceError): Pick<NoStatus, 'isRefusal' | 'isUnauthenticated' | 'isStopped'> {
   const { code, details } = error
-  // We cannot detect a rejected token from the status code alone, because a node that is cut off from the cluster
-  // returns UNAVAILABLE for unknown tokens.
+  // Detect a rejected token by the error's subject. The status code is not enough: a node that is cut off from the
+  // cluster rejects unknown tokens with UNAVAILABLE rather than UNAUTHENTICATED.
   const isAboutAccess = code === codes.PERMISSION_DENIED || subjectOfStatus(error) === TOKEN_SUBJECT
   return {
     isRefusal: isAboutAccess || describeTlsError(details) !== undefined,

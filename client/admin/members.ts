@@ -88,8 +88,7 @@ export async function changeMembers(
     }
   }
   await ask(route.address)
-  // We were asked to remove a node that is already gone. The leader has just confirmed this, so there is nothing to
-  // wait for.
+  // The leader has just confirmed that the node was already removed, so there is nothing to wait for.
   if (target === null) return resultOf(already, servers)
 
   let askedAtMs = performance.now()

@@ -83,10 +83,7 @@ export class UnknownOutcomes {
   }
 }
 
-/**
- * Error codes that justify an outcome query. After these errors, the cluster may still be able to tell whether the call
- * took effect.
- */
+/** If a call fails with one of these codes, the cluster may still know whether the call took effect. */
 const QUERYABLE_CODES: ReadonlySet<ErrorCode> = new Set(['timeout', 'cancelled', 'internal', 'protocol_error'])
 
 /** Whether the client should ask the cluster if this failed call took effect. */

@@ -116,8 +116,8 @@ export type MessageBody =
       /** For a snapshot, the row to resume after. Empty to start from the beginning. */
       readonly cursor: string
       /**
-       * Asks for a snapshot that reflects every decree the receiver has applied, even if the receiver is missing some
-       * earlier decrees. A new leader catches up by combining such snapshots from several nodes (rule C).
+       * Asks for a snapshot that includes even the decrees that were applied out of order. A new leader catches up by
+       * combining such snapshots from several nodes (rule C).
        */
       readonly everything: boolean
       /**
@@ -126,12 +126,12 @@ export type MessageBody =
        */
       readonly whole: boolean
       /**
-       * If set, the request is a consistency check between nodes, and is handled outside the consensus core. The value
-       * is a slot number: the response should reflect all decrees up to that slot.
+       * Set only for consistency checks between nodes, which are handled outside the consensus core. The response
+       * should reflect all decrees up to this slot.
        */
       readonly compares?: number
     }
-  /** Ends a series of `chosen` messages sent in response to a `syncRequest`. `complete` is the last slot covered. */
+  /** Ends the series of `chosen` messages that answers a `syncRequest`. `complete` is the last slot in the series. */
   | { readonly type: 'syncEnd'; readonly nonce: number; readonly complete: number }
   /** A chunk of a snapshot. */
   | {
@@ -143,8 +143,8 @@ export type MessageBody =
       /** Every decree up to this slot is durable on the sender and reflected in the chunk. */
       readonly upTo: number
       /**
-       * The sender may have dropped tombstones up to this slot, so those deletions may be missing from the chunk. This
-       * field must be set after the chunk is read, because more tombstones can be dropped during the read.
+       * Deletions up to this slot may be missing from the chunk, because the sender may have dropped their tombstones.
+       * Set this field after reading the chunk, since more tombstones can be dropped in the meantime.
        */
       readonly floor: number
       readonly chunk: Uint8Array

@@ -106,8 +106,9 @@ export interface Accepted {
   /**
    * The ballot in which this decree was first proposed; never above `ballot`.
    *
-   * By the time of that proposal, a decree had been chosen for `slot - 1`. So any decree accepted for `slot - 1` with a
-   * ballot of at least `origin` must be the chosen one. Acceptors and new leaders both rely on this invariant.
+   * A leader proposes a decree only after the previous slot is chosen, and Paxos guarantees that later ballots keep
+   * that choice. So any decree accepted for `slot - 1` with a ballot of at least `origin` is the chosen one. Acceptors
+   * and new leaders both rely on this invariant.
    */
   readonly origin: Ballot
   readonly decree: Decree
@@ -138,10 +139,7 @@ export const NO_MARKS: Marks = { complete: 0, from: 1, applied: 0, floor: 0 }
 export interface SyncMark {
   /** Cursor of the last row received. */
   readonly cursor: string
-  /**
-   * The slot that the node will have reached when the sync finishes. Chunks can be read at different slots, and `upTo`
-   * is the minimum over the chunks received so far.
-   */
+  /** Every chunk received so far reflects all decrees up to this slot. */
   readonly upTo: number
   /**
    * The nodes that sent the chunks may have dropped tombstones up to this slot. If `floor` exceeds `upTo` at the end of

@@ -8,10 +8,7 @@ import { Retention } from './retention.ts'
 type State = Core['state']
 type Options = Pick<EngineOptions, 'merged' | 'view' | 'restored' | 'watches' | 'retention' | 'history'>
 
-/**
- * Serves watches and historical reads on this node. Both rely on tombstones, so this class also decides how long to
- * keep tombstones.
- */
+/** Serves watches and historical reads on this node, and decides how long to keep the tombstones that they need. */
 export class Watching {
   readonly watches: Watches
   readonly history: History | undefined
@@ -86,12 +83,12 @@ export class Watching {
     const { history } = this
     if (history === undefined) return
     const { window } = history
-    // The history must have no gaps, so start it afresh if this node has skipped slots. That happens, for example, when
-    // a new leader catches up from a snapshot.
+    // The history must have no gaps, so reset it if this node has skipped slots, for example by catching up from a
+    // snapshot.
     if (this.#view.isMerging !== true && window.slot < (this.#state()?.marks.complete ?? 0)) window.close()
     if (!window.isOpen) {
-      // The history must start from the exact state at the last complete slot. We compare revisions because an incoming
-      // snapshot may already have added newer rows to the store.
+      // Open the history only if the store contains nothing newer than slot `complete`. An incoming snapshot may
+      // already have added newer rows.
       const { complete, shown, body, isKnown } = this.#merged()
       const revision = body === null ? 0 : revisionOf(body)
       if (isKnown && shown === complete && revision === this.#view.revision) history.open(complete, revision)
@@ -149,7 +146,7 @@ class RemoteWatchers {
   }
 }
 
-/** How long a node can lag or be disconnected before its watchers should switch to another node (one second). */
+/** Watchers should switch to another node if this node lags or is disconnected for more than one second. */
 const LAG_TICKS_MAX = 100
 
 /** Determines whether this node learns of new decrees quickly enough to serve watchers. */
@@ -159,8 +156,8 @@ export class ContactMonitor {
   /** The latest heartbeat round that a majority confirmed while this node was the leader. */
   #confirmed = 0
   /**
-   * The latest slot that was known to be chosen at tick `at`. The node is lagging if it takes too long to reach that
-   * slot. Null while the node is out of contact with a majority.
+   * The slot that this node must catch up to, and the tick at which that target was set. Null while the node is out of
+   * contact with a majority.
    */
   #target: { readonly slot: number; readonly at: number } | null = null
 

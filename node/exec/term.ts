@@ -68,9 +68,8 @@ export class Term {
   }
 
   /**
-   * Whether the waiting reads need a new heartbeat round. Before a read is answered, a majority must confirm that this
-   * node is still the leader. Votes also count as confirmation, so no round is needed if we are about to propose a
-   * decree.
+   * Whether to start a heartbeat round. Before this node answers a read, a majority must confirm that it is still the
+   * leader. If a decree is about to be proposed, the votes for that decree will serve as the confirmation instead.
    */
   get wantsRound(): boolean {
     const { building, flight } = this.layers
@@ -78,8 +77,8 @@ export class Term {
   }
 
   /**
-   * Seals the batch being built. The caller must propose it immediately, and no other batch may be in flight. Set
-   * `isLearnedByAll` if the votes for the batch will be sent to all members, not just to the leader.
+   * Closes the current batch to new transactions and returns it. The caller must propose the batch immediately, and no
+   * other batch may be in flight. Set `isLearnedByAll` if votes will be sent to all members, not just to the leader.
    */
   seal(isLearnedByAll: boolean): Batch {
     const { building } = this.layers

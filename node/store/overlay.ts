@@ -107,10 +107,7 @@ export interface Frozen<T> {
 
 class Generation<T> {
   readonly rows = new Map<string, T>()
-  /**
-   * The keys in `rows` that will have a live row on disk once any checkpoint in progress has finished. If such a key is
-   * deleted, the next checkpoint must remove it from disk.
-   */
+  /** The keys in `rows` that also have a live row on disk. A checkpoint in progress is treated as already written. */
   readonly stored = new Set<string>()
   deletedOnDisk = 0
   readonly #isDead: (value: T) => boolean
@@ -155,8 +152,8 @@ class Generation<T> {
   }
 
   /**
-   * Returns all rows in key order, for a checkpoint. Call this right after freezing. Otherwise `hide` could remove a
-   * key from the sorted lists first, and the checkpoint would miss its row.
+   * Returns the rows in key order, for a checkpoint. Hidden rows are omitted, so call this method before any call to
+   * `hide`.
    */
   inOrder(): Frozen<T>['inOrder'] {
     const rows = mergeScans([this.#withValues(this.#living.toArray()), this.#withValues(this.#dead.toArray())])

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
 import { SlicedWork } from './sliced-work.ts'
 
-/** Creates a `SlicedWork` with a fake clock. Each test task takes 2 ms, but reports only one unit of work. */
+/** Creates a `SlicedWork` with a fake clock. Each slice of work advances the clock by 2 ms. */
 function slowWork() {
   const turns: (() => void)[] = []
   const done: number[] = []

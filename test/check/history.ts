@@ -58,8 +58,8 @@ export interface Operation {
   /** Whether the operation took effect: yes if `committed`, no if `aborted` or `refused`, and maybe if `unknown`. */
   readonly outcome: 'committed' | 'aborted' | 'refused' | 'unknown'
   /**
-   * The operation's steps. Read steps include their values only if `sees` is true, which means that the operation
-   * committed and reported what it read.
+   * The operation's steps. If the operation committed and reported what it read, `sees` is true and the steps include
+   * the values that were read.
    */
   readonly ops: readonly MicroOperation[]
   readonly sees: boolean

@@ -68,8 +68,7 @@ class Draft {
   readonly #untouched = new Set<string>()
   #outcome: Outcome | undefined
   /**
-   * How many reads and writes the case must list. For example, a case with the outcome `commits` must list at least
-   * one, and a case with the outcome `does nothing` must list none.
+   * Whether the test case must list reads or writes (`some`), must not list them (`none`), or may do either (`any`).
    */
   #effects: 'none' | 'some' | 'any' = 'any'
   #section: Kind = 'before'

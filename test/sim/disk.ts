@@ -47,8 +47,8 @@ export class SimDisk {
   /** The number of times that the files have been deleted. */
   #deletions = 0
   /**
-   * Whether the node has recreated its deleted files but has not restarted yet. While this is set, `deleteFiles` does
-   * nothing.
+   * Whether the current process has recreated the data files after a simulated deletion. If so, `deleteFiles` does
+   * nothing until the node restarts.
    */
   #isSaved = false
   /** Whether the most recent process replayed any log records at startup. */
@@ -160,9 +160,8 @@ export class SimDisk {
     checkpoint: <T>(act: () => T) => Promise<T>,
   ): Promise<void> {
     this.#files.close()
-    // `user.saving()` records which writes the new files will contain, so it must run just as our checkpoint starts.
-    // The outer `checkpoint` call waits for any earlier checkpoint to finish, so that the inner call starts without
-    // delay.
+    // `user.saving()` records which writes the copy will contain, so it must run just as the checkpoint for the copy
+    // starts. Nesting the calls ensures that no earlier checkpoint is still running at that point.
     const { tables, log, saved } = await checkpoint(() => {
       const saved = user.saving()
       return checkpoint(() => ({ ...this.#copy(), saved }))

@@ -58,7 +58,8 @@ export async function* liveEntriesOf(
   let marked: Set<string> | undefined
   for await (const page of entriesOf(backup, prefix)) {
     if (marked === undefined && page.some(({ owner }) => owner !== '')) {
-      // Find the owners that were being deleted. An owner can be outside the prefix, so scan the whole backup.
+      // Collect the keys that are marked for deletion. Scan the whole backup, because an entry's owner can be outside
+      // the prefix.
       marked = new Set()
       for await (const found of backup.read()) {
         for (const { key, expiresMs } of found) if (expiresMs === MARKED_MS) marked.add(key)

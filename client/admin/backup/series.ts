@@ -3,8 +3,8 @@ import { join } from 'node:path'
 import { DecreeError } from '../../errors.ts'
 import { systemReason } from '../words.ts'
 
-// A directory of scheduled backups contains one file per backup, named after its timestamp, and a metrics file for the
-// Prometheus node_exporter.
+// Each scheduled backup is stored in a file named after its timestamp. The backup directory also contains a metrics
+// file for the Prometheus node_exporter.
 
 const DAY_MS = 86_400_000
 /** Tolerated clock skew between machines that share the directory. */

@@ -49,8 +49,8 @@ function missingDataFinding(address: string, view: View): FindingDraft {
 }
 
 /**
- * Reports a node with a TLS problem, and advises against restarting it. A running node picks up a new certificate by
- * itself, whereas a stopped node cannot start with an expired one.
+ * Reports a node with a TLS problem, and advises against a restart. Nodes reload their certificates automatically, and
+ * a restart would fail if the certificate has expired.
  */
 function tlsFailureFinding({ address, why }: NoStatus, since: string, effect: string): FindingDraft {
   return {

@@ -26,7 +26,7 @@ export function recordChange(key: string, change: Change): void {
  * Restores a key's value and expiry from `before`. If the key has changed since `revision`, writes nothing and returns
  * false.
  *
- * `current` is the entry being replaced. We save it so that the undo can itself be undone.
+ * Remembers the entry being replaced (`current`), so that the user can redo the change.
  */
 async function undo(
   key: string,

@@ -5,10 +5,7 @@ import { bytesOf, textOf } from './keys.ts'
 import { isIn, prefixOf, rangeOf, spansOf } from './ranges.ts'
 import { fitsKey, scanOf } from './spans.ts'
 
-/**
- * Byte sequences that cover the edge cases of key encoding: escaped bytes, complete and truncated UTF-8 characters,
- * surrogates and the highest code points.
- */
+/** Byte sequences that cover the edge cases of key encoding, such as truncated UTF-8 characters and surrogates. */
 const PARTS = '00 01 61 7f 80 a9 c3 c3a9 c2bf ed9fbf eda0 efbfbf f09f f48fbbbf f48fbc80 ff'
   .split(' ')
   .map((hex) => Buffer.from(hex, 'hex'))

@@ -8,8 +8,8 @@ import { LEASE_KEY_PREFIX } from './keys.ts'
 // operation that ran: the number of matching keys, followed by a list of `[key, entry]` pairs.
 
 /**
- * The reasons that the programs pass to `abort`. If a read at a specific revision fails, the program passes the index
- * of the failed operation instead.
+ * The programs' abort codes. If a read at a specific revision fails, the program aborts with the index of that
+ * operation instead of a code.
  */
 export const ABORTS = { key: 'key', lease: 'lease', rights: 'rights', large: 'large' } as const
 
@@ -20,8 +20,8 @@ const SCAN = 'scan (s[0]) from (s[1]) to (s[2])'
  * A program fragment that sets `v` to the property being compared. `e` is the key's entry, or an empty map if the key
  * does not exist.
  *
- * Comparing a stored number or map raises a type error, and the caller then retries with `$comparesAnyType` set. That
- * mode supports every type, but is off by default because it fails on large values.
+ * If the stored value is a number or a map, comparing it raises a type error. The caller then retries with the
+ * `$comparesAnyType` flag. The flag is off by default because it makes the program fail on large values.
  */
 const PROPERTY = `
   if c.property == "revision" { v = e.revision ?? 0; }
@@ -76,11 +76,11 @@ for condition in $conditions {
 const INLINE = 'found += [[k, entry(k)]];'
 
 /**
- * Like `INLINE`, but for deeply nested values, which would exceed the nesting limit inside our result lists. This
- * fragment calls `get` instead, so the value arrives separately in the response's `reads` field.
+ * Like `INLINE`, but returns the value in the response's `reads` field. Used when adding the value to `found` would
+ * exceed the nesting limit.
  *
- * A value written by this transaction stays inline, because `reads` holds only values from before the transaction. This
- * is safe, since etcd clients never write nested values.
+ * Values written by this transaction still go into `found`, because `reads` reflects the state before the transaction.
+ * They cannot exceed the limit, since etcd clients never write nested values.
  */
 const BY_READS = 'e = entry(k); if !contains(replaced, k) { get k; e.value = null; } found += [[k, e]];'
 

@@ -113,8 +113,8 @@ const COMMANDS: readonly Command[] = [
   ],
   [/^heal$/, (world) => world.cuts.clear()],
 
-  // Disk commands. After `slow`, each write stays pending until a `persist` command completes it or the disk is made
-  // fast again.
+  // Disk commands. After `slow`, a node's writes stay pending. `persist` completes the oldest write. `fast` completes
+  // them all and returns the disk to normal.
   [
     /^slow ([A-Z])$/,
     (world, name) => {

@@ -33,8 +33,8 @@ export function judgeReplay(operations: readonly Operation[], options: ReplayOpt
   const { programs = CACHE, runsMax = RUNS_MAX } = options
   const findings = new Findings('replay')
   const entries = entriesOf(operations, programs)
-  // If we cannot replay a committed program, the verdict is undecided. The exception is a history that records no
-  // program texts at all. In that case, we just check the order of the revisions.
+  // If we cannot replay a committed program, the verdict is undecided. However, if the history records no source code
+  // for any program, we just check the order of the revisions.
   const unreplayable = operations.some(({ program }) => program !== null) ? entries.opaque : []
   for (const { operation, why } of unreplayable) {
     const message = `cannot replay the history, because line ${operation.line} committed and ${why}`
@@ -83,8 +83,8 @@ function report(outcome: Outcome, entries: Entries, operations: readonly Operati
         findings.add('duplicate-revision', message, [by, line])
         return
       }
-      // A program with an unknown outcome may have written random values. We cannot reproduce those values, so the
-      // mismatch would prove nothing.
+      // A mismatch is inconclusive if a program with an unknown outcome uses random values, because the replay cannot
+      // reproduce them.
       const isByChance = entries.unknown.some(({ reach }) => reach.isRandom)
       // The mismatch is also inconclusive if the replayed program reads a key's revision. A program with an unknown
       // outcome may have written that key, and we do not know exactly when.
