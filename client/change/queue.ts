@@ -66,7 +66,7 @@ interface BatchResult {
   readonly left: readonly PendingChange[]
 }
 
-/** Runs the `change` calls of one connection. Calls for the same key would conflict, so they share a queue. */
+/** Runs the `change` calls of one connection. Calls for the same key share a queue to avoid write conflicts. */
 export class Changes {
   readonly #ask: SendProgram
   readonly #queues = new Map<string, ChangeQueue>()
@@ -210,8 +210,7 @@ class ChangeQueue {
       // changes could succeed separately, so move the last call to a later batch.
       if (error.code === 'limit_exceeded' && recreates(made, state.revision)) this.#enqueue(last.call)
       else last.call.reject(error)
-      // The server may have rejected the value itself, e.g. as too large. That value came from the last call, so retry
-      // the batch without that call.
+      // The last call's value may have caused the error, e.g. by being too large. Retry the batch without that call.
       if (isProgramError(error.code) && error.outcome === 'none') return this.#write(others, state)
       for (const { call } of others) call.reject(copyError(error))
       return null
@@ -225,8 +224,8 @@ class ChangeQueue {
     const given = { key: this.#key, revision: encodeValue(seen, 'revision'), value }
     const write = (text: string) => request(programOf(text, given))
     if (ttl === null) return write(`${start}put $key $value;`)
-    // An undefined TTL means "keep the current expiry". A batch that deletes the key never takes this branch, because
-    // deleting a key clears its expiry.
+    // An undefined TTL means "keep the current expiry". This case does not need `CHECK_AND_DELETE`, because `ttl` is
+    // never undefined for a batch that deletes the key.
     if (ttl === undefined) return writePreservingExpiry(COMMITS_KEEPING_EXPIRY, COMMIT, write)
     return requireTtlSupport(
       request(programOf(`${start}put $key $value ttl $ttl;`, { ...given, ttl: encodeValue(ttl, 'ttl') })),

@@ -25,8 +25,8 @@ export class FakeEtcd {
   readonly address: string
   revision = 0n
   /**
-   * The entries, indexed by their keys decoded as Latin-1 (one character per byte). No history is kept: a read at an
-   * older revision simply omits the entries modified since.
+   * The entries, by key. Keys are decoded as Latin-1 (one character per byte). No history is kept: a read at an older
+   * revision simply omits the entries that were modified after that revision.
    */
   readonly entries = new Map<string, KeyValue>()
   /** The remaining TTL of each lease in seconds, by lease id. */

@@ -35,8 +35,8 @@ export class PairSorter {
   readonly #starts: number[] = []
   count = 0
   /**
-   * Set when the sort compares two equal keys. Any comparison sort must make such a comparison if the map contains
-   * duplicate keys.
+   * Whether a duplicate key was found. If a map contains duplicates, sorting it always compares two equal keys, so no
+   * separate check is needed.
    */
   #hasDuplicate = false
 

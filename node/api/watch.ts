@@ -168,8 +168,8 @@ function* processRequest(
     yield
   }
   for (const { id, prefix, after: known = null, cluster = watches.cluster, exact, previous } of begins) {
-    // The client may be resuming a watch from a different cluster, e.g. one that used to run at this address. Revisions
-    // are not comparable across clusters, so such a watch starts over from 0.
+    // The client's last known revision may belong to a different cluster, e.g. one that used to run at this address. In
+    // that case, restart the watch from 0, because revisions are not comparable across clusters.
     const after = known !== null && cluster !== watches.cluster ? 0 : known
     const problem = stream.has(id) ? `The call already has a watch ${id}.` : validatePrefix(prefix)
     if (problem !== null) return problem

@@ -76,14 +76,14 @@ describe('admission control by deadline', () => {
     cluster.executor.expire(cluster.nowMs)
     cluster.executor.confirmed(round)
     expect(typesOf(first).flat()).toEqual(Array(50).fill('committed'))
-    // The first 50 reads took 500 ms, so the leader expects 10 ms per read. It rejects a read that would wait for more
-    // than half of its 500 ms timeout. That leaves room for 26 of the next 50.
+    // The leader now estimates 10 ms per read. It rejects the last 24 of the next 50 reads, because they would wait
+    // longer than 250 ms (half of their timeout).
     expect(typesOf(reads()).filter(([type]) => type === 'overloaded')).toHaveLength(24)
   })
 })
 
 describe('admission control by queueing delay', () => {
-  /** Returns a leader that has about two dozen waiting requests and answers about two of them every 40 ms. */
+  /** Returns a leader with about two dozen queued requests. It completes roughly two requests every 40 ms. */
   function backloggedLeader(waitMsMax: number): LoneCluster {
     const cluster = new LoneCluster({ waitMsMax, turnMsMax: 2 }).lead()
     sendMany(cluster, 'first', 31)

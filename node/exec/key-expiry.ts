@@ -17,11 +17,11 @@ const SOON_MS = 200
  * and watchers see the deletion.
  */
 export class KeyExpiry {
-  /** The expiry cutoff: the next decree deletes the keys that have expired by this time. Null if there are none. */
-  #dueMs: number | null = null
   /**
-   * If the last `findExpired` call found no key about to expire, this is the revision that it checked. Otherwise null.
+   * The next decree deletes the keys whose expiry time is at or before this timestamp. Null if no keys have expired.
    */
+  #dueMs: number | null = null
+  /** The revision that `findExpired` last checked. Set only if that check found no keys that were about to expire. */
   #quietRevision: number | null = null
 
   /** Whether the leader should propose a decree to delete expired keys, even if there are no requests. */
@@ -42,8 +42,8 @@ export class KeyExpiry {
   }
 
   /**
-   * Whether no key is about to expire, so the leader can call `findExpired` less often. Any write could set a short
-   * TTL, so we trust the last check only until the revision changes.
+   * Returns true if no key is about to expire. The leader can then call `findExpired` less often. Any write could set a
+   * short TTL, so we trust the last check only until the revision changes.
    */
   isQuiet(view: ReadView): boolean {
     return !view.expires || view.revision === this.#quietRevision
@@ -54,7 +54,7 @@ export class KeyExpiry {
    * is spent, and leaves the rest for a later batch.
    *
    * Deleting an owner with many keys can take several batches. Meanwhile, programs that touch those keys must wait (see
-   * `owner-deletion.ts`). Returns true if such a deletion has just finished, so the caller should wake the waiting
+   * `owner-deletion.ts`). Returns true if such a deletion has just finished. The caller should then wake the waiting
    * programs.
    */
   delete(layers: Layers, options: ExecutorOptions, budget: TimeBudget): boolean {

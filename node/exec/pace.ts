@@ -3,7 +3,7 @@
  * responses.
  *
  * That formula would overestimate the wait during a sudden burst, because the extra requests are batched and add little
- * time. We therefore cap the length used in the formula at its peak in the previous measurement period.
+ * time. We therefore use the previous measurement period's peak queue length if the current queue is longer.
  */
 export class WaitEstimator {
   /** The average interval between responses in the previous measurement period, or 0 before the first measurement. */

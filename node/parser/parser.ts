@@ -14,8 +14,8 @@ type ParseCallback = (outcome: ParseOutcome | null) => void
  * Parses large programs in a worker thread, so that parsing does not block the event loop. The input is a program's
  * shape, which is its text with the literals replaced by placeholders.
  *
- * The thread is started on the first job, and takes 0.2 s to start. It does not keep the process alive, and is
- * restarted if it dies.
+ * The first job waits about 0.2 s for the thread to start. The thread does not keep the process alive, and is restarted
+ * after a crash.
  */
 export class Parser {
   readonly #onDeath: (error: unknown) => void

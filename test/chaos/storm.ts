@@ -31,8 +31,8 @@ const OVERRUN_FACTOR_MAX = 3
 const POLL_MS = 100
 
 /**
- * Injects faults into a cluster under load, and waits until all are repaired. Returns the number of injections of each
- * fault kind. The `isEnough` callback reports whether there have been enough commits to stop.
+ * Injects faults into a cluster under load, and waits until every fault is repaired. Returns how many times each kind
+ * of fault was injected. `isEnough` reports whether the required number of commits has been reached.
  */
 export async function storm(
   drawn: RoundPlan,

@@ -115,8 +115,8 @@ export class Walk {
     /** Probability that a decree deletes a key. */
     deletes: number
     /**
-     * The probability that we tamper with a heartbeat, so that the follower drops all of its tombstones early. The
-     * protocol must stay safe even then.
+     * The probability that we alter a heartbeat to claim that all tombstones can be discarded. The protocol must stay
+     * safe even if a follower discards them too early.
      */
     eager: number
     /** The probability that a membership change is requested. */

@@ -2,9 +2,8 @@ import { follow } from '../api/follow.ts'
 import { read } from '../api/read.ts'
 
 /**
- * How long a watch can go without events (e.g. while the page is hidden) and still resume where it left off. After
- * that, resuming could make the node resend every entry, so the watch skips to the current revision instead. Applies
- * only to a watch with an `onGap` callback.
+ * A watch that reconnects after this long without events skips to the current revision, because resuming from an old
+ * revision could make the node resend every entry. Watches without an `onGap` callback never skip.
  */
 const SILENCE_MS_MAX = 60_000
 

@@ -8,16 +8,16 @@ import { afterPrefix, characterFrom, fitsKey, type Span } from './spans.ts'
 // A single etcd range can therefore cover several separate ranges of stored keys, called spans. This module finds them.
 
 /**
- * Finds the keys under `prefix` that etcd would sort at or after `prefix + bound`. Returns them as spans, up to two for
- * each byte of `bound`.
+ * Returns spans that cover the keys under `prefix` that etcd would sort at or after `prefix + bound`. Each byte of
+ * `bound` adds at most two spans.
  */
 export function spansFrom(prefix: string, bound: Buffer): readonly Span[] {
   /** The span boundaries. Even indexes hold start keys, and odd indexes hold end keys. */
   const edges: string[] = []
 
   /**
-   * Opens a span at `key` if `isIncluded` is true, and otherwise closes the current span there. Successive calls must
-   * pass stored keys in ascending order.
+   * Opens a span at `key` if `isIncluded` is true, and otherwise closes the current span there. Calls must be made in
+   * ascending key order, as Decree sorts keys.
    */
   const mark = (key: string, isIncluded: boolean): void => {
     if (isIncluded === (edges.length % 2 === 1) || !fitsKey(key)) return
@@ -41,11 +41,11 @@ export function spansFrom(prefix: string, bound: Buffer): readonly Span[] {
     }
 
     mark(head + escapeOf(0), false)
-    // The bytes 0x80 to 0xFF are greater than any ASCII `byte`, so include the keys that continue with their escapes.
+    // In etcd, the bytes 0x80 to 0xFF sort after all ASCII bytes. If `byte` is ASCII, include the keys in which `head`
+    // is followed by an escaped byte in that range.
     if (byte > 0 && byte < 0x80) return mark(head + escapeOf(0x80), true)
-    // Also visit the keys in which `byte` is stored in escaped form. If `rest` starts with a valid multi-byte
-    // character, these keys must differ from `rest` within that character, or they would not have been escaped. We
-    // therefore do not need to compare any later bytes.
+    // Also visit the keys in which `byte` is escaped. If `rest` starts with a valid unescaped character, the bytes of
+    // that character are enough to determine the order.
     visit(head + escapeOf(byte), rest.subarray(1, length || rest.length))
     if (byte < 0xff) mark(head + escapeOf(byte + 1), true)
   }
@@ -57,7 +57,7 @@ export function spansFrom(prefix: string, bound: Buffer): readonly Span[] {
 
 /**
  * Returns the smallest unescaped character whose UTF-8 encoding sorts after `bytes`. If there is none, returns the
- * first escape character. `bytes` must start with a byte that needs escaping, such as NUL.
+ * character with code point `FIRST_ESCAPE`. `bytes` must start with a byte that needs escaping, such as NUL.
  */
 function firstCharacterAfter(bytes: Buffer): string {
   let [low, high] = [1, FIRST_ESCAPE]

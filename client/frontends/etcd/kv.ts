@@ -23,8 +23,7 @@ import type { Operation } from './txn-plan.ts'
 import type { Found } from './txn-responses.ts'
 import { checkKey, checkPut, checkRange, checkTransaction } from './validation.ts'
 
-// Fast paths for a simple get and a simple put, the two most common requests. Other writes run as etcd transactions.
-// Other reads use the node's revision history, or a program if there is no history.
+// Fast paths for a simple get and a simple put, the two most common requests.
 
 const GET = 'get $key; e = entry($key); if e != null { e.value = null; } return e;'
 const PUT = 'put $key $value;'
@@ -42,8 +41,8 @@ export const keyValues = {
       const [{ entries, count, current }, confirmed] = await Promise.all([history.read(request, revision), latest])
       return { header: headerAt(Math.max(current, confirmed)), ...buildRangeResponse(request, entries, count) }
     } catch (error) {
-      // Fall back to reading the current state if the server keeps no history. Do the same if the request specified no
-      // revision, and the revision that we started reading has since been compacted.
+      // Fall back to reading the current state if the server keeps no history. Also fall back if the client asked for
+      // the latest data and a compaction interrupted the read.
       const isCompacted = revision === 0 && error instanceof EtcdError && error.code === status.OUT_OF_RANGE
       if (!isCompacted && !lacksHistory(error)) throw error
       return rangeWithoutHistory(call, request)
@@ -146,7 +145,7 @@ function readLargeRange(call: EtcdCall, request: RangeRequest): Promise<RangeRes
   })
 }
 
-/** Reads a range at a given revision on a server without history. Fails unless that revision is the current one. */
+/** Reads a range from a server that keeps no history. Fails unless the requested revision is the current one. */
 async function rangeIfCurrent(call: EtcdCall, request: RangeRequest): Promise<RangeResponse> {
   const response = await rangeWithoutHistory({ ...call, needsExactState: true }, { ...request, revision: 0n })
   const now = response.header?.revision ?? 0n

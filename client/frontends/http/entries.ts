@@ -91,9 +91,9 @@ function runWrite(
 ): Promise<ProgramResult> {
   const { headers } = request
   const { checked, plain } = WRITES[name]
-  // The cluster recognizes a retry only if its parameters match the original request's. A retry may go through another
-  // Decree version that always sends the precondition parameters, so we must also send them whenever the request has an
-  // idempotency key.
+  // Always send the precondition parameters if the request has an idempotency key, as other Decree versions do. The
+  // client may retry on a node that runs another version, and the cluster recognizes a retry only if the parameters are
+  // identical.
   const isPlain = (headers['if-match'] ?? headers['if-none-match'] ?? headers['idempotency-key']) === undefined
   const program = isPlain
     ? { name, text: plain, parameters }

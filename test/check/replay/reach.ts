@@ -5,8 +5,7 @@ export interface Reach {
   /** The keys that the program can access, or null if it can access any key. */
   readonly keys: ReadonlySet<string> | null
   /**
-   * Whether the program reads only with `get`. A response lists the values read that way, so the checker then knows
-   * everything that the program read.
+   * Whether `get` is the program's only read operation. If so, the response lists every value that the program read.
    */
   readonly usesOnlyGet: boolean
   /** Whether the program uses the time or a random number. Replaying such a program may produce a different result. */

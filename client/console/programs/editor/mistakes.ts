@@ -13,8 +13,8 @@ export function toDiagnostics(
   { message, position }: SourceError,
   severity: 'error' | 'warning' = 'error',
 ): readonly Diagnostic[] {
-  // Mark nothing if the text calls a stored program. The position then refers to the module's source, not to the
-  // editor's text.
+  // Show no diagnostic for a call to a stored program, because `position` refers to the stored source code rather than
+  // the text in the editor.
   if (calledName(text) !== undefined) return []
   const offset = position === undefined ? undefined : offsetAt(text, position)
   if (offset === undefined) return []
