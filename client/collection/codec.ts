@@ -42,9 +42,9 @@ export class Codec<T> {
   }
 
   /**
-   * Encodes a value for storage. `replaced` is the stored value being overwritten. Any of its fields that the schema
-   * does not define are copied to the result. Throws `invalid_argument` if the new value does not match the schema or
-   * would be unreadable once stored.
+   * Encodes a value for storage. Fields unknown to the schema are carried over from `replaced`, the value being
+   * overwritten. Throws `invalid_argument` if the new value does not match the schema or would be unreadable once
+   * stored.
    */
   async encode(key: string, value: T, replaced: Value = null): Promise<Input> {
     const full = this.fullKey(key)

@@ -66,8 +66,8 @@ export interface State {
   /** The state includes every transaction up to this revision. */
   readonly at: bigint
   /**
-   * False if the read may also have seen transactions after revision `at`. In that case, two reads at the same revision
-   * can return different data. This happens only on PostgreSQL.
+   * Whether the read is guaranteed to reflect exactly revision `at`. On PostgreSQL, a read can also include the effects
+   * of later transactions.
    */
   readonly isExact: boolean
 }

@@ -57,8 +57,7 @@ export function requireTtlSupport<T>(call: Promise<T>): Promise<T> {
 }
 
 /**
- * Returns a key's TTL after a write of `value` with `ttlMs`. `last` is the TTL before the write. The client uses this
- * to combine several writes into one.
+ * Returns a key's TTL after a write. `last` is the previous TTL, and `ttlMs` is the TTL specified by the write, if any.
  */
 export function nextTtl(last: Ttl, value: WireValue, ttlMs: Ttl): Ttl {
   // A delete clears the TTL, so that a later write recreates the key without its old expiry.

@@ -164,8 +164,8 @@ export class Session implements StreamOwner {
     const call = this.#calls.get(response.number)
     const { kind } = response
     if (call === undefined) {
-      // The call has already finished, but we may have sent a copy to test whether the preferred server has recovered.
-      // If it has, switch back to that server.
+      // No call is waiting for this response, but it may be the reply to a probe of the preferred server. If that
+      // server has recovered, switch back to it.
       if (kind?.$case === 'committed' && this.#monitor.isBack(stream, response.number)) this.#onLeaderResponse(stream)
       return
     }
@@ -206,8 +206,8 @@ export class Session implements StreamOwner {
     for (const call of this.#calls) {
       if (!call.stopWaitingOn(stream)) continue
       if (!arrived) call.forgetCopy()
-      // Give up once every server has rejected the call, even if an attempt is still in flight. With slow servers,
-      // retries overlap, so there might always be an attempt in flight.
+      // Give up once every server has rejected the call at least once. Do not wait for pending retries, because with
+      // slow servers there might always be one in flight.
       const isRefused = fatal && call.recordRejection(stream, this.routes.all)
       // Keep waiting if the request is still in flight to another server.
       if (call.isInFlight && !isRefused) continue
@@ -316,8 +316,8 @@ export class Session implements StreamOwner {
   }
 
   #timedOut(call: SessionCall): void {
-    // If the leader is answering other calls, take the timeout as a sign of overload. If it answers nothing, it is down
-    // or unreachable, and sending fewer calls would not help.
+    // If the leader is answering other calls, take the timeout as a sign of overload. Otherwise the leader is down or
+    // unreachable, and sending fewer calls would not help.
     if (call.isAdmitted && this.routes.isLeaderKnown && hasRecentResponse(call, performance.now()))
       this.#window.overloaded(call)
     this.#fail(call, timeoutOf(call, this.routes.all))
@@ -337,11 +337,10 @@ export class Session implements StreamOwner {
   }
 
   /**
-   * Releases the sequence number of a call that has to wait. We acknowledge results in order. If call 5 kept its number
-   * while waiting, the cluster would have to retain every result from 6 onwards.
+   * Releases the sequence number of a call that cannot be sent yet. Results are acknowledged in order, so holding on to
+   * the number would force the cluster to retain all later results.
    *
-   * A call must keep its number if the cluster may hold a result under that number. This applies if the call is in
-   * flight, may have taken effect, or is querying the outcome of an abandoned call.
+   * Does nothing if the cluster might have a result stored under that number.
    */
   #releaseNumber(call: SessionCall): void {
     if (call.isInFlight || this.#unknown.open.has(call)) return
@@ -378,7 +377,7 @@ export class Session implements StreamOwner {
     if (call?.tries === 0) stream.waitMs.add(stream.heardAtMs - call.sentAtMs)
     const { isLeaderKnown, leader, home } = this.routes
     // Switch to the server that responded, unless we are already using the preferred server, `home`. The preferred
-    // server should be the nearest one, and it forwards our calls to the leader anyway.
+    // server is usually the nearest one, and it forwards our calls to the leader anyway.
     if (!isLeaderKnown || (leader !== stream && leader !== home)) this.#follow(stream.address)
   }
 
@@ -412,8 +411,7 @@ export class Session implements StreamOwner {
     const { error, isRecord } = convertFailure(call, code, failed)
     if (!isRecord || call.kind.$case !== 'outcome') return this.#fail(call, error)
     this.#removeCall(call)
-    // This call asked for the outcome of an earlier request. The answer `cancelled` means that the earlier request will
-    // never be executed.
+    // For an outcome query, `cancelled` means that the original request will never be executed.
     call.resolve(error.code === 'cancelled' ? { $case: 'not_executed' } : { $case: 'failed', error })
   }
 

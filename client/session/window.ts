@@ -64,7 +64,7 @@ export class Window {
         this.#late.push(call)
         continue
       }
-      // The deadline may have passed during an outage. Let the call time out unsent, so that the application knows it
+      // Do not send a call whose deadline has passed during an outage. Its timeout error can then report that the call
       // had no effect.
       if (!this.#isAnswering() && performance.now() >= call.deadlineMs) continue
       this.#admit(call)
@@ -74,8 +74,8 @@ export class Window {
   }
 
   /**
-   * Whether an overload would probably make the call miss its deadline. We cap the estimated response time at half of
-   * the call's timeout, so that calls with short timeouts can still be sent.
+   * Whether an overload would probably make the call miss its deadline, based on an estimate of the response time. The
+   * estimate is capped at half of the call's timeout, so that calls with short timeouts can still be sent.
    */
   #isLate(call: SessionCall): boolean {
     return (

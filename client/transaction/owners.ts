@@ -39,7 +39,8 @@ export async function readOwners(request: Request, keys: readonly string[]): Pro
     if (!(error instanceof DecreeError)) throw error
     if (error.code === 'unknown_name' || error.code === 'syntax_error') return []
     if (error.code !== 'limit_exceeded' || keys.length === 1) throw error
-    // `entry` also reads the value, so keys with large values can exceed the cost limit. Retry in two halves.
+    // Looking up a key's owner also reads the key's value, so a batch with large values can exceed the cost limit.
+    // Split the batch in half and retry.
     const half = Math.ceil(keys.length / 2)
     return [...(await readOwners(request, keys.slice(0, half))), ...(await readOwners(request, keys.slice(half)))]
   }

@@ -51,7 +51,7 @@ export class BuiltinCall {
 
   /**
    * Checks the size limit and charges for `count` entries. Call this before building a map from `source`. Very long
-   * keys in `source` cost extra, because their hashes can collide.
+   * keys in `source` cost extra (see `collisionWeight`).
    */
   buildEntries(count: number, source: ReadonlyMap<string, Value>): void {
     this.checkCount(count)

@@ -1,6 +1,6 @@
 /**
- * Generates a program with `count` statements (at most 100) that is deliberately slow to parse. The operators and
- * operands vary, because the parser would otherwise parse one statement and reuse the result.
+ * Generates a program with `count` statements (at most 100) that is deliberately slow to parse. Each statement has a
+ * different structure, so the parser cannot reuse its earlier work.
  */
 export function differentStatements(count: number): string {
   const signs = ['+', '-', '*', '/', '%']

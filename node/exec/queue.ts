@@ -8,10 +8,7 @@ import type { WaitingRoom } from './waiting-room.ts'
 export interface Work {
   readonly request: Request
   readonly respond: Respond
-  /**
-   * The compiled program. A call to a stored program normally leaves this null and uses `named`. Both are set if the
-   * call had to wait for the parser thread.
-   */
+  /** The compiled program. Usually null if the request calls a stored program (see `named`). */
   readonly program: Program | null
   /** Set if the request calls a stored program, which is looked up when the request is executed. */
   readonly named?: NamedCall | undefined
@@ -169,7 +166,7 @@ export class WorkQueue {
 }
 
 /**
- * The maximum average rate of deadline checks, in requests per ms. For example, a queue of 10,000 requests is scanned
- * at most every 20 ms. This limits the checks to a few percent of CPU time.
+ * Limits the CPU time spent on deadline checks, by capping the average number of requests examined per ms. For example,
+ * a queue of 10,000 requests is scanned at most once every 20 ms.
  */
 const EXAMINED_PER_MS = 500

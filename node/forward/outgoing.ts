@@ -20,8 +20,8 @@ export interface PendingRequest extends RequestToForward {
   /** Encoded size. */
   readonly bytes: number
   /**
-   * Set if we answered the client without waiting for the leader, e.g. after a timeout. The leader's response is then
-   * dropped.
+   * Whether we answered the client without waiting for the leader, e.g. after a timeout. If so, the leader's response
+   * is dropped.
    */
   isAnswered: boolean
   /** Stops watching the chosen decrees for this request's result. Must be called once the request is settled. */
@@ -94,7 +94,8 @@ export class LeaderStream {
   /**
    * Sends a request. Throws an Error if the request cannot be encoded.
    *
-   * `backing` carries this node's promised ballot, which can save the leader a round of heartbeats before a read.
+   * `backing` contains this node's promised ballot, which helps the leader confirm its leadership before serving a
+   * read.
    */
   send(passed: RequestToForward, backing: Backing | null): PendingRequest {
     this.#lastId += 1

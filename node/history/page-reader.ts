@@ -17,8 +17,8 @@ export interface Page {
 }
 
 /**
- * A page is full once it reaches this size. A page can overshoot by one entry, so this limit leaves enough space in the
- * response for the largest possible entry.
+ * A page is full once it reaches this size. The last entry can push the page over this size, so a response must be able
+ * to hold this many bytes plus the largest possible entry.
  */
 const PAGE_BYTES = 1024 * 1024
 /** Per-entry overhead in a message, excluding key, owner and value. */
@@ -84,7 +84,7 @@ export class PageReader implements Page {
     return this.entries.length >= this.#query.limit || this.#bytes >= PAGE_BYTES
   }
 
-  /** Adds an entry to the page unless the page is full. Returns the work done, measured in rows (see `ROW_BYTES`). */
+  /** Adds an entry to the page unless the page is full. Returns the cost of reading the entry (see `ROW_BYTES`). */
   #add(key: string, entry: PatchEntry): number {
     const { count, keysOnly } = this.#query
     if (count) this.count += 1

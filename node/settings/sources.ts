@@ -55,8 +55,7 @@ export function collectSettings(
   const store = own.map(({ texts }) => texts('store')?.[0]).find((text) => text !== undefined)
   if (store !== undefined && isPostgresUrl(store)) own = [...own, gatewayDefaults(own)]
   // Decree can stand in for DKV, another key-value store, so it accepts DKV's environment variables. However, those
-  // variables could be meant for a real DKV server on this machine. Ignore them if Decree's own settings supply both
-  // `my-ip` and `node-ips`.
+  // variables could be meant for a real DKV server on this machine, so read them only if a required setting is missing.
   const isClusterConfigured = REQUIRED_SETTINGS.every((name) => own.some(({ texts }) => texts(name) !== undefined))
   const dkv = isClusterConfigured ? null : readDkvVariables(environment)
   const sources = dkv === null ? own : [...own, { ...dkv.source, rank: 1 }]

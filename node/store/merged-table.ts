@@ -52,8 +52,8 @@ export class MergedTable<T extends { readonly slot: number }> {
   living: number
   #floor: number
   /**
-   * All changes up to this slot are in the tables on disk. Crash recovery replays the later slots, so their tombstones
-   * must stay on disk. Otherwise, the replay could bring back a deleted row.
+   * All changes up to this slot are in the tables on disk. Tombstones from later slots must stay on disk, because crash
+   * recovery replays those slots and could otherwise bring back a deleted row.
    */
   storedThrough: number
   /** The value that `storedThrough` will have once the running checkpoint completes. */
@@ -75,8 +75,8 @@ export class MergedTable<T extends { readonly slot: number }> {
   }
 
   /**
-   * Returns the key's live row, if any. Pass a custom `decode` to skip parts of a stored row. Throws a StoreError
-   * `corrupt` if the row cannot be read.
+   * Returns the key's live row, if any. Pass a custom `decode` to skip parts of a stored row. Throws a StoreError with
+   * code `corrupt` if the row cannot be read.
    */
   get(key: string, decode = this.#kind.decode): T | undefined {
     const held = this.#overlay.get(key)
@@ -118,9 +118,10 @@ export class MergedTable<T extends { readonly slot: number }> {
 
   /**
    * Yields the rows in `range`. A deleted row shows up as undefined until a checkpoint removes it from disk. The scan
-   * is lazy, so do not call `set` while iterating. Throws a StoreError `corrupt` if a row is unreadable.
+   * is lazy, so do not call `set` while iterating. Throws a StoreError with code `corrupt` if a row is unreadable.
    *
-   * To avoid reading a row that you do not need, return a placeholder for it from `substitute`.
+   * If `substitute` returns a placeholder for a key, the scan yields the placeholder instead of reading the row from
+   * disk.
    */
   scan(range: ScanRange, substitute?: (key: string) => T | undefined): IterableIterator<Keyed<T | undefined>> {
     return mergeScans<T | undefined>(
@@ -227,9 +228,8 @@ export class MergedTable<T extends { readonly slot: number }> {
    * Deletes the local rows that are missing from another node's full snapshot. `rows` is the snapshot's content for the
    * given key range.
    *
-   * A tombstone in the snapshot counts as a missing row. A normal merge is not enough here, because it ignores
-   * tombstones that are no newer than the local row. The snapshot can contain such a tombstone if, for example, the
-   * sender dropped a key's latest tombstone but kept an older one.
+   * A row also counts as missing if the snapshot contains a tombstone for it. The tombstone's age does not matter,
+   * because the sender may have already dropped a newer one.
    */
   dropAbsent({ behind: after, through, upTo }: KeyRange, rows: readonly Keyed<T>[]): void {
     const slots = new Map(rows.flatMap(([key, row]) => (this.#kind.isDead(row) ? [] : [[key, row.slot]])))
@@ -266,8 +266,8 @@ export class MergedTable<T extends { readonly slot: number }> {
 
   *#changesOf(rows: Frozen<T>['inOrder'], floor: number): FrozenRows['changes'] {
     const { table, encode, isDead } = this.#kind
-    // Use the floor from the start of the checkpoint, even if `this.#floor` has advanced since then. A crash could undo
-    // that advance, and we would then need tombstones that we had already dropped.
+    // Tombstones up to slot `floor` are obsolete. `this.#floor` may be higher by now, but it is not safe to use,
+    // because its new value could be lost in a crash.
     const sweepable = Math.min(floor, this.storedThrough)
     for (const { key, value, isStored } of rows) {
       const isLiving = !isDead(value)
@@ -303,7 +303,7 @@ const SWEEP_WEIGHT = 10
 
 /**
  * How much a deleted row adds to `urgency` while the row is still on disk. With the default settings, 10,000 such rows
- * trigger a checkpoint. At that point, skipping them in a single scan costs as much as removing them: about 20 ms.
+ * trigger a checkpoint.
  */
 const DELETED_ROW_WEIGHT = 9
 

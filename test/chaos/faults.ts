@@ -18,7 +18,7 @@ export interface Fault {
    * same as cutting off one node.
    */
   readonly nodesMin?: number
-  /** Injects the fault and then repairs it. Does nothing and returns false if it cannot be injected right now. */
+  /** Injects the fault and then undoes it. Does nothing and returns false if the fault cannot be injected right now. */
   strike(field: FaultContext): Promise<boolean>
 }
 

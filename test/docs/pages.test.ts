@@ -178,9 +178,8 @@ function messages(path: string, heading: string): readonly string[] {
 }
 
 /**
- * Matches log messages in the source code. A message is either the second argument of a log call, or the argument of
- * `#fail`, which stops the node and has no explicit log level. For a template literal, captures the text before the
- * first interpolation.
+ * Matches the messages that the source code passes to the logger or to `#fail`. For a template literal, captures the
+ * text before the first interpolation.
  */
 const LOG_MESSAGE =
   /(?:(?:[lL]og\.(?<level>info|warn|error|fatal)|\btell)\([^,()]*(?:\{[^}]*\})?, |#fail\()(?<quote>['"`])(?<message>(?:(?!\k<quote>|\$\{).)+)/g

@@ -152,9 +152,9 @@ export class Tenants {
   }
 
   /**
-   * Checks that the cluster enforced the token's permissions. `before` is the token's state when the request was sent.
-   * The request may commit only if that state is in `allowed`. A permitted request may still be denied if it raced with
-   * a change to the token.
+   * Checks that the cluster enforced the token's permissions. `before` is the token's state when the request was sent,
+   * and `allowed` lists the states that permit the request. If the request raced with a change to the token, a denial
+   * is also acceptable.
    */
   #check(tenant: Tenant, before: State, allowed: readonly State[], text: string, response: Response): void {
     const isRefused = response.type === 'failed' && response.code === 'not_allowed'

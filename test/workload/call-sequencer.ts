@@ -10,7 +10,7 @@ export class CallSequencer {
     this.#workload = workload
   }
 
-  /** Creates a call. On completion, `check` receives the result and the sequence number at which the call started. */
+  /** Creates a call. On completion, `check` receives the result and the call's starting sequence number. */
   call(
     program: string,
     parameters: Readonly<Record<string, ParameterValue>>,

@@ -74,8 +74,8 @@ function differenceOf(
 ): Difference | null {
   if (saved === undefined) return present === undefined ? null : 'added'
   if (present === undefined) return 'missing'
-  // The cluster's clock is `aheadMs` ahead of real time, but may have been correct when the entry was written. Allow
-  // the expiry times to differ by up to that amount.
+  // The cluster's clock has jumped ahead by `aheadMs`. We do not know whether the entry was written before or after the
+  // jump, so allow the expiry times to differ by up to that amount.
   const isSame =
     (present.owner ?? '') === saved.owner &&
     Math.abs((present.expiresMs ?? 0) - saved.expiresMs) <= aheadMs &&

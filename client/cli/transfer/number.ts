@@ -42,8 +42,8 @@ function isExact(written: string, number: number): boolean {
   const { digits, exponent } = splitDecimal(written)
   if (digits === '') return true
   if (digits.length > PRECISION_MAX) return false
-  // A float can have two equally good spellings. For example, `String` prints 2^50 + 0.25 as "…624.2", but
-  // `toPrecision(17)` prints "…624.3". Accept either.
+  // A float can have two equally accurate decimal representations. For example, `String` prints 2^50 + 0.25 as
+  // "…624.2", but `toPrecision(17)` prints "…624.3". Accept either.
   return [String(number), number.toPrecision(digits.length)].some((text) => {
     const kept = splitDecimal(text)
     return kept.digits === digits && kept.exponent === exponent

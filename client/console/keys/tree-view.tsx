@@ -51,9 +51,8 @@ export function TreeView({ tree, counts, isSelected, onSelect }: TreeViewProps) 
     element.scrollTop = Math.max(start + ROW_HEIGHT - element.clientHeight, Math.min(element.scrollTop, start))
   }
   /**
-   * Handles a click or key press on a row. The first click on a folder only selects it, because expanding it would push
-   * other folders out of view. A second click expands or collapses the folder. If `toggles` is true, one click is
-   * enough.
+   * Handles a click or key press on a row. A folder expands or collapses only if it is already selected or `toggles` is
+   * true. This lets the user select a folder without pushing other folders out of view.
    */
   const activate = (row: Row, toggles = false) => {
     if (row.type === 'more') tree.load(row.parent, true)

@@ -230,8 +230,8 @@ describe('a server with many calls on one connection', () => {
       await server.receive(opening(id), start, ...Array<Buffer>(mibs * 64).fill(part))
     }
     expect(server.why).toBe('HTTP/2 protocol error: too much data in incomplete messages')
-    // Incomplete messages are limited to 256 MiB in total. The server checks the limit at 4 MiB intervals, so it
-    // accepts slightly more.
+    // Incomplete messages are limited to 256 MiB in total. The server accepts slightly more, because it checks the
+    // total only once per 4 MiB received.
     expect(server.streams.length).toBe(Math.ceil((256 + 4) / mibs))
   })
 
