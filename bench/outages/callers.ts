@@ -6,13 +6,10 @@ import { startEcho } from '../../test/harness/systems/echo.ts'
 import type { Listener } from '../../test/harness/systems/listener.ts'
 import type { System } from './systems.ts'
 
-/** Whether an increment is a single call, or a read followed by a separate write as in the Perseus benchmark. */
+/** The number of calls per increment. `two` means a read followed by a write, as in the Perseus benchmark. */
 export type Calls = 'one' | 'two'
 
-/**
- * The call timeout. An outage is measured as the gap between two successful calls, so a call must be able to wait out
- * any fault and then succeed.
- */
+/** The timeout is long so that a call can wait out any outage and still succeed. */
 const CALL_TIMEOUT_MS = 60_000
 /**
  * Calls per second for the control caller, which detects machine stalls by calling an echo server. The rate should be

@@ -34,7 +34,7 @@ export class TransactionCollection<T> {
 
   /**
    * Sets a value when the transaction commits. If the transaction has read the key, the write preserves any stored
-   * fields outside the schema. Await this call, because validation is asynchronous.
+   * fields that the schema does not define. Await this call, because validation is asynchronous.
    */
   put(key: string, value: T, options?: TtlOption): Promise<void> {
     return this.#tx.putComputed(this.#codec.fullKey(key), (old) => this.#codec.encode(key, value, old), options)

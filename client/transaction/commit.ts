@@ -33,9 +33,8 @@ export async function commit(request: Request, reads: ReadSet['check'], writes: 
   } catch (error) {
     const isOlder = latest !== PUT_PRESERVING_EXPIRY[0]
     if (!isOlder || !(error instanceof DecreeError) || error.code !== 'limit_exceeded') throw error
-    // The commit exceeded a limit on an older server that does not support `ttl keep`. On such servers, the commit
-    // program reads each key's expiry time in order to preserve it. To reduce these reads, find out which keys have an
-    // expiry time, then retry with plain puts for all other keys.
+    // This server is too old to support `ttl keep`, so the commit program had to read each key's expiry time. Those
+    // extra reads may have caused the `limit_exceeded` error. Retry with plain puts for the keys that never expire.
     const expiring = await findExpiringKeys(request, writes)
     return send(PUT_PRESERVING_EXPIRY.at(-1) ?? '', (key) => expiring.has(key))
   }
@@ -59,15 +58,15 @@ function buildCommitProgram(
   const deleted = new Set<string>()
   for (const { key: name, value, ttlMs } of writes) {
     if (isNull(value)) deleted.add(name)
-    // Keep deletions in order with the other writes. For example, a transaction might update a key and then delete the
-    // key's owner, which deletes the key too. In the opposite order, the update would recreate the key.
+    // Keep deletions in order with the other writes. For example, deleting a lease also deletes the keys attached to
+    // it. If an earlier update to one of those keys were moved after the deletion, the key would be recreated.
     const staysInOrder = keeps && deleted.has(name)
     const key = encodeValue(name, 'key')
     if (typeof ttlMs === 'number') timed.push([key, value, encodeValue(ttlMs, 'ttlMs')])
     else if ((ttlMs === undefined || staysInOrder) && isKept(name)) kept.push([key, value])
     else lasting.push([key, value])
   }
-  // Older servers cannot compile code that mentions `ttl` or `expires`, so omit those loops when their lists are empty.
+  // Older servers cannot compile `ttl` or `expires`, so include the loops that use these keywords only when needed.
   const parts = [
     reads,
     withRows(PUT_WITHOUT_EXPIRY, 'lasting', lasting),

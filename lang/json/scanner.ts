@@ -58,8 +58,8 @@ export class JsonScanner {
   }
 
   /**
-   * Whether the scanner is at `"$bytes"`, the key that marks a byte string. We compare the raw text on purpose. An
-   * ordinary map can escape the key as `"\u0024bytes"` to avoid being mistaken for a byte string.
+   * Whether the scanner is at `"$bytes"`, the key that marks a byte string. We deliberately compare the raw text,
+   * because an escaped spelling such as `"\u0024bytes"` denotes an ordinary map key.
    */
   isAtBytesKey(): boolean {
     return this.units[this.at + 1] === DOLLAR && this.text.startsWith('"$bytes"', this.at)

@@ -55,7 +55,7 @@ function placeholder({ written, kind }: WrittenLiteral): string {
   return `${isAfterValue ? '}' : '$"'}‹string›${isBeforeValue ? '{' : '"'}`
 }
 
-/** A statement, header or declaration. Each starts on a new line in the output. Comments are handled separately. */
+/** A syntax element that starts on a new line in the formatted output. */
 type Part = Statement | Header | (Declaration & { readonly type: 'declaration' })
 
 /** A module header such as `module bank`, or a stored program call such as `call bank.transfer`. */
@@ -116,8 +116,8 @@ class Formatter {
   }
 
   /**
-   * Formats the statements and comments between the tokens `open` and `close`. `moved` holds comments that are being
-   * moved into this block, for example from an `else if` condition. They are written first.
+   * Formats the statements and comments between the tokens `open` and `close`. `moved` holds extra comments to put at
+   * the start of the block, such as those from an `else if` condition.
    */
   #items(
     parts: readonly Part[],

@@ -22,8 +22,8 @@ import { TaskQueue } from './task-queue.ts'
 const ACTIVITY_CHECK_MS = 500
 
 /**
- * The methods that other nodes call. These calls bypass the client queue. Once a caller has proved that it is a node,
- * its connection no longer counts towards the client limit.
+ * The methods that other nodes call. Unlike client calls, these calls are never queued. Once a caller has proved that
+ * it is a node, its connection no longer counts towards the limit on client connections.
  */
 const PEER_METHODS: ReadonlySet<string> = new Set([PeerService.exchange.path, ForwardService.pass.path])
 

@@ -84,8 +84,7 @@ export function restoreChunk(term: Term, chunk: RestoreChunk, respond: Respond, 
   }
   if (limits.shortage !== null) return answer(overloadedFailure(limits.shortage, RESTORE_RETRY_MS))
   const written = [...patch.entries.keys()].find((key) => !isTokenKey(key) && (layers.get(key)?.value ?? null) !== null)
-  // Older versions of Decree do not block programs during a restore. If a leader ran an older version during this
-  // restore, a program may have written one of this chunk's keys.
+  // A previous leader may have been running an older version of Decree, which lets programs write during a restore.
   if (written !== undefined) return answer(invalid(`a program has written ${JSON.stringify(written)} meanwhile`))
   const isLast = from + patch.entries.size === entries
   let bytes = RECORD_BYTES + (isLast ? restoredTokensBytes(layers, patch) : 0)
@@ -113,8 +112,8 @@ export function restoreChunk(term: Term, chunk: RestoreChunk, respond: Respond, 
     const kept = created === undefined || !isTracked ? entry : { ...entry, created }
     layers.put(key === ACCESS_KEY ? RESTORED_ACCESS_KEY : key, kept)
   }
-  // Restored entries keep their original revisions, but a backup may contain only some of each transaction's writes.
-  // Watches and the history must therefore not try to split this batch into transactions.
+  // A backup may contain only some of a transaction's writes, so this batch cannot be split into the original
+  // transactions.
   building.isWhole = false
   const restored = from + patch.entries.size
   if (isLast) activateRestoredTokens(term)
@@ -155,8 +154,8 @@ export function undoRestore(term: Term, respond: Respond, { batchBytesMax }: Lim
 /**
  * Yields the keys to delete when undoing a restore.
  *
- * A module's keys must be deleted together, but the undo works in steps. So we yield all module keys first. They are
- * few enough to fit in the first step.
+ * A module's keys must be deleted atomically. Yielding all module keys first ensures that a single call to
+ * `undoRestore` deletes them.
  */
 function* restoredKeys(layers: Layers): Iterable<string> {
   for (const [key] of layers.scan(SUMMARY_PREFIX, '')) yield* keysOfModule(key.slice(SUMMARY_PREFIX.length))

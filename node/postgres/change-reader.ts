@@ -37,7 +37,7 @@ export function changeReader(connector: Connector) {
     return {
       horizon: horizons.from(shown, floor),
       /**
-       * Changes up to this revision are no longer available. A client at an earlier revision must reload the full
+       * Changes up to this revision are no longer available. A client that missed any of them must reload the full
        * state.
        */
       forgotten: Math.max(Number(gone?.revision), horizons.since),

@@ -11,7 +11,10 @@ import { SETTING_NAMES, SETTINGS, type SettingName } from './table.ts'
 export interface SettingOptions {
   /** The address at which clients and other nodes reach this node: `ip` or `ip:port`. The default port is 50051. */
   readonly myIp: string
-  /** The addresses of all nodes, including this one. Must be the same on all nodes. With `join`, a subset is enough. */
+  /**
+   * The addresses of the cluster's nodes. Unless `join` is set, the list must be complete (including this node) and
+   * identical on every node.
+   */
   readonly nodeIps: string | readonly string[]
   /** Whether to join the existing cluster at `nodeIps` if the node has no data yet. Default false. */
   readonly join?: boolean
@@ -86,8 +89,8 @@ type CamelCase<Name extends string> = Name extends `${infer Word}-${infer Rest}`
   : Name
 
 /**
- * This setting is left out of `SettingOptions`. It lets a parent process stop the server, which is unnecessary when the
- * server runs inside the application.
+ * `--exit-with-stdin` lets a parent process stop the server. A server that runs inside the application does not need
+ * this setting, so `SettingOptions` omits it.
  */
 const COMMAND_ONLY_SETTING = 'exit-with-stdin' satisfies SettingName
 

@@ -32,7 +32,7 @@ export class Tombstones {
    */
   #sweepProgress: { after: Uint8Array; newest: number } | null = null
 
-  /** `applied` is the highest slot merged so far. It serves as an upper bound on the slots of existing tombstones. */
+  /** `applied` is the highest slot that the store has applied. No existing tombstone has a higher slot. */
   constructor(tables: Pick<Tables, 'get' | 'scan' | 'count'>, table: Table, applied: number) {
     this.#tables = tables
     this.#table = table
@@ -51,8 +51,10 @@ export class Tombstones {
   }
 
   /**
-   * Returns the row change that writes or removes a key's tombstone, or null if there is nothing to do. `value` is the
-   * encoded tombstone, or null if the key needs none. `slot` is the slot in which the key was modified.
+   * Returns the row change that writes or removes a key's tombstone, or null if there is nothing to do.
+   *
+   * @param value The encoded tombstone. Pass null to remove the tombstone.
+   * @param slot The slot in which the key was modified.
    */
   change(key: string, value: Uint8Array | null, slot: number): RowChange | null {
     const isHeld = this.get(key) !== undefined
@@ -65,20 +67,17 @@ export class Tombstones {
     return { table: this.#table, key: Buffer.from(key), value }
   }
 
-  /**
-   * Whether deleting old tombstones justifies an extra checkpoint. Tombstones from slots up to `floor` are no longer
-   * needed.
-   */
+  /** Whether it is worth running an extra checkpoint to delete the tombstones whose slot is at most `floor`. */
   isWorthSweeping(floor: number): boolean {
     return this.#sweepProgress !== null || (floor >= this.#newest && this.size >= SWEPT_MIN)
   }
 
   /**
-   * Yields a row deletion for each tombstone whose slot is at most `floor`. Skips keys that the current checkpoint is
-   * already writing (`isChanging`).
+   * Yields a row deletion for each tombstone whose slot is at most `floor`. Skips a key if `isChanging` reports that
+   * the current checkpoint is already writing it.
    *
-   * A sweep is expensive: it reads every tombstone, and may span several checkpoints. So we start one only when all
-   * tombstones can be deleted, or when their number has at least doubled since the last sweep.
+   * A sweep is expensive: it reads every tombstone, and may span several checkpoints. So a new sweep starts only when
+   * all tombstones can be deleted, or when their number has at least doubled since the last sweep.
    */
   *sweep(floor: number, isChanging: (key: string) => boolean): Iterable<RowChange | undefined> {
     if (this.size === 0) this.#sweepProgress = null

@@ -48,8 +48,7 @@ export class DecreeChanges implements DecreePosition {
   /** Reads the body of a decree. Throws an Error if it is malformed. */
   static *read(place: DecreePosition, body: Uint8Array, bounds: Bounds): Steps<DecreeChanges> {
     const { revision, isWhole, entries, replaced } = yield* readBody(body, bounds)
-    // To rebuild each transaction, we need both the final writes (`entries`) and the overwritten ones (`replaced`). If
-    // the decree does not have them all, send only the final writes, as one batch.
+    // If the decree cannot be split into transactions, send the last write to each key in a single batch.
     const batches = isWhole ? yield* groupByRevision([entries, replaced], bounds) : [entries]
     return new DecreeChanges(place, revision, isWhole, yield* splitIntoBlocks(body, batches, bounds), body.length)
   }
@@ -143,7 +142,7 @@ function* splitIntoBlocks(
   const pending: Change[] = []
   let bytes = 0
   for (const batch of batches) {
-    /** Where this batch starts in `pending`. If the block fills up, we cut it here to avoid splitting the batch. */
+    /** The index in `pending` where this batch starts. We prefer to end a block here, to keep the batch together. */
     let batchStart = pending.length
     for (const change of batch) {
       const size = change.end - change.start

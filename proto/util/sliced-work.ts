@@ -51,8 +51,8 @@ export class SlicedWork {
   }
 
   /**
-   * Runs the slice immediately, unless the time budget for this event loop turn is spent. The caller must queue any
-   * remaining work with `add`.
+   * Runs the slice immediately if there is time left in the current turn of the event loop. The caller must call `add`
+   * to queue any remaining work.
    */
   tryNow(slice: Slice): void {
     if (this.#budget.isSpent) return

@@ -91,9 +91,9 @@ export class Worlds {
   }
 
   /**
-   * Returns the cluster state after `action`. Throws a `Violation` if the step violates an invariant.
+   * Returns the cluster state after `action`. Throws a `Violation` if the action breaks an invariant.
    *
-   * @param answers an optional array that collects the automatic message deliveries (see `ImplicitDelivery`)
+   * @param answers an optional array that collects each `ImplicitDelivery` caused by the action
    */
   after(world: World, action: Action, transition: Transition, answers: ImplicitDelivery[] | null = null): World {
     if (transition.violation !== null) throw new Violation(transition.violation)

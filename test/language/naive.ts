@@ -39,8 +39,8 @@ export interface Case {
 }
 
 /**
- * The outcome of a run on the naive interpreter. The checks before execution can find several errors, so `faults` is a
- * list. The production interpreter is allowed to report any one of them.
+ * The outcome of a run on the naive interpreter. `faults` is a list because static checks can find several errors. The
+ * production interpreter is allowed to report any one of those errors.
  */
 export type Outcome =
   | { readonly type: 'result'; readonly result: RunResult }
@@ -132,9 +132,8 @@ class Run {
   readonly #store: NaiveStore
   readonly #world: BuiltinContext
   /**
-   * Incremented whenever an expression creates or uses a string that was concatenated with null. `delete scan` fails if
-   * evaluating its prefix increments this counter. Without that check, `delete scan ("user/" + id)` would delete every
-   * user when `id` is null.
+   * Counts how often the program creates or uses a string that was concatenated with null. `delete scan` must reject
+   * such strings. For example, `"user/" + null` evaluates to `"user/"`, a prefix that matches every user.
    */
   #nullsAdded = 0
   /** For each variable, whether its value came from an expression such as `"user/" + null`. */
@@ -227,7 +226,7 @@ class Run {
     return ending.value
   }
 
-  /** Reports a violation of a rule that applies only to modules. Throws inside a module, and does nothing elsewhere. */
+  /** Throws a `NaiveFault` if the running code belongs to a module. Modules have stricter rules than other code. */
   #forbidInModule(rule: string, code: NaiveFault['code'], at: number): void {
     if (!this.#world.isStrict) return
     this.#reached.add(rule)

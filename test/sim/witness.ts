@@ -148,7 +148,7 @@ export class Witness {
   }
 
   /**
-   * Records which of the situations in `WITNESSES` and `RARE_WITNESSES` an incoming message exercises. Call this before
+   * Records the coverage events (see `WITNESSES` and `RARE_WITNESSES`) for an incoming message. Call this before
    * `engine` receives the message. `view` and `options` must belong to that engine.
    */
   delivered(engine: Engine, view: ReadView, { from, to, body }: Message, options: Partial<CoreOptions>): void {
@@ -205,8 +205,8 @@ function hasMember({ members }: Config, node: NodeId): boolean {
 /**
  * Whether the snapshot chunk contains a tombstone with the same key and slot as a live row in `view`.
  *
- * Such a tombstone is created when a node deletes a row because a full snapshot omits it. The node does not know the
- * slot of the original deletion, so the tombstone reuses the row's slot.
+ * A node creates such a tombstone when one of its rows is missing from a full snapshot that it receives. The node does
+ * not know when the row was deleted, so the tombstone reuses the row's slot.
  */
 function hidesLiveRow(chunk: Uint8Array, view: ReadView): boolean {
   const { entries, sessions } = decodeChunk(chunk)
@@ -220,7 +220,7 @@ function hidesLiveRow(chunk: Uint8Array, view: ReadView): boolean {
 const SILENT_TICKS = 10
 
 /**
- * Returns the reason why the leader has postponed its rotation:
+ * Returns the reason why leader rotation has been postponed:
  * - `returned`: a member has come back after a suspected failure.
  * - `silent`: a member has stopped responding.
  *

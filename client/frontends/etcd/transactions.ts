@@ -73,11 +73,13 @@ const ABORT_ERRORS = new Map<string, () => EtcdError>([
 ])
 
 /**
- * Makes one attempt to run the transaction as a Decree program. The `returned` parameter controls how many entries the
- * result includes. Set `isDeep` to allow deeply nested values.
+ * Makes one attempt to run the transaction as a Decree program.
  *
  * Returns undefined if the program exceeds a limit. Nothing is written in that case, so the caller can retry with
  * different settings.
+ *
+ * @param returned How many entries to include in the result.
+ * @param isDeep Whether to allow deeply nested values.
  */
 async function execute(
   call: EtcdCall,

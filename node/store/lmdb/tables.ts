@@ -224,8 +224,8 @@ function rangeAfter(after: Uint8Array, transaction: Transaction): Range {
 }
 
 /**
- * Validates a key's length. Check all keys before starting a batch, because an exception midway would make lmdb commit
- * a partial batch.
+ * Throws if the key is empty or too long. The caller must check all keys before starting a batch, because an exception
+ * midway would make lmdb commit a partial batch.
  */
 function checkKey(table: Table, key: Uint8Array): void {
   if (key.length > 0 && key.length <= LIMITS.rowKeyBytesMax) return

@@ -23,8 +23,8 @@ export class Writer {
   readonly #name: string
   readonly #clients: readonly KubeClient[]
   /**
-   * The names of objects that must never be deleted. We had to retry their creation, so the first request may still be
-   * in flight and could bring a deleted object back.
+   * The names of objects whose creation was retried. Such an object must never be deleted, because the original request
+   * might still arrive and recreate it.
    */
   readonly #permanent = new Set<string>()
   #requests = 0

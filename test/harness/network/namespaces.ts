@@ -14,8 +14,8 @@ export interface Namespace {
 }
 
 /**
- * The network namespaces of a run, in a star topology. Each node has one, the clients share one, and a hub routes
- * between them. The namespaces have random names, and do not affect the host's network.
+ * The network namespaces of a run: one per node, one for all clients, and a hub that routes traffic between them. The
+ * namespaces have random names, and do not affect the host's network.
  */
 export interface Star {
   readonly hub: string
