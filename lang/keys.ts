@@ -41,8 +41,8 @@ export function prefixProblem(value: Value): string | undefined {
 }
 
 /**
- * Returns `value`, or throws `invalid_key` if the validator `problemOf` rejects it. `role` is the subject of the error
- * message, such as "a key".
+ * Returns `value`, or throws `invalid_key` if the validator `problemOf` rejects it. The error message begins with
+ * `role`, e.g. "a key".
  */
 export function checkedKey(
   value: Value,

@@ -18,7 +18,7 @@ export interface Program {
   readonly text: string
   /** The qualified name of a module's program, such as `bank.transfer`. Undefined for a program outside a module. */
   readonly name?: string | undefined
-  /** A key shared by all programs that differ only in literals, comments and spacing. It is not human-readable. */
+  /** An opaque identifier shared by all programs that differ only in literals, comments and spacing. */
   readonly shapeKey: string
   /** False if the program can never write, regardless of the stored data and the parameters. */
   readonly canWrite: boolean

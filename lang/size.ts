@@ -87,8 +87,8 @@ function addMapBytes(
 }
 
 /**
- * Charges the program for reading `value` from the store. An encoded list or map is decoded lazily, so part of its cost
- * is charged later. For those later charges to apply, callers must use the returned value in place of `value`.
+ * Charges the cost of reading `value` to the program's work budget. Callers must use the returned value in place of
+ * `value`, so that the cost of any later decoding is counted too.
  */
 export function spendRead(value: Value, spend: Spend): Value {
   if (!(value instanceof Encoded)) {

@@ -47,7 +47,7 @@ export function entriesTable(entries: readonly Pair[], display: Display): string
   return render([keys, { name: 'value', cells: entries.map(({ value }) => formatValue(value, 'spaced')) }], display)
 }
 
-/** Returns the text itself, or a JSON string if the text is empty or contains characters that need escapes. */
+/** Quotes `text` as a JSON string if it is empty or needs escaping. Otherwise returns it unchanged. */
 export function quotedIfNeeded(text: string): string {
   const json = quoted(text)
   return text !== '' && json === `"${text}"` ? text : json

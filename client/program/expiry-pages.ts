@@ -3,8 +3,8 @@ import type { Request } from './requests.ts'
 import { type KeysRange, type Page, pageText, type ScanRange, scanPages } from './scan.ts'
 
 /**
- * Yields the entries whose keys start with `prefix`, along with their expiry times. Calls `warn` if the cluster cannot
- * report expiry times because some nodes run an older version.
+ * Yields the entries whose keys start with `prefix`, along with their expiry times. If a partly upgraded cluster cannot
+ * report expiry times, calls `warn` and yields just the entries.
  */
 export async function* expiryPages(
   request: Request,

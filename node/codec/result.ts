@@ -117,7 +117,7 @@ type Committed = Extract<Result, { type: 'committed' }>
 type Aborted = Extract<Result, { type: 'aborted' }>
 
 /**
- * A placeholder request number, which protobuf omits when encoding. We prepend the real number when we send the
- * response.
+ * A placeholder request number. Protobuf does not encode zero values, so we can add the real number to the encoded
+ * response later.
  */
 const NO_NUMBER = 0

@@ -23,8 +23,8 @@ export interface Guard {
   /** Checks the calls that grpc-js serves. */
   readonly interceptor: ServerInterceptor
   /**
-   * The equivalent of `interceptor` for calls that bypass grpc-js. Either rejects the call or runs the callback to
-   * serve it.
+   * Checks a call that bypasses grpc-js. Runs the `enter` callback if the call is allowed, and rejects the call
+   * otherwise.
    */
   enter(call: DirectCall, enter: () => void): void
 }

@@ -19,13 +19,13 @@ export interface Merged {
 export type Verdict = 'difference' | 'pending' | 'unclear'
 
 /**
- * Decides whether a mismatch is real, or whether one node is merely behind. Suppose that node A's copy of the row was
- * written in slot 5:
+ * Decides whether a mismatch is real, or whether one node is merely behind.
  *
- * - B's copy is also from slot 5. The mismatch is real once both nodes have merged all slots up to 5. (The earlier
- *   slots matter because a session row is built from several decrees.)
- * - B's copy is from slot 8. The mismatch is real if A has merged slot 8, because merging keeps the newer row.
- * - B has merged slot 5 but has no copy. We cannot decide yet, because B may also have merged a later delete.
+ * - If the two rows were written in different slots, the mismatch is real once the node with the older row has merged
+ *   the newer slot.
+ * - If they were written in the same slot, the mismatch is real once both nodes have merged every decree up to that
+ *   slot. Earlier decrees matter because a session row is built from several decrees.
+ * - If the row is missing on one node, we cannot decide yet, because that node may have merged a later delete.
  *
  * A tombstone counts as a missing row, because nodes drop tombstones at different times.
  */
@@ -49,15 +49,15 @@ export function classifyMismatch({ own, deleted, other }: Slots, merged: Merged)
 export type RecheckVerdict = 'difference' | 'restorable' | 'damaged' | 'pending'
 
 /**
- * Rechecks a row that differs between two nodes, after `classifyMismatch` returned `unclear`. At the time of that first
- * check, no slot after `bound` had been chosen or merged.
+ * Rechecks a row for which `classifyMismatch` returned `unclear`. `bound` is an upper bound on the slots that had been
+ * chosen at the time of the first check.
  *
- * Suppose that node A has the row and node B does not. B may have merged a delete before A did, so we wait for A to
- * merge all slots up to `bound`. If A's row is still unchanged, there was no delete and the mismatch is real.
+ * If only one node has the row, that node may have been about to delete it. The mismatch is real if the row is still
+ * unchanged after the node has caught up to `bound`.
  *
- * If our own row is unreadable, we wait for both nodes to reach `bound`. We can then restore the row from the peer,
- * provided that the peer's copy was written at or before slot `bound`. This repair cannot undo a newer write, because
- * such a write would already have replaced our unreadable row.
+ * If our row is unreadable, we can restore it from the peer once both nodes have caught up to `bound`. The peer's copy
+ * must be no newer than `bound`. The repair cannot undo a later write, because merging that write would have replaced
+ * the unreadable row.
  */
 export function recheckMismatch(before: Slots, now: Slots, merged: Merged, bound: number): RecheckVerdict {
   if (before.own !== now.own) return 'pending'

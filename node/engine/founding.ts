@@ -42,8 +42,8 @@ export class Founding {
   /** The cluster that this node has discovered but is not a member of. */
   #outside: Config | null = null
   /**
-   * How long this node has been waiting to form or join a cluster, measured in calls to `announce`. The count restarts
-   * when the node first discovers an existing cluster.
+   * Counts calls to `announce`, to measure how long this node has been waiting to form or join a cluster. The count is
+   * reset when the node first discovers an existing cluster.
    */
   #announcements = 0
 

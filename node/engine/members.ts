@@ -2,7 +2,7 @@ import { type Config, type Core, type Member, type NodeId, withAddress, withChan
 
 /** A request to change the membership. It comes from an operator or from the affected node. */
 export type MemberRequest =
-  /** Adds a member. `replaces` is the address of the member that it replaces, or null if it replaces none. */
+  /** Adds a member. `replaces` is the address of the member being replaced, if any. */
   | { readonly type: 'add'; readonly member: Member; readonly replaces: string | null }
   | { readonly type: 'remove'; readonly address: string }
 

@@ -66,8 +66,8 @@ export class Retention {
     this.#tombstones = tombstones
     const samples = [...this.#samples, { tick, slot, tombstonesCreated: this.#tombstonesCreated }]
     const { keptTicks, tombstonesMax } = this.#options
-    // Pick a sample as the cutoff for dropping tombstones. Normally we keep the tombstones from the last `keptTicks`.
-    // If there are too many, advance the cutoff until at most `tombstonesMax / 2` tombstones are newer than the cutoff.
+    // Normally we keep tombstones for `keptTicks` ticks. If their number exceeds the limit, we keep only the newest
+    // ones, up to half the limit.
     const old = samples.findLastIndex((sample) => tick - sample.tick >= keptTicks)
     const isOverLimit = tombstones > tombstonesMax
     const half = isOverLimit

@@ -14,7 +14,10 @@ export type LocalRows = Readonly<Record<Table, Pick<MergedTable<{ readonly slot:
 export interface UnequalRow {
   /** A snapshot cursor that identifies the row's table and key. */
   readonly at: string
-  /** The slot in which this node's row was written, 0 if the row is missing or deleted, or null if it is unreadable. */
+  /**
+   * The slot in which this node's row was written. The value is 0 for a missing or deleted row, and null for an
+   * unreadable row.
+   */
   readonly own: number | null
   /** The slot of this node's tombstone; 0 if there is none. */
   readonly deleted: number

@@ -64,10 +64,10 @@ export function createMemoryDisk(): MemoryDisk {
 }
 
 /**
- * Opens a store in memory, for tests and for nodes without persistence. Without `disk`, all data is lost when the store
- * is closed.
+ * Opens a store in memory, for tests and for nodes without persistence. If `disk` is omitted, all data is lost when the
+ * store is closed.
  *
- * Rejects with a StoreError `locked` if another store has the disk open.
+ * Rejects with a `StoreError` (code `locked`) if another store has the disk open.
  */
 export function openMemoryStore(
   disk: MemoryDisk = createMemoryDisk(),

@@ -35,8 +35,8 @@ export class EncodedBatches {
   /** The encoded batches, each prefixed with its length. */
   readonly #encoded: Uint8Array
   /**
-   * Caches the last result of `encodeFor`. All clients number their watches the same way, so the next client often
-   * needs an identical response.
+   * Caches the last result of `encodeFor`. Different clients often use the same watch ids, and can then share one
+   * encoded response.
    */
   #latest: { readonly ids: string; readonly encoded: Uint8Array } | null = null
 

@@ -15,11 +15,10 @@ export interface WatchOptions {
    */
   readonly quietTicksMax: number
   /**
-   * A watch counts as lagging once it has been behind for this many ticks and is missing at least `lagRevisions`
-   * revisions.
+   * A watch counts as lagging when it is behind by at least `lagTicks` ticks and `lagRevisions` revisions.
    *
-   * Replaying every missed transaction is affordable for one watch, but not for many. So when several watches share a
-   * prefix, those that lag receive only the last change to each key.
+   * If several watches share a prefix, the lagging ones receive only the last change to each key. Replaying every
+   * transaction for each watch would be too expensive.
    */
   readonly lagTicks: number
   readonly lagRevisions: number

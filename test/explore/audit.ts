@@ -6,8 +6,8 @@ import { messageText, writesText } from './texts.ts'
 import type { Worlds } from './world.ts'
 
 /**
- * Node states that the explorer treats as equal are called twins. For each state, we check at most this many twins. We
- * keep the first ones that we find, because they have the shortest traces.
+ * The maximum number of twins (node states that the explorer treats as equal) to check per state. We keep the first
+ * ones that we find, because they have the shortest traces.
  */
 const TWINS_MAX = 3
 
@@ -94,8 +94,8 @@ export class Audit {
   }
 
   /**
-   * Serializes a transition's effects for comparison. If the node sends a message and also has a copy waiting to be
-   * sent, we ignore the copy, because the network can duplicate messages anyway.
+   * Serializes a transition's effects for comparison. A queued message is ignored if the transition sends an identical
+   * one, because the network can duplicate messages anyway.
    */
   #serialize({ next, sent, violation, outcome }: Transition): string {
     const { votes, wins, answered, merges } = outcome

@@ -39,8 +39,8 @@ function exhaust(explorer: Explorer) {
 }
 
 /**
- * Counts how often nodes in `role` fall back from an incremental sync to a full snapshot. Returns the number of
- * incremental syncs abandoned (`refused`) and the number of full snapshots received (`taken`).
+ * For nodes in the given role, counts the incremental syncs that fell back to a full snapshot (`refused`) and the full
+ * snapshots that were received (`taken`).
  */
 function countWholeSnapshots({ worlds: { nodes } }: Explorer, role: 'follower' | 'leading') {
   let refused = 0

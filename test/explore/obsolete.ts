@@ -22,7 +22,7 @@ export function isObsolete({ from, body }: Message, local: NodeModel): boolean {
         if (phase.type !== 'leading' || !leads(body.ballot)) return true
         return body.slot <= phase.chosen || (phase.inFlight?.slot === body.slot && phase.inFlight.votes.has(from))
       }
-      // In this mode, votes are broadcast to all members. A vote is obsolete if its receiver will never count it.
+      // When votes are broadcast, followers count them too. A vote is obsolete if its receiver will never count it.
       if (covers(disk.marks, body.slot)) return true
       if (matchesVote(disk.accepted, body))
         return !matchesVote(accepted, body) || votesHeard === null || votesHeard.has(from)
@@ -36,8 +36,8 @@ export function isObsolete({ from, body }: Message, local: NodeModel): boolean {
       return isDoneWithReads(local) && body.applied <= (phase.inFlight?.slot ?? phase.chosen)
     case 'refused':
       if (leads(body.ballot) || prepares(body.ballot)) return false
-      // A late refusal matters only if it could make the node pick a higher ballot in the next election. We check the
-      // refusal against the promise on disk, because the node's in-memory state could be lost in a crash.
+      // A late refusal is obsolete unless it could make the node pick a higher ballot in the next election. Compare
+      // with the ballot stored on disk, because the one in memory could be lost in a crash.
       return !ahead.ballots || body.promised.counter <= disk.promised.counter
     case 'chosen':
       return body.slot <= disk.marks.complete

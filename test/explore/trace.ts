@@ -74,9 +74,8 @@ function isPossible({ core, pending }: NodeModel, happening: NodeEvent, sent: Re
 }
 
 /**
- * Converts the explorer's actions to steps that can be replayed. The explorer does not record the delivery of a message
- * if the recipient only replies and does not change state. We insert such a delivery wherever a later step needs the
- * reply.
+ * Converts the explorer's actions to steps that can be replayed. The explorer omits message deliveries whose only
+ * effect is a reply. If a later step depends on one of those replies, we add the missing delivery.
  */
 function traceStepsOf(worlds: Worlds, actions: readonly Action[]): TraceStep[] {
   const steps: {
@@ -108,8 +107,8 @@ function traceStepsOf(worlds: Worlds, actions: readonly Action[]): TraceStep[] {
       wanted.add(messageId)
       traceSteps.push({ node, happening: { type: 'deliver', message: worlds.messages.at(messageId) } })
     }
-    // A `persist` step only releases replies that were waiting for the disk. Keep those replies in `wanted`, because we
-    // still need to find the deliveries that caused them.
+    // A `persist` step sends replies to messages that were delivered earlier. Keep the replies in `wanted`, because we
+    // still need to find those earlier deliveries.
     if (kindOf(action) !== 'persist') for (const some of sent) wanted.delete(some)
     if (kindOf(action) === 'deliver') wanted.add(messageIdOf(action))
     traceSteps.push({ node: nodeOf(action), happening: eventOf(action, worlds.messages) })

@@ -269,10 +269,7 @@ class Checker implements NaiveFacts {
     this.#expression(node)
   }
 
-  /**
-   * Records an `invalid_key` error if `node` is a constant that cannot be used as a key or prefix. `isRight` validates
-   * string and number literals.
-   */
+  /** Records an `invalid_key` error if `node` is a literal that cannot be used as a key or prefix. */
   #checkStaticKey(node: Expression, isRight: (value: Value) => boolean): void {
     const isWrong = node.type === 'literal' ? !isRight(this.#literals[node.slot] as Value) : node.type === 'constant'
     if (isWrong) this.faults.push(new NaiveFault('invalid_key', node.at))

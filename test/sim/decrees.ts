@@ -127,8 +127,8 @@ export class Decrees {
   }
 
   /**
-   * Call this when a follower answers a forwarded request itself, using the result from a chosen decree. Later reads
-   * must see the revision in `response`.
+   * Call this when a follower responds to a client with a result taken from a chosen decree. Later reads must see the
+   * response's revision or a newer one.
    */
   answeredByFollower(response: Response): void {
     if (response.type === 'committed') this.#answeredRevision = Math.max(this.#answeredRevision, response.revision)

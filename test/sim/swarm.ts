@@ -11,7 +11,7 @@ import { HANDOFF_TO_RESTARTED, MINORITY_ABSENT, NEEDED_AFTER_ABSENCE, REMOVED_WH
 import { LONG_TICKS, type TruthBounds } from './truth.ts'
 import type { WatcherOptions } from './watcher.ts'
 
-/** The parameters derived from a seed. Each run injects some kinds of faults often, and others not at all. */
+/** The settings for one simulation run, derived from its seed. Each run enables a random subset of the fault types. */
 export interface Swarm {
   readonly stormMs: number
   readonly network: NetworkBehavior
@@ -27,7 +27,7 @@ export interface Swarm {
   readonly hasHistory: boolean
   readonly faults: readonly { readonly fault: Fault; readonly everyMs: number }[]
   /**
-   * Whether the faults include adding and removing members. Such a run also tests removing the leader of an idle
+   * Whether the faults include adding and removing members. If true, the run also tests removing the leader of an idle
    * cluster.
    */
   readonly changesMembers: boolean
@@ -73,8 +73,8 @@ function withoutFaults(swarm: Swarm): Swarm {
 }
 
 /**
- * A scenario in which a member misses some deletes, returns and becomes the leader. It must catch up from peers that
- * have already dropped the tombstones.
+ * A scenario in which keys are deleted while a member is down. The member then restarts, becomes the leader, and must
+ * catch up from peers that have already dropped the tombstones.
  */
 function withReturningMember(swarm: Swarm): Swarm {
   // Shorten tombstone retention, so that the tombstones are gone by the time the absent member restarts.
@@ -93,8 +93,8 @@ function withReturningMember(swarm: Swarm): Swarm {
 /**
  * A scenario in which several members return from a long absence and catch up from each other's snapshots.
  *
- * We want those snapshots to include the tombstones of expired sessions. So we make sessions expire quickly. We also
- * checkpoint rarely, because a checkpoint can drop tombstones.
+ * We want those snapshots to include session tombstones, so we make sessions expire quickly. We also make checkpoints
+ * rare, because they can drop tombstones.
  */
 function withAbsentMinority(swarm: Swarm): Swarm {
   const returns = withReturningMember(swarm)

@@ -84,8 +84,8 @@ export async function writeEntry(
   { expiresMs, owner }: Lifetime = { expiresMs: null, owner: null },
   current: Lifetime | null = null,
 ): Promise<Outcome> {
-  // If only the value is changing, run a program that preserves the key's owner. A PUT request would have to name the
-  // owner, and we might not have permission to see that name.
+  // If only the value is changing, run a program that preserves the key's owner. A PUT request would have to specify
+  // the owner, which our access token might not be allowed to read.
   if (revision !== null && expiresMs === null && current?.expiresMs === null && current.owner === owner) {
     const answer = await run(REPLACE, key, revision, json)
     if (answer?.get('value') === 'true') return { revision: answer.get('revision') ?? '' }

@@ -26,7 +26,7 @@ export function Workbench() {
   const place = useRef<HTMLElement>(null)
   const openHere = (program: string, given?: ParameterInputs) => {
     open(program, given)
-    // Bring the user back to the editor. On a small screen, it is far above the examples and the history.
+    // Move the focus to the editor panel, which may be out of view on a small screen.
     place.current?.focus({ preventScroll: true })
     // Scroll only after the new program has rendered, because the program determines the panel's height.
     queueMicrotask(() => place.current?.scrollIntoView({ block: 'nearest' }))

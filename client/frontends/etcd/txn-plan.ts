@@ -27,8 +27,8 @@ export interface Step {
  */
 export interface Plan {
   /**
-   * The comparisons, grouped into one condition for the outer transaction and one for each nested transaction. The
-   * programs in txn-programs.ts receive this list as `$conditions`.
+   * One condition per transaction, including nested transactions. The programs in txn-programs.ts receive this list as
+   * `$conditions`.
    */
   readonly conditions: readonly Input[]
   /** The operations of all branches, in the order of the request. */
@@ -80,9 +80,9 @@ function encodeKeys(keys: KeyRange): { readonly [name: string]: Input } {
  * Controls whether the transaction's program returns the entries that it reads. We avoid returning large ranges,
  * because doing so delays other programs.
  *
- * - `few`: return small ranges, and abort on a large one. We try this mode first.
+ * - `few`: return the entries, but abort if a range is large. We try this mode first.
  * - `none`: return no entries. We fetch them afterwards from the node's history of recent revisions.
- * - `all`: return as many entries as the limits allow. This is the last resort, if the history cannot be used.
+ * - `all`: return as many entries as the limits allow. We fall back to this mode if the history cannot be used.
  */
 export type ReturnMode = 'few' | 'none' | 'all'
 
@@ -117,9 +117,8 @@ export function encodeStep({ operation, keys, branch }: Step, returnMode: Return
         lease: lease === 0n ? null : leaseKey(lease),
         keepsValue: ignoreValue,
         keepsLease: ignoreLease,
-        // In `none` mode, we fetch the results from the node's history. The history omits any value that is written and
-        // deleted in the same transaction. So if this put's value gets deleted, the program must abort and be rerun in
-        // another mode.
+        // In `none` mode, abort if the transaction later deletes this key. That mode fetches values after the commit,
+        // when the deleted value would no longer be available.
         mustRemain: returnMode === 'none' && hasDeletes,
       }
     }

@@ -8,7 +8,7 @@ const POLL_INTERVAL_MS = 250
 const RETRY_MS = 1_000
 
 /**
- * Tracks outages, in which too few nodes are running to elect a leader. During an outage, requests fail immediately
+ * Tracks outages: periods when too few nodes are running to elect a leader. During an outage, requests fail immediately
  * instead of waiting until their deadline.
  */
 export class Outage {

@@ -19,12 +19,12 @@ import type { Programs } from '../compiler.ts'
  * - The basic reads and writes are `get k`, `put k v`, `put k v ttl`, `put k v owner`, `delete k` and `append k v`.
  * - `put k version` and `put k revision` store the version or revision that the key had before the put.
  * - `return v` sets the return value without ending the program. `abort v` aborts the program.
- * - `fail` raises a run-time error, and `bug` throws an unexpected exception. `syntax` does not compile.
+ * - `fail` raises a run-time error, `bug` throws an unexpected exception, and `syntax` causes a syntax error.
  * - `large n` returns n characters, `deep` returns nested lists, `now` returns the time, `uuid` returns an id, and
  *   `keys p` returns the keys with prefix p.
  *
- * Begin a program with `apart s;` to send it to the parser thread. The result is cached under the name s, so later
- * programs with the same s compile immediately.
+ * A program that begins with `apart label;` is sent to the parser thread, unless a program with the same label has
+ * already been parsed.
  */
 export class Toys implements Programs {
   readonly stats: CacheStats = { textHits: 0, shapeHits: 0, misses: 0, shapes: 0, bytes: 0 }

@@ -1,9 +1,10 @@
 // These types are in a separate file so that Decree's published type declarations do not import the lmdb package.
 
 /**
- * Called when compaction starts. Compaction copies the data file, so it may take seconds. `reusableBytes` is the space
- * that will be reclaimed. If the copy fails, the data file is left unchanged, and the callback is called again with
- * `failure`.
+ * Called with a null `failure` when compaction starts, and again with the error if compaction fails. `reusableBytes` is
+ * the disk space to be reclaimed.
+ *
+ * Compaction copies the data file, which can take several seconds. A failed copy leaves the original file unchanged.
  */
 export type OnCompaction = (reusableBytes: number, failure: unknown) => void
 
