@@ -8,8 +8,7 @@ export const VARIABLES = {
   serverIp: 'DECREE_SERVER_IP',
   timeout: 'DECREE_TIMEOUT',
   history: 'DECREE_HISTORY',
-  // The server reads the same TLS variables, so on a node's machine one set of variables configures both server and
-  // client.
+  // The server reads the same TLS variables, so a client and a server on the same machine can share their settings.
   ca: 'DECREE_TLS_CA',
   cert: 'DECREE_TLS_CERT',
   key: 'DECREE_TLS_KEY',
@@ -45,7 +44,7 @@ export function misspelledVariable(): string | undefined {
 
 /**
  * The valid options other than `servers`. If `servers` is missing, we reject any option that is not listed here.
- * Otherwise a typo such as `server` could silently connect to the wrong cluster.
+ * Without this check, a typo such as `server` could make the client connect to the wrong cluster.
  */
 const OPTIONS_WITHOUT_SERVERS: ReadonlySet<string> = new Set([
   'timeoutMs',

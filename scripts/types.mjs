@@ -32,8 +32,8 @@ export async function writeTypes(directory) {
 }
 
 /**
- * A plugin that generates a virtual `NAME.d.ts` for each `NAME.ts`. An export without a type annotation fails the build
- * only if it ends up in the bundle.
+ * A plugin that generates a virtual `NAME.d.ts` for each `NAME.ts`. Exports that end up in the bundle must have
+ * explicit type annotations, or the build fails.
  * @returns {import('rolldown').Plugin}
  */
 function declareModules() {

@@ -59,9 +59,13 @@ export interface Cluster extends AsyncDisposable {
    */
   connect(options?: Omit<ConnectOptions, 'servers'>): Promise<Database>
   /**
-   * Waits until the cluster has a leader that is not isolated, and returns that node. Throws `DecreeError`: `timeout`
-   * after `timeoutMs` (default 5,000), `invalid_argument` if `timeoutMs` is not positive, or `closed` if the cluster is
-   * closed.
+   * Waits until the cluster has a leader that is not isolated, and returns that node.
+   *
+   * Throws `DecreeError`:
+   *
+   * - `invalid_argument` if `timeoutMs` is not positive.
+   * - `timeout` if there is no such leader after `timeoutMs` (default 5,000).
+   * - `closed` if the cluster is closed.
    */
   leader(options?: { readonly timeoutMs?: number }): Promise<ClusterNode>
   /**

@@ -5,8 +5,8 @@ import type { Routes } from './routes.ts'
 import type { Stream } from './stream.ts'
 
 /**
- * Periodically checks pending calls for expired deadlines and silent servers. Calls `onTimeout` when a call's deadline has
- * passed, and `ask` when a call must also be sent to another server.
+ * Periodically checks pending calls for expired deadlines and silent servers. Invokes `onTimeout` when a deadline has
+ * passed. Invokes `ask` to send a copy of a call to another server.
  */
 export function createCallMonitor(
   calls: Calls,
@@ -40,8 +40,9 @@ export function createCallMonitor(
     const now = performance.now()
     for (const stream of routes.all) stream.checkActivity(now)
     let waiting: SessionCall | undefined
-    // Waking an idle process for this check is as expensive as making a call, so sleep as long as possible. Sleeping
-    // for `silenceMs` is safe: a call that starts in the meantime cannot be overdue any sooner.
+    // Waking an idle process for this check is as expensive as making a call, so sleep as long as possible. We can
+    // safely sleep for `silenceMs`, because any new call must wait at least that long before its server counts as
+    // silent.
     let nextMs = now + LIMITS.silenceMs
     for (const call of calls) {
       if (now >= call.deadlineMs) {
@@ -61,8 +62,8 @@ export function createCallMonitor(
   }
 
   /**
-   * Tests whether the preferred ("home") server has recovered after a failover. Sends that server a copy of a pending
-   * call, at most once a second. A prompt response makes the client switch back.
+   * Tests whether the preferred ("home") server has recovered after a failover, by sending it a copy of a pending call
+   * at most once a second. If the server responds quickly, the client switches back to it.
    */
   const probeHome = (call: SessionCall, now: number): void => {
     const { home, leader } = routes
@@ -74,8 +75,8 @@ export function createCallMonitor(
   }
 
   /**
-   * If the call's server is unresponsive, sends a copy of the call to another server. We do this only for the most
-   * urgent call, since one is enough to find a working server.
+   * If the call's server is unresponsive, sends a copy of the call to another server. Only the most urgent call is
+   * resent, because a single call is enough to find a working server.
    */
   const probe = (call: SessionCall, now: number): void => {
     const silent = isSilent(call, now)
@@ -94,8 +95,8 @@ export function createCallMonitor(
     begin(deadlineMs: number): void {
       if (isClosed || (timer !== undefined && deadlineMs >= dueMs)) return
       const now = performance.now()
-      // Bytes may have arrived while the timer was off, so account for them now. Otherwise the next check would treat
-      // them as fresh activity, and a dead server would seem alive.
+      // Mark any bytes that arrived while the timer was stopped as seen. Otherwise the next check would mistake them
+      // for new activity, and a dead server would seem alive.
       if (timer === undefined) for (const stream of routes.all) stream.checkActivity(now)
       scheduleCheck(Math.min(now + LIMITS.silenceMs, deadlineMs), now)
     },
@@ -117,8 +118,8 @@ export function createCallMonitor(
 }
 
 /**
- * Whether `one` should be resent to another server before `other`. Calls whose server is silent come first, then the
- * calls that have waited longest.
+ * Whether `one` needs to be resent more urgently than `other`. A call to a silent server takes priority. In a tie, the
+ * call that was sent first wins.
  */
 export function isMoreUrgent(one: SessionCall, other: SessionCall, now: number): boolean {
   const isFirst = isSilent(one, now)
@@ -137,7 +138,7 @@ export function isSilent(call: SessionCall, now: number): boolean {
 }
 
 /**
- * Returns the extra time that a server may stay silent while it receives a large request. The time is needed because
+ * Returns how much longer to wait before treating a server as silent. Large requests need this grace period because
  * servers report upload progress only twice a second.
  */
 function uploadGraceMs({ bytes }: SessionCall): number {

@@ -105,8 +105,8 @@ export class Engine {
       }),
     )
     const ping = (message: PingMessage): void => {
-      // Report our consensus state only while we have exclusive access to our storage. Otherwise another process may be
-      // running on the same data, and our state may be stale.
+      // If we have lost exclusive access to our storage, do not report our consensus state. The state may be stale,
+      // because another process could be using the same data.
       const state = host.holdsStorage() ? (this.#core?.state ?? null) : null
       const ping = message.answer === null ? message : Object.assign(this.#peerStatus.localStatus(state), message)
       this.#post(message.to, { type: 'ping', ping })
@@ -147,8 +147,8 @@ export class Engine {
     this.#executor = new Executor(
       options.view,
       {
-        // This node's clock may be wrong, so we fall back on it only in a new cluster with no decrees. Even a decree
-        // that is merely accepted rules out the fallback, because the leader will propose that decree again.
+        // If the cluster time is unknown, a new cluster uses this node's clock instead. That clock may be wrong, so we
+        // stop relying on it as soon as this node has accepted or applied any decree.
         clockMs: () => this.time.read(options.view.timeMs === 0 && this.#core?.state.accepted === null),
         memberBelow: (level) =>
           this.#config === null ? null : this.#peerStatus.findMemberBelow(level, this.#config, host.nowMs()),
@@ -186,8 +186,8 @@ export class Engine {
   }
 
   /**
-   * The cluster's configuration, if this node has contacted the cluster but is not a member. This happens when the node
-   * is new or has lost its data.
+   * The cluster's configuration as seen by a non-member, such as a new node or one that has lost its data. Null if this
+   * node is a member or has not contacted the cluster yet.
    */
   get outside(): Config | null {
     return this.#config === null ? this.#outside : null
@@ -219,10 +219,10 @@ export class Engine {
   }
 
   /**
-   * This node's id and promised ballot, sent with each forwarded request. The leader uses the ballot to confirm that it
-   * is still the leader. This can save a heartbeat round before a read (see `Core.isBackedBy`).
+   * This node's id and promised ballot, sent with each forwarded request. The ballot shows that this node still
+   * supports the leader, which can save a heartbeat round before a read (see `Core.isBackedBy`).
    *
-   * Null if this node is not running in a cluster, or has lost exclusive access to its storage.
+   * Null if the consensus core is not running, or if this node has lost exclusive access to its storage.
    */
   get backing(): Backing | null {
     const state = this.#host.holdsStorage() ? this.#core?.state : undefined
@@ -230,8 +230,8 @@ export class Engine {
   }
 
   /**
-   * How far the leader's decree timestamps run ahead of most members' clocks, in ms. A difference of a second or less
-   * is reported as 0.
+   * How far the leader's decree timestamps are ahead of the cluster clock, in ms. A difference of a second or less is
+   * reported as 0.
    */
   get timeAheadMs(): number {
     return this.#executor.timeAheadMs(this.time.read(false), this.#host.nowMs())
@@ -249,11 +249,11 @@ export class Engine {
   }
 
   /**
-   * How long the host may sleep, in ticks. A value of 1 means that the next tick must arrive on time. Any tick or
-   * message may change the value.
+   * How long the host may sleep, in ticks. A value of 1 means that the host must not delay the next tick. The value can
+   * change after any tick or message.
    *
-   * Sleeping only postpones ticks. The host must deliver the overdue ticks before it calls `receive`, and whenever the
-   * engine calls `wake`.
+   * The host must still deliver the ticks that it slept through. It must do so before calling `receive`, and whenever
+   * the engine calls `wake`.
    */
   get restTicks(): number {
     let ticks = this.#core === null || this.#isStepping || this.watches.size > 0 ? 1 : this.#core.restTicks
@@ -284,7 +284,10 @@ export class Engine {
     this.#executor.isWatched = this.#watching.isWatched
   }
 
-  /** Lets an in-process cluster skip ahead in time. Advance all clocks by `ms`, and then call this on every node. */
+  /**
+   * Lets an in-process cluster skip ahead in time. The caller must first advance every node's clock by `ms`, and then
+   * call this method on each node.
+   */
   advance(ms: number): void {
     this.#wake()
     this.time.advance(ms)
@@ -546,8 +549,8 @@ export class Engine {
   }
 
   /**
-   * Called when this node has been dropped from the configuration. A removed member stops. A node whose join was
-   * cancelled asks to join again.
+   * Called when this node has been removed from the configuration. The node normally stops, but if it was still joining
+   * the cluster, it sends a new join request instead.
    */
   #leave(config: Config): void {
     const { id, joins = false } = this.#options
@@ -617,8 +620,8 @@ export class Engine {
     this.#host.serve(request, isUrgent, ({ chunk, cursor }) => {
       if (this.#core === null) return
       const { to, nonce, after, upTo } = request
-      // We have dropped the tombstones up to slot `floor`. The receiver needs this number to detect whether it may have
-      // missed deletions. Use the latest value, because `floor` can advance while the chunk is being read.
+      // We have dropped the tombstones up to slot `floor`, so a receiver that is behind that slot could miss deletions.
+      // Send the latest `floor`, because it may have advanced while we were reading the chunk.
       const { floor } = this.#core.state.marks
       this.#guarded(() => this.#send(to, { type: 'syncChunk', nonce, after, cursor, upTo, floor, chunk }))
     })

@@ -36,20 +36,18 @@ type Mode =
 
 /**
  * Executes client requests on the leader; other nodes redirect them. Each request has a `Respond` callback, which is
- * called exactly once. The executor holds back each response until a change of leader can no longer invalidate it
- * (rules C and E in docs/internals/protocol.md). The code calls such a response "certain".
+ * called exactly once. The executor holds back each response until it is "certain", meaning that a change of leader can
+ * no longer invalidate it (rules C and E in docs/internals/protocol.md).
  *
- * The executor is synchronous and deterministic: all times come from its callers and from the host. The host reports
- * consensus events in order, and checks `hasBatch`, `wantsRound` and `wantsTurn` after each call. It is safe to call
- * `submit` from a `Respond` callback.
+ * The executor is synchronous and deterministic: it gets the current time from its callers and its host. The host must
+ * report consensus events in order, and check `hasBatch`, `wantsRound` and `wantsTurn` after each call. It is safe to
+ * call `submit` from a `Respond` callback.
  *
  * If a program does not compile or its parameters are invalid, a leader or candidate responds immediately, because the
- * response does not depend on any state. Followers redirect without compiling, so that only one node spends time on a
- * long program.
+ * response does not depend on any state.
  *
- * The executor works for a limited time in each turn of the event loop. It first sends the responses that are ready,
- * then lets the store merge chosen decrees, and then executes requests. The remaining requests wait in a queue that
- * serves sessions round-robin. A request that would wait too long is rejected on arrival.
+ * The executor has a time budget for each turn of the event loop. When the budget is spent, requests wait in a queue
+ * that serves sessions round-robin. A request that would wait too long is rejected on arrival.
  */
 export class Executor {
   readonly #view: ReadView
@@ -61,8 +59,8 @@ export class Executor {
   readonly #room: WaitingRoom
   readonly #queue: WorkQueue
   /**
-   * Requests that accessed an owner key (such as a lease) whose deletion was in progress. They wait here until the
-   * owner and all the keys that it owns have been deleted.
+   * Requests that accessed an owner key (such as a lease) while it was being deleted. They wait here until the owner
+   * and all its attached keys are gone.
    */
   readonly #blocked: WorkQueue
   readonly #preparation: Preparation
@@ -249,8 +247,8 @@ export class Executor {
 
   /** Called when this node becomes a candidate. Requests wait until the election is decided. */
   candidate(): void {
-    // The consensus core still reports an election winner as a candidate until its term is established. If we are
-    // already in `leading` mode, stay there, or we would lose the term and its pending requests.
+    // The consensus core reports an election winner as a candidate until its term is established, so we may already be
+    // in `leading` mode. Leaving that mode would discard the term and its pending requests.
     if (this.#mode.type === 'follower') this.#mode = { type: 'candidate' }
   }
 
@@ -271,8 +269,8 @@ export class Executor {
   }
 
   /**
-   * Called when the new leader may start sending responses. If the leader re-proposed a decree, that decree must first
-   * be chosen in the current ballot.
+   * Called when it is safe for the new leader to start sending responses. If the leader re-proposed a decree, the host
+   * must not call this method until that decree has been chosen in the current ballot.
    */
   established(): void {
     const term = this.#term
@@ -283,7 +281,7 @@ export class Executor {
     this.#drain(term)
   }
 
-  /** Whether a `takeBatch` call is worthwhile. Even if this is true, the batch can turn out to be empty. */
+  /** Whether the host should call `takeBatch`. Even if this is true, `takeBatch` may find nothing to propose. */
   get hasBatch(): boolean {
     const term = this.#term
     if (term?.established !== true || term.layers.flight !== null) return false
@@ -291,14 +289,15 @@ export class Executor {
   }
 
   /**
-   * Seals and returns the batch being built. Returns null if it is empty or another batch is in flight. The host must
-   * propose the batch immediately and call `proposed`. Batch timestamps never decrease, even if the wall clock goes
-   * backwards.
+   * Seals and returns the current batch. Returns null if the batch is empty or another batch is in flight. The host
+   * must propose the returned batch immediately and call `proposed`.
+   *
+   * Batch timestamps never decrease, even if the wall clock goes backwards.
    *
    * Set `isNeeded` to get a batch even if it is empty, e.g. to advance a membership change.
    *
    * Set `isLearnedByAll` if the votes for this batch will be sent to every member. A follower may then report the
-   * commit before the leader learns of it, so reads on the leader must wait for the batch.
+   * commit to a client before the leader knows the outcome, so reads on the leader must wait until the batch is chosen.
    */
   takeBatch(isNeeded = false, isLearnedByAll = false): Batch | null {
     const term = this.#term
@@ -363,7 +362,8 @@ export class Executor {
 
   /**
    * Called when a round of heartbeats starts. To answer a read, we need proof that we were still the leader when the
-   * read arrived. If a majority acknowledges this round, we have that proof for all reads received so far.
+   * read arrived. Acknowledgements from a majority provide that proof for every read that arrived before the round
+   * started.
    */
   roundStarted(round: number): void {
     this.#term?.reads.roundStarted(round)
@@ -398,8 +398,8 @@ export class Executor {
     const timeMs = this.#timeMs(term.layers.building.timeMs)
     this.#expiry.findIdle(this.#view, timeMs, this.#options)
     const isRestoring = term.restore !== null && isRestoreInProgress(term.restore)
-    // Clients cannot renew their keys during an outage, so we pause expiry for a while afterwards. Deletions that are
-    // already in progress (`markedOwners`) continue, because it is too late to renew those keys.
+    // Clients cannot renew expiring keys during an outage, so we pause expiry for a grace period after the cluster
+    // recovers. Deletions that have already started (`markedOwners`) are not paused.
     const isRenewing = this.#host.servedMs() < this.#options.renewalMs
     const dueMs = isRenewing ? (term.layers.markedOwners.size > 0 ? MARKED_MS : null) : timeMs
     term.keyExpiry.findExpired(this.#view, isRestoring ? null : dueMs)
@@ -474,8 +474,10 @@ export class Executor {
   }
 
   /**
-   * Tries to execute a request. Returns null if the request was executed or handed to the parser. Otherwise the attempt
-   * had no effect, and the caller must add the request to the returned queue.
+   * Tries to execute a request. Returns null if the request was executed or handed to the parser.
+   *
+   * If the request has to wait, the attempt has no effect. The method then returns a queue, and the caller must add the
+   * request to that queue.
    */
   #execute(term: Term, work: Work): WorkQueue | null {
     try {

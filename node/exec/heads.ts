@@ -45,8 +45,8 @@ export class Heads {
   }
 
   /**
-   * Returns a key's entry. Rely only on its metadata, because a large value is replaced with `true`. Throws
-   * `Interrupted` if the byte budget is spent.
+   * Returns a key's entry. Callers should use only the metadata, because large values are replaced with a placeholder.
+   * Throws `Interrupted` if the byte budget is spent.
    */
   get(key: string): PatchEntry | undefined {
     const cached = this.#cached.get(key)

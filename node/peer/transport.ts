@@ -1,10 +1,7 @@
 import type { Pong } from '../../proto/gen/decree/v1/peer.ts'
 import type { FormAnnouncement, Message, NodeId } from '../core/index.ts'
 
-/**
- * The message that nodes exchange to form a cluster. Nodes that already belong to a cluster reply with the same message
- * type.
- */
+/** The message that nodes exchange to form or join a cluster. It is used for both requests and replies. */
 export interface FormMessage extends FormAnnouncement {
   /** Null while the receiver's id is unknown. */
   readonly to: NodeId | null

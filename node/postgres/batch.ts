@@ -45,8 +45,8 @@ export interface Task {
   /** The keys that the task is known to read. */
   readonly keys: readonly string[]
   /**
-   * Whether the task restores a backup. Such a task may write entries with any revision. Before running it, the batch
-   * fetches the saved progress of earlier restores.
+   * Whether the task restores a backup. If true, the task may write entries with any revision, and the batch fetches
+   * any saved restore progress before the task runs.
    */
   readonly restores?: boolean
   /**
@@ -64,7 +64,7 @@ export interface BatchOptions extends Pick<ExecutionContext, 'stored' | 'logReda
   readonly mayWrite: boolean
   /**
    * Whether to take a lock before running. Batches that take the lock run one at a time, so they cannot conflict with
-   * each other. Set for retries and under high contention.
+   * each other. The lock is used for retries and when contention is high.
    */
   readonly inTurn: boolean
   /** All transactions up to this revision had finished before the batch began. */
@@ -103,8 +103,8 @@ const PAGE_GROWTH = 4
 /** How long one batch may spend executing programs. Any remaining requests are deferred to the next batch. */
 const RUN_MS_MAX = 30
 /**
- * The default options, without the `headsBytesMax` limit. That limit keeps storage reads from blocking the event loop,
- * but our rows are already in memory.
+ * The default options, except that `headsBytesMax` is unlimited. Our rows are already in memory, so there is no need to
+ * limit how many bytes we read per turn of the event loop.
  */
 const EXECUTOR_OPTIONS = { ...DEFAULT_EXECUTOR_OPTIONS, headsBytesMax: Number.POSITIVE_INFINITY }
 
@@ -159,16 +159,14 @@ class Batch {
   readonly #immediateResponses: HeldResponse[] = []
   readonly #unparsed = new Map<Work, NotParsed>()
   readonly #ids = new RepeatableIds()
-  /**
-   * A restore saves its progress in a session record. This is the session's id, or null if no restore is in progress.
-   */
+  /** The id of the session that records the progress of the current restore, or null if no restore is under way. */
   #restoring: unknown = null
   /** If defined, the batch's snapshot includes every transaction up to this revision, and possibly some later ones. */
   #seenAtLeast: number | undefined
 
   /**
-   * `commitsEarly` is for read-only programs whose keys are known in advance. If it is true, the batch fetches the keys
-   * and commits in a single round trip, and runs the programs afterwards.
+   * If `commitsEarly` is true, the batch saves a round trip by sending COMMIT together with its first fetch. This
+   * requires read-only programs whose keys are known in advance.
    */
   constructor(connection: Connection, options: BatchOptions, commitsEarly: boolean) {
     this.#connection = connection
@@ -193,10 +191,10 @@ class Batch {
   }
 
   /**
-   * Wraps a read-only request so that its result reports a revision up to which our snapshot is complete.
+   * Wraps a read-only request to adjust the revision in its result.
    *
-   * Transactions can commit out of order. If the snapshot includes revisions 1 to 5 and 7, but not 6, the result
-   * reports revision 5 and is marked `inexact`.
+   * Transactions can commit out of order, so our snapshot may have gaps. For example, if it includes revisions 1 to 5
+   * and 7, the result reports revision 5 and is marked `inexact`.
    */
   #withSnapshotRevision(work: Work): Work {
     const revision = this.#seenAtLeast

@@ -60,7 +60,7 @@ export const ADDRESSES: Kind<readonly string[]> = {
   },
 }
 
-/** Web origins, as browsers send them: the scheme, the host, and the port unless it is the default. */
+/** A list of web origins in the form that browsers send: `scheme://host[:port]`. Default ports must be omitted. */
 export const ORIGINS: Kind<readonly string[]> = {
   ...KIND_DEFAULTS,
   argument: '<origins...>',

@@ -81,17 +81,16 @@ export function writesText(writes: readonly Write[], names: Names): string {
 /**
  * A node's state, serialized for comparison. The search treats two states as equal if they serialize identically. The
  * following details are omitted, because they cannot affect the search:
- * - All timing data: ticks, deadlines, and follower speed and lag. The clock advances only when `local.ts` triggers one
- *   specific timer, so no other timeout ever expires.
+ * - All timing data. Timers fire only when `local.ts` triggers them explicitly.
  * - The random generator and the count of failed candidacies. Both affect only the length of timeouts.
- * - Whether the node may skip or must postpone a pre-vote. Pre-votes are not modelled.
+ * - The state that controls when a pre-vote is held. Pre-votes are not modelled.
  * - The absolute sequence numbers of writes. Writes are numbered relative to the last durable one.
  * - A leader's record of its followers' progress, unless a membership change depends on it.
- * - The promises held by a leader that has already re-proposed. The leader never reads them again.
+ * - The promises that a leader collected during its election, once it no longer needs them.
  * - The node's next ballot, once the search has reached its limit on elections.
  * - The identity of the leader, once the search has reached its limit on catch-up requests.
  *
- * `audit.ts` verifies on a sample of states that these details do not matter.
+ * `audit.ts` checks a sample of states to verify that these details do not matter.
  */
 export interface LocalText {
   readonly rest: string

@@ -20,7 +20,7 @@ it('a database that reads a damaged entry fails, and cannot be opened again', as
   try {
     const first = await openLocal({ directory })
     await first.put('a', 'A')
-    // Write a second key, so that the node moves `a` from its log to the LMDB file, where the test corrupts it below.
+    // We will corrupt `a` in the LMDB file. A second write forces `a` out of the log and into that file.
     await first.put('b', 'B')
     await first.close()
     // A clean shutdown leaves a digest of the data file in `compacted.tmp`. Remove the digest, as if the node had

@@ -4,8 +4,8 @@ import type { Patch } from '../../node/store/index.ts'
 import { Failure } from './failure.ts'
 
 /**
- * The key prefix for call records. Whenever a stored program writes in the simulation, it also records the call under
- * `call/<call id>`. The value is `<module version> <token hash>`.
+ * The key prefix for call records. In the simulation, every stored program that modifies data also records its call
+ * under `call/<call id>`. The value is `<module version> <token hash>`.
  */
 export const CALL_PREFIX = 'call/'
 
@@ -27,8 +27,8 @@ export function mayCall({ tokens }: Rules, hash: string): boolean {
 }
 
 /**
- * Checks stored-program calls against the chosen decrees. Each call may write at most once, and must use the module
- * version and the grants that were in effect at its revision.
+ * Validates calls to stored programs by inspecting the chosen decrees. Each call must commit at most once, using the
+ * module version and permissions that were in effect at the time.
  */
 export class ModuleTruth {
   readonly #history = [INITIAL_RULES]
@@ -48,7 +48,8 @@ export class ModuleTruth {
   }
 
   /**
-   * Processes the next chosen decree. Tracks deployments and token changes, and checks each call record against them.
+   * Processes the next chosen decree. Records any deployments and token changes, and validates any calls to stored
+   * programs.
    */
   add(slot: number, { entries }: Patch): void {
     for (const [key, { revision, version, value }] of [...entries].sort(([, a], [, b]) => a.revision - b.revision)) {

@@ -48,8 +48,8 @@ const STATEMENTS = ['= 1 + 2;', '= 1; if 1 < 2 { x = 3; }', '= [1, 2, 3][0];', '
 /** Generates a large program. Programs with the same `shape` differ only in `literal`. */
 function largeText(shape: number, literal: number): string {
   const statement = (n: number) => STATEMENTS[(shape >> (n % 3)) % 2 ? n % 4 : (n + shape) % 3]
-  // The padding makes parsing expensive enough to require the parser thread. The `if` around the padding defeats an
-  // optimization that parses similar top-level statements only once.
+  // Pad the program so that it is expensive enough to be sent to the parser thread. Wrap the padding in an `if`,
+  // because the parser has a fast path for repetitive top-level statements.
   const padding = Array.from({ length: 60 }, (_, n) => `x${n} ${statement(n)}`)
   return `if true { ${padding.join(' ')} } ${INCREMENT} x = ${literal};`
 }
