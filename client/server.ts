@@ -53,24 +53,25 @@ export interface Server extends AsyncDisposable {
   readonly id: string
   /** The `ip:port` address at which clients and other nodes reach this node. */
   readonly address: string
-  /** Resolves once the server has shut down for any reason and released its ports and data. Never rejects. */
+  /** Resolves once the server has shut down for any reason and closed its ports and storage. Never rejects. */
   readonly ended: Promise<ServerEnd>
   /**
-   * Stops the server gracefully, like sending SIGTERM to the `server` command. The node hands off leadership and
-   * responds to pending requests where it can. Resolves once its ports and data are released. May be called repeatedly.
+   * Stops the server gracefully, like sending SIGTERM to the `server` command. The node hands off leadership and tries
+   * to respond to pending requests. Resolves once the server has closed its ports and storage. May be called
+   * repeatedly.
    *
    * Throws `DecreeError` with code `internal` if a resource could not be released, for example because custom storage
-   * fails to close.
+   * failed to close.
    */
   stop(): Promise<void>
 }
 
 /**
  * Starts a node in this process, with all the features of the `server` command. Resolves once the node is serving
- * clients. The cluster still needs a majority of its nodes to work.
+ * clients. The cluster is not available until a majority of its nodes are running.
  *
  * Throws `DecreeError`:
- * - `invalid_argument` if an option is invalid, or if an address or the data cannot be used.
+ * - `invalid_argument` if an option is invalid, or if an address or the stored data cannot be used.
  * - `version_mismatch` if the data was written by a newer version.
  * - `internal` if the data is corrupt or a write fails.
  */

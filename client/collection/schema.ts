@@ -14,8 +14,8 @@ export interface Schema<T = unknown> {
     readonly validate: (value: unknown) => Validated<T> | Promise<Validated<T>>
   }
   /**
-   * Converts an application value to its stored form, reversing `validate`. Schemas from zod and ArkType provide this
-   * method.
+   * Converts an application value to its stored form. This method is the inverse of `validate`, and is provided by zod
+   * and ArkType schemas.
    *
    * If a schema has no encoder, each value passes through `validate` twice: once when written and again when read. The
    * second pass must not change the value.

@@ -45,7 +45,7 @@ export async function* leaders(
   yield current
   const after = found.status === 'committed' ? found.revision : undefined
   for await (const batch of store.watch(leader, { after, signal })) {
-    // Look only at this election's key. The watch matches by prefix, so it also reports elections with longer names.
+    // Look only at this election's key. The watch matches by prefix, so the batch may include other elections' keys.
     const stored = valueIn(batch, leader)
     if (stored === undefined) continue
     const next = leaderOf(leader, stored)

@@ -59,7 +59,8 @@ export interface Line<Frame = ClientFrame> {
    * Returns the number of bytes received on this stream through an HTTP/2 proxy. Returns undefined if the connection is
    * direct or is not ready yet.
    *
-   * Liveness checks need this count, because other data on the connection may come from the proxy or from another node.
+   * A proxy may route each stream to a different node, so liveness checks must count bytes per stream rather than per
+   * connection.
    */
   proxiedBytes?(): number | undefined
 }
@@ -67,13 +68,13 @@ export interface Line<Frame = ClientFrame> {
 /** The transport to one server, used for as long as the client is open. */
 export interface Channel {
   /**
-   * Set if the server is known to forward requests to the leader. By default, the client learns this from the server's
-   * greeting.
+   * True if the server is known to forward requests to the leader. If this field is omitted, the client finds out from
+   * the server's greeting.
    */
   readonly forwardsRequests?: boolean
   /**
-   * Lets the channel delay sending, so that more requests share a frame. The channel calls `write` when it is time to
-   * send. By default, requests are sent right after the current event loop callback.
+   * Schedules a call to `write`, which sends the queued requests. A channel can delay the call to batch more requests
+   * into one frame. Without this hook, requests are sent right after the current event loop callback.
    */
   readonly soon?: (write: () => void) => void
   open(events: LineEvents): Line

@@ -30,8 +30,7 @@ export class ValueReader {
   }
 
   /**
-   * Returns the type of the selected value, and selects its payload for decoding. `depth` is how deeply the value is
-   * nested.
+   * Returns the type of the current value, and moves the reader to its payload. `depth` is the value's nesting depth.
    */
   kind(depth = 0): Kind {
     if (depth > DEPTH_MAX) throw malformed()
@@ -44,7 +43,10 @@ export class ValueReader {
     return kind
   }
 
-  /** Parses the selected map entry. Sets `keyStart` and `keyEnd` to the range of its key, and selects its value. */
+  /**
+   * Parses the current map entry. Stores the key's byte offsets in `keyStart` and `keyEnd`, and moves the reader to the
+   * value.
+   */
   pair(): void {
     const { start, end } = this
     // Fast path: an entry nearly always consists of just the key field followed by the value field.

@@ -5,8 +5,8 @@ import { limits } from '../limits.ts'
  * Tracks the nesting depth at the current position, to limit the parser's recursion. Each enclosing bracket or prefix
  * operator adds one level. For example, `x` in `!(-x)` is at depth 3.
  *
- * The only exception is the minus sign in `ttl -x`. The keyword `ttl` is also a valid variable name, so that expression
- * could be a subtraction.
+ * The minus sign in `ttl -x` does not add a level. It could be a subtraction, because the keyword `ttl` is also a valid
+ * variable name.
  *
  * Throws a `SourceTextError` if the depth exceeds `limits.nestingMax`.
  */
@@ -29,7 +29,7 @@ export class Nesting {
   }
 
   open(at: number, isBlock: boolean): void {
-    // Reset the count at the start of a block. In `if !a { … }`, the `!` does not apply to the block.
+    // Prefix operators do not apply to blocks. In `if !a { … }`, the `!` applies only to `a`.
     if (isBlock) this.#prefixes = 0
     this.#open.push(this.#prefixes)
     this.#depth += 1 + this.#prefixes

@@ -110,8 +110,8 @@ class Spans implements ScanListener {
     // Words such as `ttl` and `limit` stop being keywords at the end of the statement or the start of a block. A `{`
     // after an operand starts a block rather than a map.
     if (written === ';' || (written === '{' && this.#isAfterOperand)) this.#clauses.clear()
-    // `ttl` is a keyword when it follows an operand, as in `put k v ttl 5`. But `put k ttl` stores a variable named
-    // `ttl`, so the key of a `put` must not count as an operand.
+    // Track where the key of a `put` ends, because the next token starts the value. For example, `ttl` is a variable in
+    // `put k ttl`, but a keyword in `put k v ttl 5`.
     const isEndOfKey = look !== 'function' && this.#isEndOfKey(written)
     const isOperator = kind === 'sign' ? !')]}'.includes(written) : look === 'keyword' && written !== 'reverse'
     this.#isAfterOperand = !isEndOfKey && !isOperator && !written.endsWith('{')
@@ -168,8 +168,8 @@ class Spans implements ScanListener {
     const from = Math.max(this.all.at(-1)?.end ?? 0, offset)
     const rest = this.#text.slice(from).trimStart()
     if (rest === '') return undefined
-    // In an unterminated template such as `$"{a} rest`, the text that remains is `} rest`. Replace the brace with the
-    // opening quote, so that `STRING` matches it.
+    // For an unterminated template such as `$"{a} b`, `rest` is `} b`. Replace the `}` with the template's opening
+    // quote, so that the text matches `STRING`.
     const quote = rest.startsWith('}') ? this.#quotes.pop() : undefined
     const [text, , closingQuote] = STRING.exec(quote === undefined ? rest : quote + rest.slice(1)) ?? []
     const comment = COMMENT.exec(rest)?.[0]

@@ -8,15 +8,15 @@ import { MODULE_KEY_PREFIX } from '../../proto/wire/entries-format.ts'
 export const SUMMARY_PREFIX = `${MODULE_KEY_PREFIX}/`
 /**
  * The key prefix for full modules. It must sort after `SUMMARY_PREFIX`, so that a restore writes the summaries first.
- * When we undo a restore, we find the modules by their summaries. A module without a summary would be left behind.
+ * If a partial restore is undone, we need the summaries to find the modules to delete.
  */
 export const FULL_MODULE_PREFIX = `${MODULE_KEY_PREFIX}:`
 
 /**
  * A marker key, written when a token is granted permission to call stored programs.
  *
- * Any decree, snapshot or backup that contains this key uses a format that older releases reject. Otherwise those
- * releases would silently drop the permission.
+ * Older releases would silently drop this permission. To prevent that, any decree, snapshot or backup that contains the
+ * marker is written in a format that those releases reject.
  */
 export const GRANTS_KEY = `${MODULE_KEY_PREFIX} grants`
 

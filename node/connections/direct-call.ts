@@ -8,9 +8,11 @@ import type { Status, Stream, StreamEvents, WriteCallback } from '../../proto/tr
 const RESPONSE = { ':status': '200', 'content-type': 'application/grpc+proto' } as const
 
 /**
- * The server side of a call on a direct connection, which bypasses grpc-js. It mimics a grpc-js call, so that the same
- * handler works for both kinds of call. It emits `data`, `end` and finally `cancelled`. Emitting `error` on the call
- * closes it with a status. The call is initially paused.
+ * The server side of a call that bypasses grpc-js. This class mimics a grpc-js call, so that the same handlers work
+ * with both.
+ *
+ * A call starts out paused. It emits `data`, `end` and finally `cancelled`. To fail the call, a handler emits an
+ * `error` event with a gRPC status.
  */
 export class DirectCall extends EventEmitter {
   readonly path: string

@@ -86,9 +86,8 @@ export function continueHandoff(step: Step, phase: Leading): void {
 }
 
 /**
- * Goes through the members in round-robin order, and picks the first one that is alive, caught up and quick to vote. If
- * `wanted` is given, only that member is considered. A member that has just come back online is picked only as a last
- * resort.
+ * Picks the next member in round-robin order that is alive, caught up and quick to vote. If `wanted` is given, only
+ * that member is considered. A member that has just come back online is picked only as a last resort.
  */
 function pickSuccessor(step: Step, phase: Leading, wanted: NodeId | undefined): NodeId | null {
   const { state, options } = step

@@ -64,8 +64,8 @@ export class Preparation {
   }
 
   /**
-   * Finishes preparing a request as it leaves the queue, since its program may not have been compiled yet. Returns null
-   * if the request was rejected or must wait for the parser.
+   * Finishes preparing a dequeued request, compiling its program if necessary. Returns null if the request was rejected
+   * or must wait for the parser.
    */
   resume(waiting: WaitingWork, nowMs: number): Work | null {
     const { request, respond, program, named, parsed } = waiting

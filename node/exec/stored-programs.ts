@@ -59,8 +59,8 @@ export class StoredPrograms {
   /**
    * Returns the current version of a stored program, or null if the program is not deployed.
    *
-   * Throws `NotParsed` if that version must be parsed first. The caller then retries and passes the parser's result as
-   * `parsed`. That result is ignored if another version has been deployed in the meantime.
+   * Throws `NotParsed` if the program must be parsed first. The caller then retries, passing the parser's result as
+   * `parsed`. If the program has changed in the meantime, `parsed` is ignored.
    */
   current(state: State, call: NamedCall, parsed: Program | null): Program | Failure | null {
     const deployment = deploymentOf(state, call.module)

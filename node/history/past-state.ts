@@ -23,8 +23,8 @@ export class PastState {
   readonly #undone = new Map<string, PatchEntry | undefined>()
   readonly #undoneKeys = new SortedKeys([])
   /**
-   * Records whether a key was being deleted at `revision`. A deletion can take several transactions if the key owns
-   * other keys. For keys that are not in this map, consult the current store.
+   * Records whether a key's deletion was in progress at `revision` (see `markedOwners`). For keys that are not in this
+   * map, consult the current store.
    */
   readonly #wasMarked = new Map<string, boolean>()
 
@@ -44,7 +44,7 @@ export class PastState {
   }
 
   /**
-   * Undoes the store's newer changes in this view, so that the view still shows the state at `revision`. Processes at
+   * Compensates for recent changes to the store, so that this view still shows the state at `revision`. Processes at
    * most `changesMax` changes, and returns true if none remain. The history must be up to date with the store
    * (`HistoryWindow.isCurrent`).
    */
@@ -58,8 +58,8 @@ export class PastState {
   }
 
   /**
-   * Returns the keys whose deletion was in progress at `this.revision`. Deleting a key can take several transactions if
-   * it owns other keys (see `node/exec/owner-deletion.ts`).
+   * Returns the keys whose deletion was in progress at `this.revision`. A key that owns other keys can take several
+   * transactions to delete (see `node/exec/owner-deletion.ts`).
    */
   markedOwners(): ReadonlySet<string> {
     const candidates = [...this.#view.expiring(MARKED_MS), ...this.#wasMarked.keys()]
@@ -67,11 +67,11 @@ export class PastState {
   }
 
   /**
-   * Scans `range`, which must lie within this state's prefix. Finish iterating in this event loop turn, before anything
-   * is written.
+   * Scans `range`, which must lie within this state's prefix. The caller must finish iterating in the current event
+   * loop turn, before the store changes.
    *
-   * An undefined entry means that the key did not exist at `revision`. With `keysOnly`, do not rely on the contents of
-   * the entries.
+   * An undefined entry means that the key did not exist at `revision`. If `keysOnly` is true, the contents of the
+   * entries are unspecified.
    */
   scan(range: ScanRange, keysOnly: boolean): Iterable<Keyed<PatchEntry | undefined>> {
     const [prefix, from, to, isReverse] = range

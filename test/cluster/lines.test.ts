@@ -4,7 +4,7 @@ import { between, CLIENTS } from '../harness/network/network.ts'
 import { Nodes } from '../harness/network/nodes.ts'
 import { ProxyNetwork } from '../harness/network/proxied.ts'
 
-/** A generous call timeout. Each call takes a second or two, and simulating the slow links costs CPU time too. */
+/** A generous call timeout. Each call normally takes a second or two over the simulated slow links. */
 const TIMEOUT_MS = 20_000
 /** 4 Mbit/s */
 const SLOW = { type: 'slow', bytesPerSecond: 500_000 } as const

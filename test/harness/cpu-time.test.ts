@@ -4,7 +4,7 @@ import { expect, test } from 'vitest'
 import { waitFor } from '../support/wait.ts'
 import { cpuTimeUs, ownCpuTimeUs } from './cpu-time.ts'
 
-/** A lower bound on the child process's CPU time, in microseconds. The value is large enough to show up in /proc. */
+/** The minimum CPU time that the test expects the child process to use, in microseconds. */
 const BUSY_US = 100_000
 
 test("a process's CPU time includes that of its running and exited children", async () => {

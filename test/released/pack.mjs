@@ -1,10 +1,10 @@
-// Bundles the server of a release into a file in this directory, for use by the upgrade tests. Dependencies are not
-// bundled. They are loaded from the current checkout.
+// Bundles a released version of the server into a file in this directory, for use by the upgrade tests. Dependencies
+// are not bundled. They are loaded from the current checkout.
 //
 // Usage: node test/released/pack.mjs CHECKOUT START
 //
-// CHECKOUT is a built checkout of the release. START is JavaScript code that starts the server. Its import paths are
-// relative to CHECKOUT. The code depends on the release:
+// CHECKOUT is a built checkout of the release. START is JavaScript code that starts the server, with import paths
+// relative to CHECKOUT. Use the following values for START:
 // - 0.1.0: import { serve } from './dist/node/server.js'; await serve()
 // - 0.2.0-dev: import { serve } from './dist/node/server.js'; import { StopSignals } from
 //   './dist/node/stop-signals.js'; await serve(new StopSignals())

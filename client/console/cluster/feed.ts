@@ -10,8 +10,8 @@ const HISTORY_MS = 5 * 60_000
 /** The initial time span of the charts, in ms. */
 const SHOWN_MS_MIN = 60_000
 /**
- * If two samples arrive within this many ms, the second replaces the first. This avoids duplicates, because each new
- * stream starts by repeating the latest sample.
+ * If two samples arrive within this many ms, we treat them as duplicates and keep the second. Duplicates occur because
+ * each new stream starts by repeating the latest sample.
  */
 const DUPLICATE_WINDOW_MS = 300
 

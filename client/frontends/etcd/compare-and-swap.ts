@@ -39,8 +39,8 @@ export async function compareAndSwap(call: EtcdCall, request: TxnRequest): Promi
   if (answer === undefined) return undefined
   if (answer.$case === 'aborted') throw leaseNotFound()
   const { revision, value, complete } = answer.value
-  // The cluster does not keep very large results, so a retry may return null in place of the real result. Throw in that
-  // case, because null from `SWAP` would look like success.
+  // A retry may get an incomplete response, because the cluster does not keep very large results. `value` is then null,
+  // and the code below would mistake that for a successful swap.
   if (!complete) throw resultLost()
   const header = innerHeader(revision)
   const succeeded = isNull(value)

@@ -19,8 +19,8 @@ export async function serveGrpc(grpc: GrpcCall, port: Port, disconnected: AbortS
     const isLong = method.answer === undefined || method.waits
     // Short calls share the connection's abort signal, because creating one per call would add noticeable overhead.
     const signal = isLong ? grpc.signal : disconnected
-    // Exempt long-running calls, such as lock requests, from the connection's memory limit. Otherwise a client waiting
-    // for a lock could lose its turn just because other calls used up the memory.
+    // Exempt long-running calls, such as lock requests, from the connection's memory limit. Otherwise a call that is
+    // waiting for a lock could fail just because other calls used up the memory.
     const reserve = isLong ? undefined : grpc.reserve
     const call = { token, timeoutMs: timeoutOf(headers['grpc-timeout']), signal, sessions, reserve }
     const send = (response: unknown) => grpc.send(method.responseType.encode(response).finish())

@@ -4,9 +4,8 @@ import { HttpError } from './problem.ts'
 const METHODS: readonly HTTPMethods[] = ['GET', 'HEAD', 'PUT', 'POST', 'DELETE', 'PATCH', 'OPTIONS']
 
 /**
- * Makes each path respond to unsupported methods with a 405 instead of Fastify's default 404. Both the 405 and the
- * OPTIONS response list the allowed methods. Call this function before adding the routes, and call the returned
- * function after adding the last one.
+ * Rejects unsupported methods with a 405 instead of Fastify's default 404, and responds to OPTIONS requests with the
+ * allowed methods. Call this function before adding any routes. Call the returned function once all routes are added.
  */
 export function rejectUnsupportedMethods(app: FastifyInstance): () => void {
   const known = new Map<string, Set<string>>()

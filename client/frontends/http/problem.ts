@@ -100,8 +100,9 @@ const ERRORS_BEFORE_DEDUPLICATION: ReadonlySet<string> = new Set([
 ])
 
 /**
- * Adjusts the error response for a request with an `Idempotency-Key`, which may be a retry. Some errors occur before
- * the cluster checks whether an earlier attempt succeeded. For those errors, we report the outcome as `unknown`.
+ * Adjusts the error response for a request with an `Idempotency-Key`. Such a request may be a retry of an attempt that
+ * succeeded. If the error could have occurred before the cluster checked for duplicates, we report the outcome as
+ * `unknown`.
  */
 export function problemOfRetry(problem: Problem): Problem {
   const isOpen = ERRORS_BEFORE_DEDUPLICATION.has(problem.code) || problem.status === 401

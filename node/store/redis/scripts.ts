@@ -4,16 +4,14 @@
 // The hash `decree:head` holds the store's metadata:
 //
 // - `format`: the version of the data layout.
-// - `id`: a random id that distinguishes this store from any store created later in the same Redis.
+// - `id`: a random id that distinguishes this store from any store created later on the same Redis server.
 // - `owner`: the random token of the node that last opened the store. Only that node's writes are accepted.
-// - `position`: the number of the last write. A change of owner counts as a write, so older data always has a lower
-//   number.
-// - `log`: the sequence number of the first record in `decree:log`, followed by the number that the next record will
-//   get.
+// - `position`: a counter that increases with every write and every change of owner.
+// - `log`: the sequence numbers of the first record in `decree:log` and of the next record to be appended.
 // - `rows:<table>`: the number of rows in the hash `decree:<table>`.
 // - `replid`: the replication id that Redis had when the owner connected. Redis gets a new one when it restarts.
 // - `copy`: exists only in replicas. See `MARK_REPLICAS`.
-// - `damage`: a sentence that explains why the data is no longer used.
+// - `damage`: an error message that explains why the store can no longer be used.
 
 import { TABLES } from '../tables.ts'
 
@@ -77,21 +75,21 @@ const ROLLBACK_MESSAGE = 'Redis reverted to older data while a node was using it
 
 /**
  * Applies one write. The arguments are, in order:
- * - the data's id and the owner's token
- * - the expected value of the `position` field in `decree:head`, and its new value
+ * - the store's id and the owner's token
+ * - the expected and new values of the write counter (`position` in `decree:head`)
  * - the new value of the `log` field in `decree:head`
  * - the number of log records to drop, the number of records to add, and the new records
  * - for each changed table: its name, the number of elements to set, the elements (alternating keys and values), the
  *   number of keys to delete, and those keys
  *
- * Returns `done` on success, `gone` if the data no longer exists, or `taken` if another node owns it. Any other result
- * is a sentence that explains why the data cannot be used.
+ * Returns `done` on success, `gone` if the store no longer exists, or `taken` if another node owns it. Any other result
+ * is an error message that explains why the store cannot be used.
  *
- * The write is skipped if the data has already reached the new position, so retries and delayed duplicates are
- * harmless. To run only the script's checks, pass the same position twice.
+ * The write is skipped if the counter has already reached the new value, so retries and delayed duplicates are
+ * harmless. To check the store without writing, make the expected and new values equal.
  *
- * Running out of memory cannot cause a partial write, because Redis checks its memory limit only at the script's first
- * change. Any other failure, such as a missing permission, leaves the data damaged.
+ * Running out of memory cannot cause a partial write, because Redis checks its memory limit only before the script's
+ * first change. Any other failure during the write, such as a missing permission, leaves the store damaged.
  */
 export const WRITE = `
 local head = redis.call('HMGET', '${HEAD}', 'id', 'owner', 'position', 'damage')

@@ -16,14 +16,14 @@ const SYNCS_BETWEEN_MEASUREMENTS = 100
  */
 const BACKGROUND_SYNC_TIMEOUT_MS = 100
 /**
- * If a background sync times out, the thread pool may be busy with other work, such as DNS lookups. We then avoid the
- * pool for this many syncs.
+ * The number of syncs to run on the main thread after a background sync times out. A timeout suggests that the thread
+ * pool is busy with other work, such as DNS lookups.
  */
 const BLOCKING_SYNCS_AFTER_TIMEOUT = 1_000
 
 /**
- * Two descriptors for the same file. A blocking sync may overlap a background sync that has timed out. Each needs its
- * own descriptor, because the operating system reports a disk error only once per descriptor.
+ * Two descriptors for the same file. When a background sync times out, we retry on the main thread using `second`. The
+ * two syncs cannot share a descriptor, because the operating system would report a disk error to only one of them.
  */
 export interface SyncedFile {
   readonly descriptor: number

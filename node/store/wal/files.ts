@@ -150,7 +150,7 @@ export class DirectorySegmentFiles implements SegmentFiles {
     return [...this.#needed].some((segment) => isMissing(this.#path(segment)))
   }
 
-  /** Whether the file only reserves disk space: it is a spare, or a segment that the log has not reached yet. */
+  /** Whether the file is preallocated but not in use: either a spare file or a future log segment. */
   isReserve(name: string): boolean {
     return name.startsWith(SPARE_PREFIX) || (this.#file !== null && (numberOf(name) ?? 0) > this.#file.segment)
   }
@@ -192,8 +192,8 @@ export class DirectorySegmentFiles implements SegmentFiles {
   }
 
   /**
-   * Returns the path of a spare file of at least `bytes` bytes, or null. Deletes any smaller spare files that it
-   * encounters.
+   * Returns the path of a spare file of at least the given size, or null. Deletes any smaller spare files found along
+   * the way.
    */
   #takeSpare(bytes: number): string | null {
     for (const name of this.#spares()) {

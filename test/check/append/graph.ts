@@ -70,8 +70,8 @@ export class GraphBuilder {
     const source = new Int32Array(edges)
     const kind = new Uint8Array(edges)
     const key = new Int32Array(edges)
-    // Group the edges by source node with a counting sort. During the loop, `first[n + 1]` is the next free index for
-    // node n. Afterwards, it points to the first edge of node n + 1, as `Graph.first` requires.
+    // Group the edges by source node with a counting sort. During the loop, `first[n + 1]` is the index at which to
+    // store node n's next edge.
     for (let edge = 0; edge < edges; edge += 1) {
       const from = this.#source[edge] ?? 0
       const at = first[from + 1] ?? 0

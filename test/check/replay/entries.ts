@@ -22,8 +22,8 @@ export interface Entries {
 }
 
 /**
- * Classifies operations for replay as committed, aborted, of unknown outcome, or not replayable. Rejected operations
- * are left out, because Decree guarantees that they have no effect.
+ * Classifies operations for replay according to their outcome. Rejected operations are left out, because Decree
+ * guarantees that they have no effect.
  */
 export function entriesOf(operations: readonly Operation[], programs: Programs): Entries {
   const byRevision = new Map<number, Entry[]>()
@@ -83,8 +83,8 @@ function groupsOf(byRevision: ReadonlyMap<number, readonly Entry[]>): readonly G
       if (!entry.program.canWrite) readers.push(entry)
       else if (!isCertain(entry)) uncertain.push(entry)
       else if (writesOf(entry, viewFromReads(entry)).size > 0) writers.push(entry)
-      // The replay wrote nothing, but the real run may have deleted a key without reading it. The replay would miss
-      // that delete, because `viewFromReads` omits unread keys.
+      // The program may still have deleted a key that it never read. Such a key does not exist in `viewFromReads`, so
+      // `writesOf` would not report the deletion.
       else uncertain.push(entry)
     }
     const group = { revision, writers, uncertain, readers, firstFree, lastFree: revision - Math.min(writers.length, 1) }

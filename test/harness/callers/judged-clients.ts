@@ -25,10 +25,7 @@ export interface ClientBehaviour {
 const HEALTHY_TIMEOUT_MS = 30_000
 /** How long `restart` waits for a replacement client to connect, in ms. On timeout, the old client stays in use. */
 const CONNECT_MS_MAX = 3_000
-/**
- * An initial write to confirm that the cluster can commit. The workloads' setup calls cannot serve this purpose,
- * because there may be none.
- */
+/** An initial write that confirms that the cluster can commit, even if the workloads make no setup calls. */
 const INITIAL_WRITE: WorkloadCall = {
   workload: 'first',
   program: 'put "first" true;',
