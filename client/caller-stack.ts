@@ -31,8 +31,8 @@ export async function addCallerStack(error: unknown): Promise<unknown> {
   // async callers that use `return promise` without `await`.
   await undefined
   if (error.retryable) {
-    // Overwrite the stack trace, because merging two traces is slower and an overloaded cluster causes thousands of
-    // retryable errors.
+    // An overloaded cluster causes thousands of retryable errors, so this path must be fast. Overwriting the stack
+    // trace is cheaper than appending to it.
     Error.captureStackTrace(error)
     return error
   }

@@ -47,11 +47,11 @@ export function parseValue(text: string, readNumber: ReadNumber = exactNumber): 
 export type Parsed = Input | EncodedValue
 
 /**
- * A faster `parseValue` for values that will only be passed to `encodeValue`. Lists and objects at nesting depth
- * `valueDepth` are converted straight to the wire format. The top-level value has depth 0.
+ * A faster version of `parseValue`, for values that will only be passed to `encodeValue`. Lists and objects at nesting
+ * depth `valueDepth` are converted straight to the wire format. The top-level value has depth 0.
  *
- * Throws `invalid_argument` if the text is nested deeper than `nestingMax`. Nesting inside a converted list or object
- * does not count.
+ * Throws `invalid_argument` if the text is nested deeper than `nestingMax`. This limit does not apply inside the
+ * converted lists and objects.
  */
 export function parseEncoding(text: string, valueDepth: number, nestingMax = Number.POSITIVE_INFINITY): Parsed {
   const reading: JsonReadOptions<Parsed> = readingOf(exactNumber)

@@ -17,8 +17,8 @@ export interface FeedConsumer {
   /** The id of the cluster that the `after` revision belongs to, if known. */
   cluster: string | undefined
   /**
-   * Whether to deliver transactions one by one even when the watch lags, instead of combining them. This works only
-   * while the transactions are still in the server's history. See `WatchBegin` in store.proto.
+   * By default, the server may combine transactions when a watch lags. If this flag is set, transactions are delivered
+   * one by one, provided that they are still in the server's history. See `WatchBegin` in store.proto.
    */
   readonly exact?: boolean
   readonly previous?: boolean
@@ -138,8 +138,8 @@ export function openFeed(connection: Pick<Connection, 'routes' | 'renewed'>, eve
   }
 
   /**
-   * Returns how many bytes have arrived from the node that serves the watches. A proxy may route each stream to a
-   * different node, so on a proxied connection we count only the watch stream.
+   * Returns the number of bytes received from the node that serves the watches. Normally we count all streams on the
+   * connection. Behind a proxy we count only the watch stream, because other streams may go to different nodes.
    */
   const arrivedFrom = (server: Stream): number => line?.proxiedBytes?.() ?? server.arrivedBytes
 
@@ -195,15 +195,15 @@ export function openFeed(connection: Pick<Connection, 'routes' | 'renewed'>, eve
     credit(watch)
     watch.refusals = 0
     watch.idleSince = part.more ? Number.POSITIVE_INFINITY : responses
-    // A revision is meaningful only in the cluster that assigned it. The watch's revision changes at the end of a
-    // batch, so update the cluster id at the same point.
+    // Record which cluster the watch's revision belongs to. We do this at the end of a batch, because that is when the
+    // revision advances.
     if (!part.more) watch.consumer.cluster = latestCluster
     watch.consumer.received(part)
   }
 
   /**
-   * Advances a watch to the latest revision that the server has reported. To avoid skipping changes, ignores a revision
-   * that was reported before the watch's latest batch was complete.
+   * Advances a watch to the latest revision reported by the server. Does nothing if that report arrived before the end
+   * of the watch's latest batch, because advancing could then skip changes.
    *
    * This function runs on demand, since updating every watch on every response would be slow.
    */

@@ -14,7 +14,7 @@ import { choose, coalesce, compare, compileChain, minus, not, shortCircuit } fro
 import { compileScan } from './scan.ts'
 import { compileTemplate } from './template.ts'
 
-/** Compiles a checked expression into a closure. The closure reads literal values from the frame at run time. */
+/** Compiles a checked expression into a closure that evaluates it. */
 export function compileExpression(expression: Expression, scope: Scope): Evaluate {
   const { at } = expression
   const compile = (part: Expression): Evaluate => compileExpression(part, scope)
@@ -141,10 +141,9 @@ function localSlot(at: number, { variables, locals }: Scope): number {
 function compileComparison(comparison: Comparison, scope: Scope): Evaluate {
   const { left, right } = comparison
   // Outside modules, `null == ""` is true. So `get "code" == $code` is true if the key is missing and `$code` is empty.
-  // That is probably a bug, so we warn when it happens.
+  // Such a match is probably unintended, so it triggers a warning if an operand may come from a parameter.
   //
-  // The warning is limited to comparisons that may involve a parameter, since `get "code" == ""` is a normal way to
-  // test for a missing key.
+  // There is no warning for `get "code" == ""`, which is a normal way to test for a missing key.
   const isComputed = ({ type }: Expression) => type !== 'literal' && type !== 'constant'
   const hasParameter = left.type === 'parameter' || right.type === 'parameter'
   const comparesInput = hasParameter || (scope.parameters.size > 0 && isComputed(left) && isComputed(right))
@@ -152,8 +151,8 @@ function compileComparison(comparison: Comparison, scope: Scope): Evaluate {
 }
 
 /**
- * Compiles an expression whose value is only inspected, such as `x` in `x == y`. No reference to the value survives, so
- * the next update of `x` need not copy it.
+ * Compiles an expression whose value is inspected but not stored, such as `x` in `x == y`. The value is not marked as
+ * shared, so `x` can still be updated in place.
  */
 function compileBorrowed(expression: Expression, scope: Scope): Evaluate {
   return expression.type === 'variable'
@@ -208,8 +207,7 @@ function compileCall({ name, args, at }: CallExpression, scope: Scope): Evaluate
 }
 
 /**
- * Built-in functions that keep no reference to their arguments. After `x` is passed to any other function, the next
- * update must copy `x`. If that also applied to `len`, a loop that calls `len(x)` and appends to `x` would make a copy
- * on every iteration.
+ * Built-in functions that keep no reference to their arguments. A variable that is passed to one of these functions can
+ * still be updated in place, without copying its value.
  */
 const INSPECTING_FUNCTIONS: ReadonlySet<string> = new Set(['len', 'contains'])

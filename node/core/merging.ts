@@ -29,25 +29,20 @@ export function learnConfigFromDecree(step: Step, { header }: Decree): void {
   learnConfig(step, header.next ?? header.config)
 }
 
-/**
- * Records that we have caught up through `slot` with data from our peers. Also records that tombstones up to slot
- * `floor` may be missing from that data.
- */
+/** Records that we have all changes up to and including `slot`. Tombstones up to slot `floor` may be missing. */
 export function completeUpTo(step: Step, slot: number, floor = 0): void {
   const marks = withComplete(step.state.marks, slot)
   setMarks(step, floor > marks.floor ? { ...marks, floor } : marks)
 }
 
-/**
- * Raises the tombstone floor as far as currently allowed. The floor is the slot up to which tombstones may be dropped.
- */
+/** Raises the tombstone floor as far as is safe. The floor is the slot up to which tombstones may be dropped. */
 export function raiseFloor(step: Step): void {
   setMarks(step, step.state.marks)
 }
 
 /**
- * Updates and persists the record of merged slots. Also raises the tombstone floor if possible (see `raiseFloor`), to
- * save a separate write.
+ * Updates and persists the record of merged slots. If possible, the same write also raises the tombstone floor (see
+ * `raiseFloor`).
  */
 function setMarks(step: Step, merged: Marks): void {
   const { state, rules } = step

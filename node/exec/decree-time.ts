@@ -1,9 +1,6 @@
 /** When decree time is ahead of the members' clocks, it runs at this fraction of normal speed. */
 const SLOWDOWN_FACTOR = 0.5
-/**
- * Decree time is reported as ahead only if it leads the members' clocks by more than this many ms. Normal clock skew is
- * smaller.
- */
+/** A difference of up to this many ms between decree time and the members' clocks is treated as normal clock skew. */
 const AHEAD_MS_MIN = 1_000
 
 /**

@@ -7,8 +7,8 @@ import { recordResult } from './sessions.ts'
 /**
  * The progress of a restore.
  *
- * A new leader must be able to continue the restore. The cluster already replicates the request results of every
- * session, so we create a session for the restore and store the progress as one of its results.
+ * The progress must be replicated so that a new leader can continue the restore. Sessions are already replicated, so we
+ * store the progress in a dedicated session, as if it were the result of a request.
  */
 export interface Restore extends RestoreProgress {
   /** The session that stores the progress. The session id is a revision, so the latest restore has the highest id. */

@@ -50,8 +50,8 @@ function unacknowledgedResults(acked: number, ...parts: readonly Session['result
 }
 
 /**
- * Whether the merge left the session unchanged. If the other fields match, the merge can only have added results, so
- * comparing the number of results is enough.
+ * Whether the merge left the session unchanged. Results are compared by count, because a merge never removes a result
+ * without also changing another field.
  */
 function isSame(held: Session, merged: Session): boolean {
   return (

@@ -126,8 +126,8 @@ function readEntry(reader: WireReader, end: number, readValue: ReadValue): Repla
 function readSession(reader: WireReader, end: number, sessions: Map<string, SessionUpdate>): void {
   let [id, dropped, acked] = ['', false, 0]
   const results = new Map<number, Uint8Array>()
-  // A session keeps its results long after the decree is merged. Copy the bytes, because a subarray would keep the
-  // whole decree in memory.
+  // A session's results outlive the decree. Copy the session's bytes, because a subarray would keep the whole decree in
+  // memory.
   const copy = Buffer.from(reader.source.subarray(reader.pos, end))
   const [memory, shift] = [copy.buffer, copy.byteOffset - reader.pos]
   while (reader.pos < end) {

@@ -36,8 +36,8 @@ export class NodeCommands {
     if (this.#cluster.isRunning(server)) return `${name} is already running`
     const { address } = server
     const access = { servers: this.#servers.map((each) => each.address), credentials: PLAIN_CREDENTIALS }
-    // An in-memory node loses its data and its id when it restarts. It must therefore rejoin the cluster as a new
-    // member, replacing its old id. Ctrl-C is ignored until that membership change is complete.
+    // An in-memory node loses its data and its id when it restarts, so it must rejoin the cluster as a new member.
+    // Ctrl-C is ignored until the node has rejoined.
     const isNew = server.dataDirectory === null
     const deadlineMs = performance.now() + START_MS_MAX
     this.#cluster.start(server, this.#servers)

@@ -12,7 +12,7 @@ import {
   START,
 } from './find.ts'
 
-/** When a large folder is first loaded, the search for its subfolders reads at most this many keys. */
+/** The maximum number of keys to read when searching a folder for subfolders. */
 const FOLDER_READS_MAX = 50_000
 /** How long a search runs before showing partial results, in ms. */
 const PARTIAL_RESULTS_DELAY_MS = 300
@@ -49,8 +49,8 @@ export type Row = { readonly parent: string; readonly depth: number } & (
 /** How long a changed row is highlighted, in ms. Must match page.css. */
 export const HIGHLIGHT_MS = 1_500
 /**
- * The maximum number of folders that one `update` checks for emptiness after deletions. Each check costs a request, so
- * the rest wait for later updates.
+ * After keys are deleted, we check whether their folders are empty. Each check costs a request, so we run at most this
+ * many checks per update.
  */
 const EMPTY_CHECKS_MAX = 5
 /** How long to wait before checking the next group of folders, if no further changes arrive. */
@@ -59,10 +59,7 @@ const EMPTY_CHECKS_PAUSE_MS = 1_000
 /** The name of the top level. It cannot collide with a folder name. */
 const TOP = ''
 
-/**
- * A tree of all keys, or of the keys that contain a search text. Each folder is loaded when it is opened, a page at a
- * time.
- */
+/** A tree of all keys, or of the keys that match a search. Each folder is loaded on demand, a page at a time. */
 export class Tree {
   readonly text: string
   readonly #separator: string
@@ -170,8 +167,8 @@ export class Tree {
   }
 
   /**
-   * Scans ahead for subfolders among the keys that are not loaded yet. The tree shows subfolders above keys, so the
-   * user expects to see every subfolder on the first page.
+   * Finds subfolders in the part of a folder that is not loaded yet. The tree shows subfolders above keys, so the user
+   * expects to see every subfolder on the first page.
    */
   async #findFolders(level: Level, search: Search): Promise<void> {
     let place: SearchCursor | null = level.place
@@ -199,7 +196,7 @@ export class Tree {
     try {
       const { reads } = await find(search, START, this.#stop.signal)
       if (reads > 0) return
-      // A key may have been created since the scan. In that case, `update` has replaced the folder's item, so keep it.
+      // Remove the folder unless it was updated during the scan, in which case it may contain a new key.
       for (const { items, before } of parents) if (items.get(folder) === before) items.delete(folder)
       this.#levelChanges.value += 1
     } catch (error) {

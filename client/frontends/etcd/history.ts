@@ -25,7 +25,7 @@ export interface RangeState {
   readonly hasHiddenLeases: boolean
 }
 
-/** The maximum number of key spans per query. Nodes limit the query size, and each span can take up to 3 KiB. */
+/** The maximum number of key spans per query. Nodes limit the query size, and a span can be as large as 3 KiB. */
 const QUERY_SPANS_MAX = 80
 const PAGE_ENTRIES_MAX = 10_000
 /** How long a serializable read waits for its node to catch up. */
@@ -34,8 +34,8 @@ const CATCH_UP_MS = 500
 const ENTRY_BYTES = 200
 
 /**
- * etcd reports the number of remaining keys with every page of results. We cache that number to avoid recounting for
- * each page. There is one cache per session pool, because pools may connect to different clusters.
+ * Caches the number of keys left in a paginated read, so that we do not have to recount them for every page. There is
+ * one cache per session pool, because pools may connect to different clusters.
  */
 const remainingCounts = new WeakMap<EtcdCall['sessions'], Lru<number>>()
 const REMAINING_COUNTS_BYTES = 1024 * 1024
@@ -115,8 +115,8 @@ export class History {
       const lastRead = page.entries.at(-1)?.key
       if (!page.more || lastRead === undefined) continue
       let rest = subtract(spans, [isReverse ? [lastRead, END] : ['', afterKey(lastRead)]])
-      // Decree and etcd sort some keys differently (see byte-order.ts), so even a full page may be missing keys. Keep
-      // reading any key ranges that etcd would return before the page's last key.
+      // Decree and etcd sort some keys differently (see byte-order.ts). Even if we already have `limit` entries, we
+      // must still read any keys that etcd would return before our last entry.
       const last = entries[limit - 1]?.key
       if (last !== undefined)
         rest = subtract(rest, spansOf(isReverse ? rangeOf(ZERO, successorOf(last)) : rangeOf(last, ZERO)))
@@ -167,8 +167,8 @@ function readConfirmed(call: EtcdCall, query: Query): Promise<RowsPage> {
 }
 
 /**
- * Reads the node's local state. If clients have already seen a newer revision, first tries to catch up with the leader.
- * If no leader responds, returns the stale state.
+ * Reads the node's local state. If clients have already seen a newer revision, the node first tries to catch up with
+ * the leader. If no leader responds, the result may be stale.
  */
 async function readLocally(call: EtcdCall, query: Query): Promise<RowsPage> {
   const { sessions, token, timeoutMs, signal } = call

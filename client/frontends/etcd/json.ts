@@ -53,7 +53,8 @@ const HTTP_STATUS: { readonly [code: number]: number } = {
 }
 
 /**
- * Serves a JSON API request. The content type is ignored, because some clients send none and others send a form type.
+ * Serves a JSON API request. Ignores the `Content-Type` header, because some clients omit it or label their JSON as
+ * form data.
  */
 export async function serveJson(request: IncomingMessage, response: ServerResponse, port: Port): Promise<void> {
   const { methods, sessions, leadership } = port
@@ -110,8 +111,8 @@ export async function serveJson(request: IncomingMessage, response: ServerRespon
 const JSON_HEADERS = { 'content-type': 'application/json' } as const
 
 /**
- * Checks the cluster's health by running an empty program. Load balancers send no access token with their health
- * checks, so the check also passes if the cluster responds with `not_allowed`.
+ * Checks the cluster's health by running an empty program. A `not_allowed` response counts as healthy, because load
+ * balancers do not send an access token.
  */
 function responds(call: EtcdCall): Promise<boolean> {
   return run(call, '').then(

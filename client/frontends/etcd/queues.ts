@@ -25,7 +25,7 @@ if !exists $key { put $key $value ttl $lease; }
 else if get $key != $value { put $key $value ttl keep; }
 return entry($key).created;`
 
-/** The number of queue keys per page. One program reads a whole page, and must stay within the cost limit. */
+/** The number of queue keys per page. A page must be small enough for one program to read within the cost limit. */
 const PAGE_KEYS = 1_000
 
 /**

@@ -8,7 +8,8 @@ it('reports an unknown outcome for a retry unless the cluster has checked for an
   expect(['timeout', 'overloaded', 'unreachable', 'closed'].map((code) => outcomeOf(code as ErrorCode))).toEqual(
     Array.from({ length: 4 }, () => 'unknown'),
   )
-  // If a retry fails with one of these errors, the cluster has already checked that the original request had no effect.
+  // These errors occur after the cluster has checked for an earlier result, so the request is known to have had no
+  // effect.
   expect(['type_error', 'limit_exceeded', 'not_allowed'].map((code) => outcomeOf(code as ErrorCode))).toEqual(
     Array.from({ length: 3 }, () => 'none'),
   )

@@ -57,8 +57,8 @@ export function findAbortMismatches(
       misfits.push({
         entry: each.entry,
         difference: each.latest?.difference ?? 'could not have run at any revision',
-        // A program that reads revision numbers may get different ones in the replay. Opening a session uses up a
-        // revision, and the history does not record when that happens.
+        // A program may see different revision numbers in the replay, because the history does not record which
+        // revisions were consumed by opening sessions.
         mayBeFalseAlarm:
           each.entry.reach.isRandom ||
           each.entry.reach.asksRevision ||
