@@ -270,8 +270,8 @@ export class Stage {
     const remarks = [
       `${name}: accessed through Decree's public client library; callers use the gateways in turn, on the same keys.`,
     ]
-    // Responses from different servers can arrive out of transaction order, which would break the checks of the
-    // `append-hot` workload. So with several servers, run only the basic workloads.
+    // With several servers, run only the basic workloads. The `append-hot` workload needs responses to arrive in
+    // transaction order, which is not guaranteed across servers.
     const workloads = count === 1 ? ALL_WORKLOADS : BASIC_WORKLOADS
     const connections = addresses.map((address) => [address])
     return [await this.#startContestant({ name, system, driver: 'decree', connections, workloads, remarks })]

@@ -25,8 +25,8 @@ export interface Fault {
 export type FaultName = 'nothing' | 'kill' | 'isolation' | 'cut' | 'stop' | 'disk'
 
 /**
- * The longest outages that a caller may experience, in ms. `FOLLOWER_MS_MAX` applies when a follower fails, and
- * `RETURN_MS_MAX` applies when any node rejoins.
+ * The longest acceptable outages, in ms. `FOLLOWER_MS_MAX` applies when a follower fails, and `RETURN_MS_MAX` applies
+ * when any node rejoins.
  */
 export const FOLLOWER_MS_MAX = 20
 export const RETURN_MS_MAX = 20

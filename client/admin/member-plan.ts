@@ -24,8 +24,8 @@ export interface Target {
 interface Plan {
   readonly request: ChangeMembersRequest
   /**
-   * The intended result of the change. Null if the operator is removing a node that is not a member. We still send that
-   * request, so that the leader can confirm that there is nothing to do.
+   * The intended result of the change, or null when removing a node that is not a member. The request is sent to the
+   * leader in either case.
    */
   readonly target: Target | null
   /** The message to show on completion. */
@@ -86,8 +86,8 @@ function removalWarning(
   members: readonly MemberStatus[],
 ): string | null {
   const rest = members.filter((member) => member !== leaving)
-  // Warn only if the removal leaves a bare majority running. The leader rejects any removal that would leave fewer
-  // nodes than that. Removing a member that is already down costs no fault tolerance, so it needs no warning.
+  // Warn only if removing a running member leaves a bare majority running. A removal that leaves less than a majority
+  // needs no warning, because the leader rejects it.
   if (rest.length === 0 || !isUp(servers, leaving) || toleratedFailures(servers, rest) !== 0) return null
   const needed = rest.filter((member) => isUp(servers, member)).map(({ address }) => address)
   if (rest.length === 1)

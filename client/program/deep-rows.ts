@@ -17,9 +17,9 @@ export interface Statements {
 const ROW_VALUE_NESTING_MAX = limits.valueNestingMax - 2
 
 /**
- * Passes `rows` to the program `text` as the list parameter `$name`.
+ * Binds `rows` to a program's list parameter `$name`. `text` is the program's source code.
  *
- * Wrapping a deeply nested value in a list of rows can push it over the nesting limit. We send such a value as a
+ * Wrapping a deeply nested value in a list of rows can push the value over the nesting limit. We send such a value as a
  * separate parameter. The program then reassembles the rows in a variable, where the limit does not apply.
  */
 export function withRows(text: string, name: string, rows: readonly Row[]): Statements {

@@ -9,10 +9,10 @@ export class RunNotes {
    */
   found: Map<number, string> | undefined = undefined
   /**
-   * The strings produced by concatenation with null. For example, `"user/" + null` adds `"user/"` to the set.
+   * The strings produced by concatenation with null, as in `"user/" + null`. Using one as a key triggers a warning.
    *
-   * Strings are compared by value, so an unrelated `"user/"` can cause a false warning. Tracking variables would be
-   * more precise (see `NullJoins`), but would slow down every program.
+   * An unrelated string with the same value also triggers the warning. Tracking variables would be more precise (see
+   * `NullJoins`), but would slow down every program.
    */
   #builtFromNull: Set<Value> | undefined = undefined
 

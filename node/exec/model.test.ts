@@ -89,9 +89,7 @@ function textOf(program: number, key: number, token: string): string {
 
 const READ = 'get a; get b; get c'
 
-/**
- * Whether the client stops retrying after this response. It retries after a redirect or a parser failure (`internal`).
- */
+/** Whether a response is final. The client retries only after a redirect or a parser failure (`internal`). */
 const isFinal = (response: Response): boolean =>
   response.type !== 'redirect' && !(response.type === 'failed' && response.code === 'internal')
 
@@ -179,8 +177,8 @@ class Clients {
     if (logical === undefined) return
     const { session, number, kind } = logical.request
     const asked = outcome ? ({ type: 'outcome', number } as const) : kind
-    // A client can either resend a request or ask what became of it. Reads leave no record to ask about, so they are
-    // always resent.
+    // A client can either resend a request or query its outcome. Reads are always resent, because their outcomes are
+    // not recorded.
     const isRead = logical.text === READ
     logical.deliveries.push(
       this.nodes.submit(to, request(session, number, this.#acked(session), isRead ? kind : asked)),
@@ -271,8 +269,8 @@ function check(clients: Clients): void {
       const [response] = responses
       if (response === undefined || !isFinal(response)) continue
       if (response.type === 'failed' && response.code === 'settled') {
-        // `settled` means that the client has already acknowledged this request. So another delivery of the same
-        // request must have received a final response.
+        // `settled` means that the client has already acknowledged the result. Another delivery of the same request
+        // must therefore have received a final response.
         expect(sessions).toContain(request.session)
         expect(deliveries.some((other) => other.responses.some((one) => isFinal(one) && one !== response))).toBe(true)
         continue

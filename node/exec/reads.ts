@@ -14,15 +14,15 @@ interface WaitingRead {
 }
 
 /**
- * Holds back the responses to reads and rejected requests until they are safe to send. These responses do not go
- * through Paxos, so we must rule out two dangers:
+ * Holds back the response to a read until it is safe to send. Reads do not go through Paxos, so we must rule out two
+ * dangers:
  *
  * - The read may have seen writes that could still be lost. We wait until those writes are chosen in this leader's
  *   ballot.
  * - Another node may have become the leader. We wait until a majority acknowledges a heartbeat or proposal that was
  *   sent after the read arrived.
  *
- * Reads wait in two queues. Within a queue they become ready in arrival order, so we only check the first read.
+ * Responses to rejected requests are held back in the same way.
  */
 export class WaitingReads {
   /** Reads that must wait for a pending batch (layer) to be chosen. */

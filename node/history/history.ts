@@ -31,13 +31,13 @@ export interface RowsRead {
 /** Number of rows read per step, which is about a millisecond of work. */
 const ROWS_PER_STEP = 1_000
 /**
- * A read reconstructs a past state by undoing changes. Undoing this many changes costs about as much as reading one
- * row.
+ * The number of changes that can be undone in about the time it takes to read one row. Changes are undone to
+ * reconstruct a past state.
  */
 const CHANGES_PER_ROW = 4
 /**
- * The costs that a read reports to the scheduler: `READ_UNITS` for its last step, and `STEP_UNITS` for each earlier
- * step. Rough estimates are enough, because the scheduler also enforces a time limit.
+ * Rough cost estimates for the scheduler. Each step of a read costs `STEP_UNITS`, except the last, which costs
+ * `READ_UNITS`.
  */
 const STEP_UNITS = 128 * 1024
 const READ_UNITS = 1_024
@@ -155,8 +155,8 @@ export class History {
   }
 
   /**
-   * Runs one step of a read. Returns `later` if there is more to do. Returns `waiting` if the read must rejoin the
-   * queue and start over, e.g. because the stored rows do not currently match any single revision.
+   * Runs one step of a read. Returns the result if the read has finished, `later` if it needs another step, or
+   * `waiting` if it must rejoin the queue and start over.
    */
   #step(query: RowsQuery, progress: Progress): Page | Failure | 'later' | 'waiting' {
     if (!this.mergePending()) return 'later'

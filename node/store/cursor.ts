@@ -57,9 +57,9 @@ export function rangesOf({ behind, through, upTo }: WholeRange): Readonly<Record
 }
 
 /**
- * Returns a function that tests whether an incoming snapshot has already superseded a write made in `slot`. A write is
- * superseded if the snapshot includes that slot and the transfer has reached the written key. `sync` is the transfer's
- * progress, or null if there is no transfer.
+ * Returns a predicate for the keys written in `slot`. The predicate is true if an incoming snapshot includes that slot
+ * and has already been transferred as far as the key. `sync` is the transfer's progress, or null if there is no
+ * transfer.
  */
 export function coveredBy(sync: SyncMark | null, slot: number): (table: Merged, key: string) => boolean {
   if (sync === null || slot > sync.upTo) return () => false

@@ -13,22 +13,23 @@ export const MODULE_LIMITS = {
   modulesMax: 256,
   /**
    * Maximum size of an encoded `StoredModule`. The limit ensures that a module fits in one decree. Each exported
-   * program is stored with a copy of the programs that it calls, so shared code counts several times.
+   * program is stored with a copy of the programs that it calls, and every copy counts toward the limit.
    */
   storedBytesMax: 1024 * 1024,
 } as const
 
 /**
- * The prefix for calling a stored program in read-only mode, as in `readonly call bank.balance`. We use a prefix
- * because an older node would drop a new protobuf field when forwarding the request. The program could then write.
+ * The prefix for calling a stored program in read-only mode, as in `readonly call bank.balance`.
+ *
+ * Using a new protobuf field instead would be unsafe: an older node would drop the field when forwarding the request,
+ * and the program would be allowed to write.
  */
 export const READ_ONLY_PREFIX = 'readonly '
 
 /**
  * The prefix for calling a stored program that may write, as in `write call bank.transfer`.
  *
- * A client library that predates stored programs would mistake a bare `call` for a read. The library would retry the
- * call as a new request, and the program could write twice. The server therefore rejects a bare `call` in a client
- * session.
+ * In a client session, the server rejects a `call` without a prefix. This rule protects older client libraries, which
+ * mistake a `call` for a read. They would retry it as a new request, and the program could write twice.
  */
 export const WRITE_PREFIX = 'write '

@@ -292,8 +292,8 @@ describe('client restore', () => {
   it('makes the cluster reject programs until it completes, and can be undone', () =>
     withCluster([], async (cluster, db) => {
       await beginRestore(cluster, file)
-      // Both calls must reach the server, but after the first `overloaded` error the client may reject queued calls
-      // locally. A write can be queued while its session opens, so finish the write before starting the read.
+      // Make the calls one at a time, so that both reach the server. If they ran concurrently, an `overloaded` error
+      // for one call could make the client reject the other without sending it.
       const options = { timeoutMs: 500 }
       for (const call of [() => db.put('k', 1, options), () => db.get('key 000000001', options)]) {
         const why = `^no program can run until the restore of a backup is completed, 1000 of ${COUNT} entries are restored`

@@ -37,8 +37,8 @@ interface ModuleCall {
   readonly request: Request
   readonly isReadOnly: boolean
   /**
-   * The module version and tokens that were known to be committed when the call began. The call must not see anything
-   * older.
+   * The last confirmed state of the module and the access tokens when the call began. The call must not see an older
+   * state.
    */
   readonly confirmed: Rules
 }
@@ -194,8 +194,8 @@ function moduleOf(version: string, canWrite: boolean, nesting = 0): StoredModule
 if fails { return int("${SECRET}"); }
 ${canWrite ? `put ("${CALL_PREFIX}" + id) "${version} " + who;` : ''}
 return ${'('.repeat(nesting)}"${version}"${')'.repeat(nesting)}; }`
-  // Keep the module small, because it must fit into one batch and some simulations use tiny batches. `source` is only
-  // hashed, never compiled, so the version name can stand in for the real text.
+  // The module must fit into one batch, and some simulations use tiny batches. To save space, use the version name as a
+  // placeholder for `source`, which is never compiled.
   const programs = [{ name: 'run', canWrite, text }]
   return { name: 'app', hash: '', deployedMs: 0, programs, source: version, description: version }
 }

@@ -174,14 +174,13 @@ export async function restorePrefix(
   for await (const { difference, write } of needsSecondPass ? compare() : []) {
     if (difference === null || write.owner === '') continue
     found[difference] += 1
-    // A dry run does not restore owners, so `ownedPuts` could wrongly report this entry's owner as missing. Skip the
-    // entry if a real run would have restored the owner.
+    // In a dry run, do not check whether the owner key exists if a real run would have restored it by now.
     if (check && write.owner.startsWith(prefix) && !expired.has(write.owner)) continue
     if (difference === 'missing' || (exact && !check)) await ownedPuts.add(write)
   }
   await ownedPuts.flush()
 
-  // Retry the deletions that were blocked because the key owned other keys. The key may own nothing by now.
+  // Retry deleting the keys that owned other keys. The owned keys may have been deleted in the meantime.
   for (const write of undeleted.splice(0)) await deletions.add(write)
   await deletions.flush()
   return { ...found, missing: found.missing - found.owned, kept: found.kept + undeleted.length }

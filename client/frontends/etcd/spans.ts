@@ -61,8 +61,8 @@ export function subtract(spans: readonly Span[], removed: readonly Span[]): read
 export type Scan = readonly [prefix: string, from: string, to: string | null]
 
 /**
- * Returns the scan that reads a span. The scan uses the longest possible prefix, so that it works with narrowly scoped
- * access tokens: a scan requires permission for its whole prefix, whatever its bounds.
+ * Returns the scan that reads a span. The scan uses the longest possible prefix, because the access token must cover
+ * the whole prefix, even if only a few keys are read.
  */
 export function scanOf([from, to]: Span): Scan {
   if (to === END) return ['', from, null]

@@ -40,8 +40,8 @@ export function guardOrigins(app: FastifyInstance, { address, servers, origins }
       const remedy = `add --http-origin ${request.protocol}://${host} if this name belongs to the node`
       throw new HttpError('not_allowed', 421, `This node is not known as ${host}; ${remedy}.`)
     }
-    // Serve the console's assets to any origin; they are not secret. Behind a proxy, the check below fails if the
-    // operator forgot `--http-origin`. The console must still load so that it can explain the mistake.
+    // The console's assets are not secret, so serve them to any origin. If the operator sets up a proxy but forgets
+    // `--http-origin`, the console can still load and explain the mistake.
     if (request.url.startsWith(ASSETS)) return done()
     const isOwn = origin === `${request.protocol}://${host}`
     if (origin === undefined ? isEmbedded(request) : !isOwn && !allowed.has(origin)) {

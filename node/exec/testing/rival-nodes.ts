@@ -100,9 +100,8 @@ export class RivalNodes {
   }
 
   /**
-   * Makes `node` the leader and brings its state up to date.
-   *
-   * The new leader recovers the unfinished proposal at `#unchosen[recoveredIndex]`, if there is one.
+   * Makes `node` the leader and brings its state up to date. `recoveredIndex` selects which unfinished proposal, if
+   * any, the new leader recovers.
    */
   elect(node: number, recoveredIndex: number): void {
     const rival = this.#rival(node)

@@ -8,8 +8,8 @@ import { lockDirectory } from '../lock.ts'
 import { beginCopy, DATA_FILE, finishCopy, installCopy } from './compaction.ts'
 
 /**
- * A replacement data file that this process wrote after the original was deleted. We hold the replacement open in case
- * it gets deleted too. The file is not modified until the store is reopened.
+ * A replacement for a deleted data file. The open descriptor keeps the data readable even if the replacement is deleted
+ * too.
  */
 interface SavedDataFile {
   readonly descriptor: number
@@ -25,8 +25,8 @@ const RETRY_DELAY_MS = 1_000
 const saved = new Map<string, SavedDataFile>()
 
 /**
- * Call this immediately after replacing a deleted data file in `directory`. It holds the replacement file open until
- * the store reopens, so that `openSaved` can recover the data even if the replacement is deleted too.
+ * Holds the data file open until the store reopens, so that `openSaved` can recover the data if the file is deleted.
+ * Call this immediately after writing a replacement data file to `directory`.
  */
 export function keepSaved(directory: string, segment: string, writeLog: () => Promise<void>): void {
   release(directory)
@@ -34,8 +34,8 @@ export function keepSaved(directory: string, segment: string, writeLog: () => Pr
 }
 
 /**
- * Opens the store. If its files were deleted after a call to `keepSaved`, restores them first. Keeps retrying if the
- * files disappear again, and reports each error to `failed`.
+ * Opens the store, first restoring any deleted files from the data that `keepSaved` preserved. Retries if the files
+ * disappear again, and reports each error to the `failed` callback.
  */
 export async function openSaved(
   directory: string,

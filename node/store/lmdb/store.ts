@@ -30,8 +30,8 @@ import { keepSaved, openSaved } from './saved.ts'
 import type { LmdbTables } from './tables.ts'
 
 /**
- * Opens a store in a directory, which is created if necessary. The directory belongs to this store alone until the
- * store is closed.
+ * Opens a store in `directory`, creating the directory if necessary. The directory stays locked until the store is
+ * closed.
  *
  * Rejects with a StoreError: `locked`, `newer_format`, `corrupt` or `unusable`.
  */
@@ -100,8 +100,8 @@ function createOpenStorage(
   const hasStableInode = inodeOf(data) === fstatSync(dataFile).ino
   let lock = firstLock
   /**
-   * Whether we have started to recreate our files after someone deleted them. If so, a data file in the directory comes
-   * from our own earlier attempt, and is safe to overwrite.
+   * Whether this process has started to recreate the store's deleted files. If so, any data file in the directory was
+   * written by this process and is safe to overwrite.
    */
   let isSaving = false
 
@@ -125,8 +125,8 @@ function createOpenStorage(
     if (!lock.isHeld()) {
       await lock.unlock()
       lock = await lockDirectory(path).catch((thrown: unknown) => {
-        // If our data file was deleted, its contents survive only while we keep the file open. In that case, throw
-        // `unusable` to trigger a retry. A `locked` error would close the store and lose the data.
+        // If our data file was deleted, closing the store would lose the data. A failure to lock the directory normally
+        // closes the store, so throw `unusable` instead, which triggers a retry.
         throw isDataFileInPlace() ? thrown : new StoreError('unusable', reasonOf(thrown), thrown)
       })
       isSaving = false
@@ -166,7 +166,8 @@ function createOpenStorage(
       const closed = files.close()
       prepareDirectory(path)
       // Our files have been deleted. If we crashed now, the node would restart in an empty directory and form a new
-      // cluster. So create a log segment first: a node refuses to start if it finds a segment but no data file.
+      // cluster. To prevent that, create a log segment first: a node refuses to start if it finds a segment but no data
+      // file.
       closeSync(openSync(join(path, segmentFile(1)), 'a', OWNER_ONLY_FILE))
       await closed
       await lockAgain()
