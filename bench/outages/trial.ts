@@ -82,8 +82,8 @@ export async function runTrial(
 }
 
 /**
- * Waits until every caller has had a response since the time `afterMs`. To wait for a single caller, pass its index as
- * `only`.
+ * Waits until every caller has received a response later than `afterMs`. To wait for a single caller, set `only` to its
+ * index.
  */
 async function waitForResponses(callers: TrialCallers, afterMs: number, only?: number): Promise<void> {
   const isAnswered = async () =>

@@ -209,8 +209,8 @@ async function enqueue(
     },
 
     /**
-     * The time until the queue entry expires. To be safe, we assume that the TTL restarted as soon as the last
-     * successful renewal was sent.
+     * The time until the queue entry expires. To be safe, we measure the TTL from when the last successful renewal
+     * request was sent.
      */
     get leftMs(): number {
       return Math.max(0, endMs - performance.now())
@@ -247,8 +247,8 @@ async function enqueue(
     if (result.status === 'committed') place.revision = result.revision
   }
 
-  // For a plain lock, joining the queue counts as the first renewal. An election candidate needs a real renewal right
-  // away, because renewals also announce the leader.
+  // For a plain lock, joining the queue counts as the first renewal. In an election, the first renewal cannot be
+  // skipped, because the renewal program also announces the leader.
   if (candidacy === undefined) renewed(takenAtMs, ahead, result)
   return place
 }

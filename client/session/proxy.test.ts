@@ -51,10 +51,7 @@ async function proxyTo(node: FakeServer) {
     rejectOpen: (httpStatus: number) => {
       for (const stream of streams) reject(stream, httpStatus)
     },
-    /**
-     * Pings the client and the node alternately. This takes long enough for a pending request to reach the node, and
-     * for the response to reach the client.
-     */
+    /** Waits for in-flight requests and responses to arrive, by pinging the client and the node alternately. */
     ping: async () => {
       for (const session of [downstream, upstream, downstream, upstream, downstream]) {
         await new Promise((resolve) => session?.ping(resolve))

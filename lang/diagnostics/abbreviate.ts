@@ -1,4 +1,4 @@
-/** Truncates a string to `most` code points for use in an error message, adding an ellipsis if anything was cut off. */
+/** Truncates a long string for an error message and adds an ellipsis. The limit is measured in code points. */
 export function abbreviate(text: string, most: number = SHOWN_MAX): string {
   if (text.length <= most) return text
   // Avoid splitting the whole text into code points. A code point takes at most two code units, so this slice is long

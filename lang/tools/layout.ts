@@ -91,8 +91,8 @@ export function renderLayout(layout: Layout, level: number, columnsMax: number):
 }
 
 /**
- * Whether `first` fits in the remaining `columns` of this line, along with any text in `rest` that precedes the next
- * line break.
+ * Whether the text up to the next line break fits in `columns`. The text consists of `first` followed by the pending
+ * tasks in `rest`.
  */
 function fits(first: Task, rest: readonly Task[], columns: number): boolean {
   let left = columns

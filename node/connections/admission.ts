@@ -8,8 +8,8 @@ import { LIMITS } from '../shared/limits.ts'
 const REJECTION_GRACE_MS = 1_000
 
 /**
- * Suppresses repeated reports that the node is full. Reporting is re-enabled once more than this fraction of the
- * connection slots is free.
+ * After reporting that it is full, the node does not repeat the report until more than this fraction of its connection
+ * capacity has been freed.
  */
 const REARM_FREE_FRACTION = 0.1
 
@@ -41,8 +41,8 @@ export class Admission {
   }
 
   /**
-   * Registers a new connection, or closes it and returns false if there is no room. A connection just over the limit
-   * stays open long enough to receive an error (see `isRefused`).
+   * Registers a new connection. A connection over the limit stays open briefly, so that the client can receive an error
+   * (see `isRefused`). If there are already too many such connections, closes the socket immediately and returns false.
    */
   admit(socket: Socket): boolean {
     if (this.#clients.size < this.#clientsMax) {

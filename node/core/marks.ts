@@ -9,9 +9,8 @@ export function covers(marks: Marks, slot: number): boolean {
 export function withMerged(marks: Marks, slot: number): Marks {
   if (covers(marks, slot)) return marks
   if (slot === marks.complete + 1) return withComplete(marks, slot)
-  // The slot was merged out of order. The marks can record only one out-of-order range, so we keep the highest range.
-  // For example, if the range is 7..9, slot 6 or 10 extends it, and slot 12 replaces it. Slot 4 is not recorded, so the
-  // node will simply merge that slot again later.
+  // The slot arrived out of order. We track only the highest contiguous range of such slots, `marks.from` to
+  // `marks.applied`. Forgetting a lower slot is safe, because the node will apply its decree again later.
   if (slot === marks.applied + 1) return { ...marks, applied: slot }
   if (slot > marks.applied) return { ...marks, from: slot, applied: slot }
   if (slot === marks.from - 1) return { ...marks, from: slot }

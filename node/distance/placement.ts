@@ -10,7 +10,10 @@ export interface LatencyReport {
   readonly distances: ReadonlyMap<string, number>
 }
 
-/** Moving the leader must reduce the mean call latency by at least 5 ms and by at least 20%. */
+/**
+ * Leadership moves only if the mean call latency would drop by at least this many ms, and also by at least the fraction
+ * `GAIN_MIN`.
+ */
 const GAIN_MS_MIN = 5
 const GAIN_MIN = 0.2
 /** A node must be the best candidate in this many consecutive checks (one per second) before it is made leader. */

@@ -78,8 +78,8 @@ function withReadable(respond: Respond, { readable = [] }: Guard): Respond {
 }
 
 /**
- * Returns the failure for a request whose token was rejected. An earlier attempt may have run while the token was still
- * valid. So we report the outcome as unknown, unless the session shows that the request never ran.
+ * Builds the error response for a request whose token was rejected. Because an earlier attempt may have run while the
+ * token was still valid, the outcome is reported as unknown unless the session shows that the request never ran.
  */
 function tokenFailure({ layers }: Term, { session, number, kind }: Request, refusal: Failure): Failure {
   if (kind.type === 'open' || session === '' || isOfKind('reads', session)) return refusal
@@ -113,8 +113,8 @@ function open(term: Term, { caller }: Request, respond: Respond, { options }: Ex
 }
 
 /**
- * Answers a client that asks what happened to its earlier request `number`. If that request has not run, it may still
- * be in transit. We record it as cancelled, so that it cannot run later.
+ * Reports the outcome of an earlier request, identified by `number`. If that request has not run, it may still be in
+ * transit, so we record it as cancelled to prevent it from running later.
  */
 function outcome(term: Term, request: Request, number: number, respond: Respond, context: ExecutionContext): boolean {
   if (tryAnswerFromRecord(term, request.session, number, respond, context)) return true
@@ -184,8 +184,9 @@ function read(
   // A read normally waits for all pending writes. Waiting improves batching, because clients that are answered together
   // send their next requests together.
   //
-  // If storage is slow, the read waits only for the writes that it depends on (`layers.seen`). This shortcut is unsafe
-  // until the leader's term is established, because the read could miss a decree from an earlier leader.
+  // If storage is slow, the read waits only for the writes that it depends on (`layers.seen`). A new leader must not
+  // take this shortcut until any decree inherited from an earlier leader is chosen (`established`). Otherwise the read
+  // could miss that decree.
   const awaited = established && context.isStorageSlow() ? layers.seen : layers.unsettled
   const response = awaited === null ? asOf(layers.chosenRevision, result) : result
   const isCertain = established && awaited === null && backing !== undefined && context.isBackedBy(backing)
@@ -385,8 +386,8 @@ function unackedResultsMax({ kind }: Request, { sessionResultsMax }: ExecutorOpt
 }
 
 /**
- * Encodes the result of a run. If encoding throws, the run is turned into a failure without writes, because an uncaught
- * error would stop the node.
+ * Encodes a transaction's result. If encoding throws, discards the writes and returns a failure instead of crashing the
+ * node.
  */
 function encodeOrFail(ran: Execution, bytesMax: number): Execution & EncodedResult {
   const { result, writes, bytes } = ran

@@ -52,8 +52,8 @@ test('sessions share the parser round-robin, so one with many shapes cannot star
   expect(typesOf([expired])).toEqual([['timeout']])
   const parsed: (string | undefined)[] = []
   for (; cluster.jobs.length > 0; cluster.parsed()) parsed.push(...shapesOf(cluster))
-  // The parser starts on shape `one` immediately, then takes one shape from each session in turn. Two sessions need
-  // shape `three`, but it is parsed only once.
+  // The parser starts on program `one` immediately, then takes one program from each session in turn. Two sessions
+  // submitted program `three`, but it is parsed only once.
   expect(parsed).toEqual(['one', 'five', 'eight', 'seven', 'two', 'three', 'four', 'six'])
 })
 
@@ -99,7 +99,8 @@ test('requests waiting for the parser are redirected when the leader is deposed'
   expect(sent.responses).toHaveLength(1)
   cluster.lead()
   expect(cluster.executor.hasBatch).toBe(false)
-  // The node loses and regains the leadership in the middle of a parse. The client's retry must reuse that parse.
+  // The node loses and regains leadership while parsing a program. The client's retry must not start a second parser
+  // job.
   cluster.run('l3', 1, 'apart two; put a A')
   cluster.executor.deposed(LEADER)
   cluster.lead()

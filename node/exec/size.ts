@@ -3,7 +3,10 @@ import { type Value, valueBytes } from '../../lang/index.ts'
 /** The maximum overhead of a length-delimited field: one byte for the tag and up to five for the length. */
 export const FIELD_BYTES = 6
 
-/** Maximum size of a number field: the tag and up to nine bytes, since numbers are safe integers. */
+/**
+ * An upper bound on the size of a number field: one byte for the tag and nine for the value, which is enough for any
+ * safe integer.
+ */
 export const NUMBER_BYTES = 10
 
 /** Upper bound for the size of an entry without its key, owner and value. */

@@ -18,9 +18,9 @@ const REDIRECT: Response = { type: 'redirect', leader: null, proposed: false }
  * Serves requests forwarded by other nodes. Call this before the server is bound. To prevent loops, `handler` must not
  * forward the requests again.
  *
- * The leader may count a forwarded request as confirmation of its leadership, so we must authenticate the sender. We
- * look up the sender's address with `addressOfMember` and check it against the sender's certificate. If TLS is off,
- * pass null for `addressOfMember`.
+ * A forwarded request can count as evidence that this node is still the leader, so the sender must be authenticated.
+ * The sender's certificate must match the address returned by `addressOfMember`. If TLS is off, pass null for
+ * `addressOfMember`.
  *
  * After `close`, new requests are rejected, and each stream closes after its last response.
  */

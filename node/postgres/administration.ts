@@ -56,8 +56,8 @@ export function modulesTask(request: ModuleRequest, caller: Caller | undefined, 
  */
 export function restoreTask(piece: RestoreChunk | null, respond: Respond): Task {
   return {
-    // Always prefetch the backup's access tokens. Reading an unfetched key restarts the task. A restart would be unsafe
-    // here, because the task has already modified the batch by the time it reads the tokens.
+    // Always prefetch the backup's access tokens. Otherwise, reading them would restart the task after it has already
+    // modified the batch.
     keys: [...(piece === null ? [] : keysIn(piece)), RESTORED_ACCESS_KEY],
     restores: true,
     change: (term) => {

@@ -21,8 +21,9 @@ const FORMAT = 1
  */
 export const MODULES_FORMAT = 2
 /**
- * Appended to the store's id when the store is upgraded to `MODULES_FORMAT`. This locks out older Decree versions that
- * are still connected. They check the format only when they connect, but they check the id in every transaction.
+ * Appended to the store's id when the store is upgraded to `MODULES_FORMAT`. Changing the id locks out older Decree
+ * servers that are already connected. Those servers check the format only when they connect, but they check the id in
+ * every transaction.
  */
 const MODULES_SUFFIX = `, format ${MODULES_FORMAT}`
 
@@ -45,8 +46,8 @@ const DISTRIBUTED_REVISION_OFFSET = 520
 /**
  * An upper bound on how many transactions can begin during the lifetime of a single transaction.
  *
- * A restore advances the revision counter past the restored entries, and adds this many transactions as a margin. The
- * margin is needed because reads lag behind the counter: they report the revision of the oldest running transaction.
+ * A read reports the revision of the oldest running transaction. To keep that revision above the revisions of restored
+ * entries, a restore skips ahead by this many extra transactions.
  */
 const CONCURRENT_MAX = 1_000_000
 
@@ -71,8 +72,8 @@ const SCHEMA_LOCK_KEY = 0x6465_6372_6565
 const HASH_SPLITTING_SETTING = 'yb_use_hash_splitting_by_default'
 
 /**
- * Returns the maximum number of requests per database transaction. Requests may use only half of the transaction's
- * revisions. We keep the other half for deleting expired keys.
+ * Returns the maximum number of requests per database transaction. Each transaction reserves a block of revisions: half
+ * for requests, and half for deleting expired keys.
  */
 export function batchMaxOf(engine: Engine): number {
   return (
@@ -251,8 +252,8 @@ export function statementsFor(engine: Engine, schema: string, revisions: number)
             RETURNING ${ms}, store, restoring, base * ${revisions} + ${first} AS revision`,
     ),
     /**
-     * The read-only variant of `head`. The transaction sees all writes below the returned `revision`, and no further
-     * writes can commit below that revision.
+     * The read-only variant of `head`. All writes with a revision lower than the returned `revision` have already
+     * committed and are visible to this transaction.
      */
     readingHead: prepared(
       isPostgres
@@ -285,7 +286,10 @@ export function statementsFor(engine: Engine, schema: string, revisions: number)
               AND key >= $5::bytea AND key < $6::bytea ORDER BY revision, key LIMIT $7::int8) AS changed
           ORDER BY revision, key LIMIT $7::int8`),
     ),
-    /** Returns up to `$3` keys that were last written in any of the revision ranges `$1[i]` to `$2[i]`. */
+    /**
+     * Returns up to `$3` keys whose revisions are in the given ranges. The arrays `$1` and `$2` contain the first and
+     * last revision of each range.
+     */
     names: onlyPostgres(
       prepared(`SELECT key FROM unnest($1::int8[], $2::int8[]) AS unseen (first, last), LATERAL (
             SELECT key FROM ${entries} WHERE revision BETWEEN first AND last ORDER BY revision LIMIT $3::int8) AS changed
@@ -311,9 +315,8 @@ export function statementsFor(engine: Engine, schema: string, revisions: number)
     /**
      * Returns the lowest revision that a running Decree transaction could use.
      *
-     * The query ignores other applications' transactions. We recognize ours by their lock on the `meta` table, which
-     * they take before they are assigned a transaction id. If a transaction ends during the query, we cannot see its
-     * locks, so we count it as ours to be safe.
+     * Decree always locks the `meta` table before it obtains a transaction id, so the query ignores transactions
+     * without that lock. A transaction that finishes during the query cannot be checked, and is included to be safe.
      */
     floor: onlyPostgres(
       prepared(`WITH held AS MATERIALIZED (SELECT * FROM pg_locks WHERE granted), foreigners AS (

@@ -97,8 +97,8 @@ const randomEvent = fc.oneof(
 )
 
 /**
- * Generates the initial state of the two members that serve catch-up data. Each has applied all decrees up to slot
- * `complete` and dropped tombstones up to slot `floor`.
+ * Generates the initial state of the two members that serve catch-up data. `complete` is the last applied slot, and
+ * `floor` is the last slot whose tombstones may be dropped.
  */
 const initialSources = fc.tuple(fc.record({ complete: slot, floor: slot }), fc.record({ complete: slot, floor: slot }))
 
@@ -186,8 +186,8 @@ test('a lagging member converges despite dropped tombstones, late decrees and cr
 test('a deleted key stays deleted if an earlier decree arrives after its tombstone may be dropped', async () => {
   const member = new Member(C)
   await member.start()
-  // Simulate a member that was offline for so long that the leader no longer keeps tombstones for it. The heartbeat
-  // allows dropping tombstones up to slot 2, although the member has not even seen slot 1.
+  // Simulate a member returning from a long outage. The leader announces that tombstones up to slot 2 may be dropped,
+  // although the member has not even seen slot 1.
   await member.receive(A, { type: 'heartbeat', ballot: { counter: 1, node: A }, chosen: 2, round: 1, collectable: 2 })
   await member.receive(A, { type: 'chosen', slot: 2, decree: decree(2, { entries: { a: null } }, CONFIG) })
   expect(member.store.view.get('a')).toBeUndefined()

@@ -24,10 +24,7 @@ const step = fc.oneof(
 class Node {
   readonly tables = new MemoryTables('the test')
   entries = this.#open()
-  /**
-   * The writes to replay after a crash. When a checkpoint starts, they move to `#previousLog`, where they stay until
-   * the checkpoint completes.
-   */
+  /** The writes made since the latest checkpoint started. They are replayed after a crash. */
   #log: Parameters<Entries['merge']>[] = []
   #previousLog: Parameters<Entries['merge']>[] = []
   #checkpoint: Iterator<unknown> | null = null
@@ -43,8 +40,8 @@ class Node {
   }
 
   /**
-   * Writes the next `rows` rows of a checkpoint, or all remaining rows if `isRest` is true. Starts a checkpoint if none
-   * is running.
+   * Advances the current checkpoint by the given number of rows, or finishes it if `isRest` is true. Starts a
+   * checkpoint if none is running.
    */
   checkpoint(rows: number, isRest: boolean): void {
     if (this.#checkpoint === null) {

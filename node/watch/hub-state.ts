@@ -9,8 +9,8 @@ export interface HubState {
   readonly rows: WatchedRows
   readonly ticks: number
   /**
-   * An upper bound on the slots that have been merged into `rows`. The bound does not cover rows received in a
-   * snapshot, so readers must also check each row's slot.
+   * The highest slot whose changes may be visible in `rows`. As an exception, rows received in a snapshot can be newer,
+   * so callers must also check each row's slot.
    */
   readonly shown: number
 }

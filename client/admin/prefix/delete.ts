@@ -5,10 +5,8 @@ import { asInt, asList, asString } from '../../wire/parts.ts'
 import { isTooLarge, supportsOwners } from './owners.ts'
 
 /**
- * The maximum number of keys to check per owner.
- *
- * Deleting an owner, such as a lease, also deletes its keys, so we first check them for recent writes. The check must
- * fit within one program's cost limit.
+ * Deleting an owner, such as a lease, also deletes its keys, so we first check those keys for recent writes. To stay
+ * within a program's cost limit, we skip the check if the owner has more than this many keys.
  */
 export const OWNED_KEYS_MAX = 1_000
 
@@ -54,8 +52,8 @@ export async function countPrefix(request: Request, prefix: string): Promise<Pre
   let example: string | undefined
   const largeOwners: string[] = []
   const text = pageProgram((await supportsOwners(request)) ? 'result = owned(key);' : 'result = [];')
-  // An owner may have too many keys for one program to list. If even a one-entry page is too large, retry without
-  // listing the owned keys. The loop below then adds the entry to `largeOwners`.
+  // An owner may have too many keys for one program to list. In that case the request fails even with a page size of 1,
+  // so retry without listing the owned keys.
   const requestWithFallback: Request = (program) =>
     request(program).catch((error: unknown) => {
       const limit = asInt(program.parameters.find(({ name }) => name === 'limit')?.value)
@@ -79,8 +77,8 @@ export async function countPrefix(request: Request, prefix: string): Promise<Pre
   return { entries, outside, largeOwners, example, revision }
 }
 
-// Deletes each key unless it was written after `$revision`. `result[0]` counts the deleted entries. `result[1]` is
-// always 0, and exists to match the result format of `DELETE_WITH_OWNED`.
+// Deletes one page of keys, except for keys written after `$revision`. The result is a pair to match the format of
+// `DELETE_WITH_OWNED`.
 
 const DELETE = pageProgram(`
   result = [0, 0];

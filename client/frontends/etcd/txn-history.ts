@@ -60,8 +60,8 @@ export async function withEntries(history: History, outcome: Outcome): Promise<O
       if (operation.$case === 'requestPut' && typeof keys === 'string') putKeys.push(keys)
     }
   } catch (error) {
-    // If the transaction wrote anything, it has already committed. Report an unknown outcome, because an ordinary error
-    // would suggest that nothing was written.
+    // The transaction has finished, but we cannot build its response. If it wrote anything, report the result as lost,
+    // because an ordinary error would suggest that nothing was written.
     throw before < outcome.revision ? resultLost() : asRetryable(error)
   }
   return { ...outcome, found }

@@ -6,8 +6,8 @@ import { syncDirectory } from '../directory.ts'
 import { StoreError } from '../errors.ts'
 import { beginCopy, COPY_DIRECTORY, DATA_FILE, removeCopy } from './compaction.ts'
 
-// lmdb's pages have no checksums, and a damaged page can make lmdb miss rows or crash the process. A node therefore
-// writes a digest of the whole data file at shutdown and verifies it at startup.
+// LMDB pages have no checksums, and a damaged page can cause missing rows or a crash. A node therefore writes a digest
+// of the whole data file at shutdown and verifies it at startup.
 //
 // Older Decree versions change the data file without updating the digest. To avoid a stale digest after a downgrade, we
 // keep the digest in `COPY_DIRECTORY`, which those versions delete at startup.
