@@ -44,10 +44,7 @@ export const limits = {
    * to five: 31 × 3 + 5 = 98.
    */
   valueNestingMax: 31,
-  /**
-   * Maximum number of elements in a list or map. This limits how long iterating over the elements can block the event
-   * loop.
-   */
+  /** Maximum number of elements in a list or map. Iterating over more would block the event loop for too long. */
   elementsMax: 100_000,
   /** Maximum total size of a request's parameters. They must fit into one message together with the program. */
   parametersBytesMax: 3 * MiB,
@@ -67,7 +64,8 @@ export const limits = {
    */
   scanEntriesMax: 4_000,
   /**
-   * Maximum cost of one execution (see `costs`), so that no program blocks the event loop for more than about 20 ms.
+   * Maximum cost of one execution (see `costs`). This limits the time that a program can block the event loop to about
+   * 20 ms.
    */
   costMax: 100_000,
 } as const
@@ -92,8 +90,8 @@ export const costs = {
   /**
    * The cost of reading a key with `get`, `exists`, `version`, `revision` or `expires`.
    *
-   * Outside modules, `get "k"` and `get $key` are charged even in a branch that is not taken, because the result's
-   * `reads` field always reports those keys. The caller can avoid this charge by turning `reads` off.
+   * If the key is a literal or a parameter, a `get` is charged even if it is never reached, because the key is still
+   * reported in the result's `reads` field. This rule does not apply in modules, or when the caller turns `reads` off.
    */
   get: 25,
   /**
@@ -113,7 +111,7 @@ export const costs = {
   /** Reading this many bytes of a stored value costs one unit. */
   bytesReadPerUnit: 256,
   /**
-   * Decoding a stored list or map costs this many times as much as reading it. Each nesting level is charged
+   * The cost of decoding a stored list or map, as a multiple of the cost of reading it. Each nesting level is charged
    * separately. Do not raise this weight, or existing programs could exceed `costMax`.
    */
   openedWeight: 3,

@@ -56,8 +56,8 @@ export async function bundle(directory) {
 }
 
 /**
- * Whether an import is left out of the bundle. We normally leave out our dependencies and peer dependencies. However,
- * if a third-party package needs one of our peer dependencies, we bundle a copy in case the user has not installed it.
+ * Whether an import is excluded from the bundle. Our dependencies and peer dependencies are normally excluded. A peer
+ * dependency is bundled if a third-party package imports it, because the user might not have it installed.
  * @param {string} id
  * @param {string | undefined} importer
  */

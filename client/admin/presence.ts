@@ -2,8 +2,8 @@ import type { MemberStatus } from '../../proto/gen/decree/v1/store.ts'
 import type { ServerStatus } from './fetch-status.ts'
 
 /**
- * How long contact with a node counts as recent. Nodes poll each other twice a second, so a running node always
- * responds within this time.
+ * A message from a node counts as recent for this many ms. Nodes poll each other twice a second, so a running node is
+ * never silent for this long.
  */
 const RECENT_CONTACT_MS_MAX = 1_000
 

@@ -22,10 +22,7 @@ export class JsonPieces {
   /** The nesting depth at which the input is split: 0 for a sequence of values, or 1 for an array or object. */
   readonly #level: 0 | 1
   #text = ''
-  /**
-   * `#start` and `#line` are the offset and line at which the current piece begins. `#at` is the next offset to scan.
-   * Both offsets refer to `#text`.
-   */
+  /** The offset in `#text` where the current piece begins. `#line` is the line number at that offset. */
   #start = 0
   #at = 0
   #line = 1

@@ -8,10 +8,7 @@ import type { Step } from './step.ts'
 import { requestLatestDecree } from './sync.ts'
 import { compareBallots, type NodeId } from './types.ts'
 
-/**
- * The number of heartbeat rounds that the leader remembers. The leader records the latest chosen slot at the start of
- * each round. When a follower acknowledges the round, the follower's lag is measured against that slot.
- */
+/** The number of recent heartbeat rounds that the leader remembers in order to measure follower lag. */
 const ROUND_HISTORY_MAX = 128
 
 /**

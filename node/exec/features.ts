@@ -74,7 +74,7 @@ export function mayTrackCreation(view: ReadView, memberBelow: MemberBelow): bool
 }
 
 /**
- * Whether a program that deletes an owner key may leave some of the owned keys for later transactions to delete.
+ * Whether the deletion of owned keys may be deferred to later transactions when their owner key is deleted.
  *
  * Every member must have reported support for this feature, including members that are now offline. Otherwise, an
  * outdated member could rejoin, become leader before the deletion finishes, and resurrect the owner key.

@@ -196,8 +196,8 @@ test('an idle leader drops client sessions after an hour, and one-request sessio
   const expired = cluster.run(session, 1, 'put b B')
   cluster.confirm()
   expect(expired.responses).toMatchObject([{ code: 'session_expired' }])
-  // A one-request session such as `l1` is created on first use. After it expires, a late duplicate simply creates it
-  // again, and the append is repeated.
+  // A one-request session such as `l1` is created on first use. If a duplicate request arrives after the session has
+  // expired, the session is recreated and the append runs again.
   const late = cluster.run('l1', 1, 'append a x')
   cluster.decree()
   expect(late.responses).toMatchObject([{ type: 'committed' }])

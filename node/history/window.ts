@@ -27,7 +27,7 @@ const CHANGE_BYTES = 256
 
 /**
  * The maximum number of changes waiting to be added to the window. If this limit is exceeded, we discard the history,
- * because adding so many changes would block the event loop for more than about 30 ms.
+ * because processing the backlog would block the event loop for too long (about 30 ms at the limit).
  */
 const WAITING_CHANGES_MAX = 100_000
 
@@ -176,8 +176,8 @@ export class HistoryWindow implements MergeObserver {
     })
     this.revision = Math.max(this.revision, revision)
     if (!isWhole) {
-      // This decree cannot be split into its transactions, e.g. because it is part of a restore or holds only the last
-      // write to each key. The history must not have gaps, so start over after this decree.
+      // We cannot reconstruct this decree's individual transactions. The history must not have gaps, so discard it and
+      // start a new history after this decree.
       this.#dropAll()
       this.start = this.revision
     } else if (changes.length > 0) {

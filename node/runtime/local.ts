@@ -22,8 +22,8 @@ export { type Storage, StoreError } from '../store/index.ts'
 export type { Log } from './node.ts'
 
 /**
- * Where a node keeps its data: a directory path, a custom `Storage`, or null for memory. The node runs inside this
- * process, so even in-memory data survives a stop or a simulated crash.
+ * Where a node keeps its data: a directory path, a custom `Storage`, or null for memory. In-memory data is preserved
+ * when the node is stopped or a crash is simulated.
  */
 export type DataLocation = string | Storage | null
 

@@ -76,12 +76,12 @@ export function takeSnapshot(
     hash: () => read(hashRows(rows)),
     /**
      * Yields the encoded entries (`EntryRow`) in chunks, in key order. A chunk takes about 1 ms to read, and may be
-     * empty. Finish using each chunk before returning to the event loop. Throws an Error if the store is closed, or if
-     * an unfinished sync has left the snapshot inconsistent.
+     * empty. Finish using each chunk before returning to the event loop. Throws an Error if the store is closed or the
+     * snapshot is inconsistent.
      */
     *entries(): Iterable<readonly Row[]> {
-      // An unfinished sync can leave rows that are newer than `slot`, and `checkedRows` throws if it finds one. Such a
-      // row could be a tombstone, so check the tombstones too, even though we do not yield them.
+      // If the node was still copying data from a peer, some rows may be newer than `slot`. `checkedRows` throws in
+      // that case. Tombstones are not part of the output, but they need the same check.
       const { slot } = state()
       for (const _ of checkedRows(slot, 'deletedEntries')) yield []
       yield* checkedRows(slot, 'entries')

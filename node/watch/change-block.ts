@@ -23,14 +23,11 @@ export const KEY_COST_ROWS = 0.05
 export class ChangeBlock {
   readonly keys: readonly string[]
   readonly revisions: readonly number[]
-  /**
-   * Whether this block is one fragment of a large batch of changes (usually one transaction) that continues in the next
-   * block.
-   */
+  /** Whether the current batch of changes continues in the next block. A batch is usually one transaction. */
   readonly isContinued: boolean
   /**
-   * The decree's body, and where each change starts and ends in that body. Storing offsets instead of one `Uint8Array`
-   * per change reduces garbage collection work. `forgetValues` sets this field to null.
+   * The decree's body and the offsets of each change within it. Storing offsets instead of one `Uint8Array` per change
+   * reduces garbage collection work. `forgetValues` sets this field to null.
    */
   #values: { readonly body: Uint8Array; readonly starts: readonly number[]; readonly ends: readonly number[] } | null
   /** The indexes of the changes, sorted by key. Null until first needed. */

@@ -23,8 +23,8 @@ const READ_UNITS = 1_024
 /** Typical encoded size of a watch id. A shared batch carries one id for each watch that receives it. */
 const ID_BYTES = 2
 /**
- * A batch that several watches need is sent once, with a list of watch ids. These constants limit the number of ids per
- * batch and per group of batches, respectively.
+ * When several watches need the same batch, it is sent once with a list of watch ids. The first constant limits the
+ * length of that list. The second limits the total number of ids in a group of batches.
  */
 const SHARING_WATCHES_MAX = 1_000
 const SHARED_IDS_MAX = 100_000
@@ -36,7 +36,7 @@ export type StreamedWatch = Pick<Watch, 'prefix' | 'isBehind' | 'effort' | 'read
 export interface StreamHub<W> {
   readonly options: Pick<WatchOptions, 'responseBytes' | 'unreadBytesMax'>
   readonly isReady: boolean
-  /** The last dispatched revision. The hub has woken every watch affected by a change up to this revision. */
+  /** The hub has dispatched all changes up to this revision, and has woken the affected watches. */
   readonly revision: number
   await(watch: W): void
   close(watch: W): void
@@ -144,8 +144,8 @@ export class WatchStream<W extends StreamedWatch = Watch> {
     for (const open of this.#ready) {
       const last = parts.at(-1)
       const isFull = spent >= units || bytes >= bytesMax
-      // Stop when the response is full, unless this watch might share the batches that we just added. Sharing adds only
-      // the watch's id to the response.
+      // Stop when the response is full, unless this watch might need the same batches as the previous watch. In that
+      // case, the response would grow only by the watch's id.
       if (isFull && (last === undefined || !mayShare(last, open))) break
       const batches = this.#read(open)
       spent += READ_UNITS + open.watch.effort * ROWS_UNITS
@@ -238,8 +238,8 @@ interface Part {
 }
 
 /**
- * Whether the watch is a candidate for sharing this part of the response. Watches on the same prefix usually need the
- * same batches, but not always, so the caller must still compare the batches.
+ * Whether the watch might be able to reuse the batches in this `Part`. Watches on the same prefix usually need the same
+ * batches, but not always, so the caller must still compare the batches.
  */
 function mayShare({ ids, prefix, batches }: Part, { id, watch }: OpenWatch<StreamedWatch>): boolean {
   const hasRoom = ids.length < SHARING_WATCHES_MAX && ids.length * batches.count < SHARED_IDS_MAX

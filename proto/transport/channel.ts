@@ -28,8 +28,8 @@ export interface Access {
 }
 
 /**
- * The delay between closing one connection and the next after the certificates change. The delay keeps the connections
- * from all going down at the same time.
+ * When the certificates change, old connections are closed one by one at this interval, so that they are not all down
+ * at the same time.
  */
 const RENEWAL_MS = 300
 
@@ -96,8 +96,8 @@ class NodeCredentials extends ChannelCredentials {
   /**
    * Starts TLS on a new connection to `address`, if TLS is enabled. Returns the socket to use.
    *
-   * `isAbandoned` must return true if the caller has cancelled the connection attempt, so that we do not blame the
-   * server for the failed handshake.
+   * `isAbandoned` must return true if the caller has cancelled the connection attempt. A cancelled attempt does not
+   * count as a TLS failure.
    */
   async secure(address: string, socket: Socket, isAbandoned = () => false): Promise<Socket> {
     const { tls, isTlsOptional = false, onInsecure } = this.#access

@@ -29,7 +29,7 @@ export interface WorkloadCall {
    */
   readonly ops: readonly MicroOperation[] | null
   /**
-   * Returns `ops` with the results of the reads filled in from `seen`. Throws an Error if a correct database could not
+   * Returns `ops`, using `seen` to fill in the result of each read. Throws an Error if a correct database could not
    * have returned `seen`.
    */
   done(seen: ObservedResult): readonly MicroOperation[] | null

@@ -59,8 +59,8 @@ export function formatCell(value: WireValue | undefined, isUnsafe: (text: string
 }
 
 /**
- * Formats a string as a table cell that `parseText` can read back. The string is quoted if `isUnsafe` returns true.
- * Numbers such as `-1` are exempt: they start like spreadsheet formulas, but are harmless.
+ * Formats a string as a table cell that `parseText` can read back. If `isUnsafe` returns true, the string is quoted,
+ * unless it is a harmless number such as `-1`.
  */
 export function formatText(text: string, isUnsafe: (text: string) => boolean): string {
   const needsQuotes = breaksRoundTrip(text) || (isUnsafe(text) && typeof parseCell(text) === 'string')

@@ -74,8 +74,8 @@ export function ValueInput({
         )}
       </div>
       <ValueEditor
-        // Changing `key` remounts the editor, which clears its undo history. Otherwise, undo could bring back text from
-        // a read-only view in a different format.
+        // Changing `key` remounts the editor, which clears its undo history. Otherwise, after the user switches views,
+        // undo could restore text in the wrong format.
         key={String(isEditable)}
         text={shown}
         format={view}

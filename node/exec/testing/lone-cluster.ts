@@ -34,8 +34,10 @@ export class LoneCluster {
   #round = 0
 
   /**
-   * `view` is the node's initial state. The executor measures its work with a fake clock, which advances by 1 ms each
-   * time it is read. Set `turnMsMax` to limit the work per event loop turn; by default there is no limit.
+   * Creates a cluster whose initial state is `view`.
+   *
+   * The work per event loop turn is unlimited unless `options.turnMsMax` is set. That limit is measured with a fake
+   * clock, which advances by 1 ms each time it is read.
    */
   constructor(options: Partial<ExecutorOptions> = {}, view = new MergedView()) {
     this.view = view
@@ -114,8 +116,8 @@ export class LoneCluster {
   }
 
   /**
-   * Proposes the current batch, or returns false if there is none. `isLearnedByAll` simulates broadcasting the votes to
-   * every member, not just the leader.
+   * Proposes the current batch, or returns false if there is none. Set `isLearnedByAll` to simulate sending the votes
+   * to every member, not just the leader.
    */
   propose(isLearnedByAll = false): boolean {
     const batch = this.executor.takeBatch(false, isLearnedByAll)

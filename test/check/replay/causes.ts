@@ -5,8 +5,8 @@ import type { Mismatch, Sequence } from './sequence.ts'
 /** The possible causes of a mismatch between a replayed result and the reported result. */
 export interface Causes {
   /**
-   * Maps each suspect key to the positions in the replay where a write may be missing, most likely first. Null if a
-   * write could be missing anywhere before the mismatch.
+   * Maps each key that may have the wrong value to the replay positions where inserting a write could correct the
+   * value. The most likely position comes first. Null if the cause cannot be narrowed down to specific keys.
    */
   readonly places: ReadonlyMap<string, readonly number[]> | null
   /** The programs with unknown outcomes that were inserted into the replay and may have caused the mismatch. */
@@ -30,7 +30,7 @@ class CauseTracer {
   readonly #sequence: Sequence
   readonly #places = new Map<string, Set<number>>()
   readonly #placed = new Set<Entry>()
-  /** Keys that may have the wrong value at replay position `at`. Each must still be traced back to its last write. */
+  /** The keys that remain to be traced. `at` is the replay position where the key may have the wrong value. */
   readonly #waiting: { readonly key: string; readonly at: number }[] = []
   readonly #known = new Map<string, number>()
   #isEveryKeySuspect = false
@@ -40,8 +40,8 @@ class CauseTracer {
   }
 
   trace({ at, entry, keys, groupWrites }: Mismatch): Causes {
-    // Any program that we inserted just before the mismatch is a suspect, whichever keys it uses. Its writes may have
-    // used up a revision number that belongs to a committed program.
+    // Every program inserted just before the mismatch is a suspect, regardless of its keys. Such a program may have
+    // taken a revision that belongs to a committed program.
     for (const placed of this.#sequence.placed[at] ?? []) this.#placed.add(placed)
     const looked = keys ?? entry.reach.keys
     const rival = this.#sequence.writers[at]
@@ -83,7 +83,7 @@ class CauseTracer {
     const { groups, placed, wrote } = this.#sequence
     const recent: number[] = []
     const earlier: number[] = []
-    // The loop walks backwards, and sets this flag on finding a committed program that may have used the key.
+    // Becomes true once the backward scan reaches a committed program that may have used the key.
     let hasReachedLastUse = false
     for (let at = last; at >= 0; at -= 1) {
       const group = groups[at]
@@ -103,8 +103,8 @@ class CauseTracer {
     }
     const places = this.#places.get(key) ?? new Set()
     this.#places.set(key, places)
-    // The key looked correct when a committed program last used it, so the missing write probably came later. List
-    // those later positions (`recent`) first.
+    // A write is most likely to be missing after the key's last use, because the value still looked correct then. So
+    // list the `recent` positions first.
     for (const at of [...recent.reverse(), ...earlier]) places.add(at)
   }
 }

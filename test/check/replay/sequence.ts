@@ -19,7 +19,7 @@ export interface Mismatch {
   /** A description of the difference, phrased to complete a sentence about the program, such as "writes nothing". */
   readonly difference: string
   /**
-   * The writes that another program made at the same revision. The mismatched program sees these values, so older
+   * The values that another program wrote at the same revision as `entry`. Because `entry` sees these values, older
    * writes to the same keys cannot explain the mismatch.
    */
   readonly groupWrites: ReadonlyMap<string, Written>
@@ -62,10 +62,7 @@ export class Sequence {
     return this.#placed
   }
 
-  /**
-   * Inserts a program with an unknown outcome between groups `at - 1` and `at`. The `before` argument is its index
-   * among the programs inserted there.
-   */
+  /** Inserts a program with an unknown outcome into the replay, at index `before` of the list `#placed[at]`. */
   place(entry: Entry, at: number, before: number): void {
     this.#placed[at]?.splice(before, 0, entry)
     this.#next = Math.min(this.#next, at)
@@ -91,8 +88,8 @@ export class Sequence {
   }
 
   /**
-   * Assigns consecutive revisions, ending at `last`, to the programs inserted before group `at`. Returns undefined if a
-   * revision is already taken, or if a program started too late to commit at its assigned revision.
+   * Assigns consecutive revisions to the programs inserted before group `at`. The final program gets revision `last`.
+   * Returns undefined if the assignment contradicts the recorded history.
    */
   revisions(at: number, last: number): readonly number[] | undefined {
     const placed = this.#placed[at] ?? []
@@ -121,8 +118,7 @@ export class Sequence {
       this.state.revision = (revisions[index] ?? 1) - 1
       const writes = writesOf(entry, this.state)
       this.runs += 1
-      // We inserted this program on the assumption that it wrote something, so writing nothing is a mismatch. The
-      // caller may be able to fix the mismatch by inserting another program before this one.
+      // We inserted this program on the assumption that it wrote something, so writing nothing is a mismatch.
       if (writes.size === 0) return mismatchOf(at, entry, { keys: null, difference: WRITES_NOTHING })
       this.state.apply(writes, revisions[index] ?? 0)
     }
@@ -155,10 +151,7 @@ export class Sequence {
     return rerun(entry, this.state)
   }
 
-  /**
-   * Whether `entry` could also have produced its reported result as a read-only program at `revision`. If so, we cannot
-   * be sure that `entry` wrote anything.
-   */
+  /** Whether replaying `entry` at `revision` reproduces its reported result without writing anything. */
   #readsAt(revision: number, entry: Entry): boolean {
     if (!entry.reach.asksRevision) return false
     this.state.revision = revision
@@ -179,8 +172,8 @@ export class Sequence {
   }
 
   /**
-   * Replays a group on the assumption that `writer` is the program that wrote at the group's revision. Every other
-   * program in the group must then produce its reported result and write nothing.
+   * Replays a group, assuming that `writer` created the group's revision. Every other program in the group must
+   * reproduce its reported result and write nothing.
    */
   #runWith(at: number, group: Group, writer: Candidate | null): Mismatch | undefined {
     const wrote = writer?.writes ?? NO_WRITES

@@ -16,8 +16,8 @@ export interface Answer {
   /** The transaction's revision, which is used to order transactions. Null if the system has no revisions. */
   readonly revision: number | null
   /**
-   * Each benchmark value contains a number (see `Keys`). `read` is the number found in the operation's first key, and
-   * `second` is the number found in its second key.
+   * The number embedded in the value that the operation read (see `Keys`). If the operation read two values, `second`
+   * holds the other number.
    */
   readonly read?: number
   readonly second?: number
@@ -32,7 +32,7 @@ export interface Answer {
 export interface Driver {
   /**
    * Whether each caller gets its own keys. Set this if shared keys would cause conflicts and retries. Also set it if
-   * the system does not report the order of transactions, because results on shared keys could not be checked.
+   * the system does not report the order of transactions, because we need that order to check results on shared keys.
    */
   readonly ownKeys: boolean
   /** Writes the initial values of the keys in the range `[from, to)`. */

@@ -27,8 +27,9 @@ import { frameMessage, MessageReader } from '../../../proto/transport/messages.t
 
 // A minimal gRPC client. It implements just enough of HTTP/2 (RFC 9113) to run many concurrent unary or streaming calls
 // on one connection. It uses very little CPU time, so that the benchmark measures the server rather than the client.
-// Decree's own `Http2Connection` is designed for a few long-lived calls, and its per-call overhead would penalize the
-// systems that Decree is compared with.
+//
+// We do not reuse Decree's `Http2Connection`, which is designed for a few long-lived calls. Its per-call overhead would
+// penalize the other systems in the benchmark.
 
 /** A gRPC status other than OK, or a broken connection. */
 export class GrpcFailure extends Error {
