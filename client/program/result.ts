@@ -37,10 +37,7 @@ export type Result<Returned extends Value = Value, Aborted extends Value = Retur
       readonly notes?: readonly Note[]
     }
 
-/**
- * The result of calling a module's program. Check that `complete` is true to narrow `value` to the program's return
- * type.
- */
+/** The result of calling a module's program. When `complete` is true, `value` has the program's return type. */
 export type CallResult<Returned = Value> = { readonly notes?: readonly Note[] } & (
   | { readonly status: 'committed'; readonly revision: bigint; readonly complete: true; readonly value: Returned }
   /**

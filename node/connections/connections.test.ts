@@ -90,8 +90,8 @@ describe("a node's server", () => {
   }
 
   /**
-   * Makes a call on a new direct connection. Resolves as soon as the server accepts the call. If the server closes the
-   * call instead, resolves with the gRPC status.
+   * Starts a gRPC call on a new direct connection. Resolves with a handle if the server accepts the call, and with the
+   * gRPC status otherwise.
    */
   function callDirectly(path: string, message: Uint8Array) {
     const connection = new OutgoingConnection(address, PLAIN_CREDENTIALS)

@@ -3,9 +3,10 @@ export interface CoreOptions {
   /** The leader's heartbeat interval. Default 5 (50 ms). */
   readonly heartbeatTicks: number
   /**
-   * The bounds of the suspicion timeout. A node suspects that the leader has failed if it hears nothing from the leader
-   * for this long. The timeout is chosen at random within the bounds, but may exceed them if elections keep failing.
-   * The defaults are 15 and 30 (150 and 300 ms). The minimum should be at least twice `heartbeatTicks`.
+   * The range from which the election timeout is randomly chosen. If the leader is silent for longer than the timeout,
+   * it is suspected of having failed. Repeated election failures multiply the timeout by a backoff factor.
+   *
+   * The default range is 15 to 30 ticks (150 to 300 ms). The minimum should be at least twice `heartbeatTicks`.
    */
   readonly suspectTicksMin: number
   readonly suspectTicksMax: number
@@ -14,8 +15,8 @@ export interface CoreOptions {
   /** Delay before an unanswered `accept` is resent. The delay doubles with each retry. Default 20. */
   readonly resendTicks: number
   /**
-   * How long the other members keep tombstones for an absent member. A member that is absent for longer may have to
-   * fetch a whole snapshot. Default 360,000 (an hour).
+   * How long the cluster keeps tombstones that an absent member has not seen. A member that is absent for longer may
+   * have to fetch a whole snapshot. Default 360,000 ticks (an hour).
    */
   readonly absentTicks: number
   /** Maximum number of chosen decrees kept for members that are slightly behind. Default 256. */

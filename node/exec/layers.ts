@@ -15,7 +15,7 @@ import { Heads } from './heads.ts'
 import type { Respond, Response } from './requests.ts'
 import { FIELD_BYTES, NUMBER_BYTES } from './size.ts'
 
-/** A response that we cannot send yet, because consensus must first confirm the state that the request saw or wrote. */
+/** A response that is held back until it is safe to send, for example until the request's writes have committed. */
 export interface HeldResponse {
   readonly respond: Respond
   readonly response: Response
@@ -32,10 +32,7 @@ export interface LayerSession {
   bytes: number
 }
 
-/**
- * An in-memory overlay that holds one batch's changes on top of the state of all earlier slots. The batch is either
- * being built, in flight, or chosen but not yet merged into the store.
- */
+/** An in-memory overlay that holds one batch's changes until they are merged into the store. */
 export class Layer implements Patch {
   /** The slot for which the batch is proposed; null while it is being built. */
   slot: number | null = null
@@ -43,10 +40,7 @@ export class Layer implements Patch {
   chosen = false
   /** Number of transactions. */
   count = 0
-  /**
-   * An upper bound on the number of sessions that the batch opened. The higher the count, the faster we clean up idle
-   * sessions.
-   */
+  /** An upper bound on the number of sessions that the batch opened. Used to pace the cleanup of idle sessions. */
   opened = 0
   /** Upper bound on the size of the encoded patch. */
   bytes = 2 * NUMBER_BYTES + FIELD_BYTES
@@ -252,9 +246,8 @@ export class Layers implements ProgramView {
   }
 
   /**
-   * The layer that must be chosen before we can answer the current read, or null if there is none. Answering earlier
-   * could reveal changes that never commit, or miss a commit that a follower has already reported. A scan is assumed to
-   * depend on every layer.
+   * The layer that must be chosen before we can answer the current read, or null if there is none. An earlier answer
+   * could reveal changes that never commit, or miss a commit that a follower has already reported to a client.
    */
   get seen(): Layer | null {
     const mayDepend = [this.#building, this.#flight].some((layer) => layer?.changesRules || layer?.isLearnedByAll)
@@ -305,8 +298,8 @@ export class Layers implements ProgramView {
   }
 
   /**
-   * Returns the view for a program whose access is restricted by `guard`. For keys that the program is not allowed to
-   * read, the view looks up only the metadata.
+   * Returns the view for a program whose access is restricted by `guard`. If the program is not allowed to read a key,
+   * `get` still returns the key's metadata, but the value may be a placeholder.
    */
   guardedBy(guard: Guard): ProgramView {
     return {

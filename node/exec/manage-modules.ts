@@ -30,8 +30,8 @@ interface Change {
 }
 
 /**
- * Lists, fetches, deploys or removes modules. A change applies to all calls that are executed after it. The response is
- * a committed result whose value is a list of encoded modules, as described for `ModulesResponse`.
+ * Lists, fetches, deploys or removes modules. A change takes effect for all subsequent program calls. On success, the
+ * response contains a list of encoded modules (see `ModulesResponse`).
  */
 export function manageModules(
   term: Term,

@@ -26,10 +26,7 @@ export interface Request {
   readonly deadlineMs: number
   /** The sender of the request. Undefined for in-process requests, which are unrestricted. */
   readonly caller?: Caller | undefined
-  /**
-   * The ballot promised by the follower that forwarded this request, if any. A read must wait for a majority to confirm
-   * our leadership, and this promise can count as the follower's confirmation.
-   */
+  /** If a follower forwarded this request, the ballot that the follower has promised. See `Backing`. */
   readonly backing?: Backing | undefined
   readonly kind: ProgramCall | { readonly type: 'open' } | { readonly type: 'outcome'; readonly number: number }
 }
@@ -46,8 +43,8 @@ export interface ProgramCall {
    */
   readonly managesLeases?: boolean
   /**
-   * Key ranges to read instead of running a program. The executor ignores this field: whichever node received the
-   * client's request serves the ranges from its own store.
+   * If set, the request reads these key ranges instead of running a program. The executor ignores this field, because
+   * the ranges are read locally by the node that the client contacted.
    */
   readonly rows?: RowsQuery
 }

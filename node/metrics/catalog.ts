@@ -1,6 +1,6 @@
 import { countReachableMembers, peerReachability, type Reading } from './reading.ts'
 
-/** A metric's current value, or null if it has none. A metric with a label has one number per label value. */
+/** A metric's current reading, or null if there is none. A labelled metric maps each label value to a reading. */
 export type Value = number | null | ReadonlyMap<string, number>
 
 /** A metric whose value is read from the node's state on each scrape. */

@@ -12,14 +12,13 @@ export interface ReadView {
   get(key: string): Entry | undefined
   /**
    * Lazily yields the entries whose keys start with `prefix`, in code point order or in reverse. `from` is the
-   * inclusive lower bound and `to` is the exclusive upper bound. An empty or absent bound means unbounded. The scan
-   * skips ranges that are known to contain only deleted keys.
+   * inclusive lower bound and `to` is the exclusive upper bound. An empty bound is ignored.
    *
-   * Consume the scan in one event loop turn, before anything is written. If you stop early, call the iterator's
-   * `return`, as a `for` loop does.
+   * Finish iterating within one event loop turn, before anything is written. If you stop early, close the iterator by
+   * calling `return()`.
    *
-   * `isReplaced` identifies keys for which the caller already has a newer entry. The scan does not read their stored
-   * rows, and may yield a placeholder entry for them.
+   * `isReplaced` identifies keys for which the caller already has a newer entry. For those keys, the scan may yield a
+   * placeholder instead of reading the stored entry.
    */
   scan(
     prefix: string,
@@ -58,7 +57,7 @@ export interface ReadView {
    * `created` or `owner` field.
    */
   readonly isTracked: boolean
-  /** Whether the store has ever held a module, or an access token with a grant for stored programs. */
+  /** Whether the store has ever held a module, or a token that grants access to stored programs. */
   readonly hasModules: boolean
   readonly held: RecordCounts
   /** The highest revision among the decrees that have been merged into the store. */
@@ -90,8 +89,8 @@ export interface RecordCounts {
 /** A store's space usage, in bytes. */
 export interface Usage extends StorageUsage {
   /**
-   * The space used by the tables (including overhead) and by log records that have not reached the tables yet. Deleted
-   * rows still count until the next checkpoint.
+   * The space used by the tables (including overhead) and by log records that have not been applied to the tables yet.
+   * Deleted rows still count until the next checkpoint.
    */
   readonly usedBytes: number
   /**

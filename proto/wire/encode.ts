@@ -25,8 +25,8 @@ export function encodedBy(write: Write): Uint8Array {
 }
 
 /**
- * A faster `encodedBy` for a message that will soon be sent, written or copied. The result is a view of a buffer shared
- * with other messages, so do not retain it or transfer it to another thread.
+ * Like `encodedBy`, but faster. The result is a view of a buffer shared with other messages. Use the result promptly,
+ * and do not retain it or transfer it to another thread.
  */
 export function encodeToSharedBuffer(write: Write): Uint8Array {
   return writeOrDiscard(SHARED_WRITER, write).finishShared()

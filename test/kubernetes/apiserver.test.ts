@@ -8,8 +8,8 @@ import { differences, Writer } from '../harness/kubernetes/writer.ts'
 import { oneOf } from '../harness/option-values.ts'
 import { waitFor } from '../support/wait.ts'
 
-// Set `KUBERNETES_STORE=etcd` to validate these tests against real etcd. Use etcd 3.5.13 or later (3.4.31 also works).
-// Otherwise kube-apiserver does not serve consistent list requests from its cache.
+// Set `KUBERNETES_STORE=etcd` to validate these tests against real etcd. Use etcd 3.4.31 or 3.5.13+, which
+// kube-apiserver requires in order to serve consistent list requests from its cache.
 const store = oneOf(STORES)(process.env.KUBERNETES_STORE ?? 'decree')
 
 let cluster: Kubernetes

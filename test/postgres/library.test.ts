@@ -203,8 +203,8 @@ describe('a store in PostgreSQL', () => {
 
   describe('transact, while an older transaction on the store is still open,', () => {
     /**
-     * Creates a store with the accounts `a` and `c`, then starts a SQL transaction and leaves it open. While that
-     * transaction is open, reads keep reporting the same revision, even after new writes.
+     * Creates a store with the accounts `a` and `c`, then starts a SQL transaction and leaves it open. Reads report the
+     * revision of the oldest open transaction, so the reported revision stops advancing.
      */
     async function openStalledStore(): Promise<Database> {
       const [db] = await connections(1)
@@ -397,12 +397,12 @@ describe('with the statements for distributed databases', () => {
     for (let n = 0; n < 10; n += 1) {
       const { revision } = await both[n % 2]!.put(n < 5 ? 'same' : `other ${n}`, n)
       expect(revision).toBeGreaterThan(last)
-      // Revisions are reserved in blocks of 1,024. We must skip the lower half of each block, because servers running
-      // an earlier release may use that half. See `DISTRIBUTED_REVISION_OFFSET`.
+      // Revisions are reserved in blocks of 1,024. The server must skip the lower half of each block to avoid conflicts
+      // with earlier releases. See `DISTRIBUTED_REVISION_OFFSET`.
       expect(revision % 1_024n).toBeGreaterThan(514n)
       last = revision
     }
-    // Each of the two connections caches 100 values from the sequence. Neither should have had to refill its cache.
+    // Each of the two connections should have fetched just one batch of 100 sequence values.
     expect(drawn()).toBe(before + 200)
   })
 
@@ -426,8 +426,8 @@ describe('with the statements for distributed databases', () => {
     server.query('UPDATE shared.entries SET revision = 5000 * 1024 + 1')
     expect((await db.put('k', 1)).revision).toBeGreaterThan(5_000n * 1_024n + 1n)
     expect(Number(server.query('SELECT last_value FROM shared.revisions'))).toBeGreaterThan(5_000)
-    // Simulate a store from an earlier release, which left the revision counter `meta.base` at 0. A read must still
-    // report a revision at least as high as that of `k`.
+    // Simulate a store from an earlier release, which left the revision counter `meta.base` at 0. Even then, a read
+    // must not report a revision lower than the key's revision.
     server.query('UPDATE shared.meta SET base = 0')
     const read = await (await openAs('yugabyte', 'shared')).run('return revision "k";')
     expect(read.status === 'committed' && read.revision).toBeGreaterThanOrEqual(Number(read.value))

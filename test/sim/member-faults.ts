@@ -57,10 +57,10 @@ export function removeLeader(world: World): Machine | null {
 }
 
 /**
- * Makes a node restart into a cluster in which it knows nobody. This fault is injected only once.
+ * Restarts a node after all the members that it knew have been replaced. This fault is injected only once.
  *
  * 1. A new node joins, but crashes before it learns that it is a member.
- * 2. The cluster removes it.
+ * 2. The cluster removes the crashed node.
  * 3. Each original member is wiped and rejoins under a new id.
  * 4. The crashed node restarts.
  */

@@ -133,8 +133,8 @@ export class Watcher {
     this.#isResumed = this.#revision !== null
     this.#parts = []
     /**
-     * Runs `act` on the client after a network delay. `act` runs as a separate event, so that the sending node cannot
-     * swallow the exception from a failed check.
+     * Runs `act` on the client after a network delay. Because `act` runs as a separate event, its assertion failures
+     * cannot be swallowed by the sending node's error handling.
      */
     const arrive = (act: () => void): void => {
       connection.arrivesAt = Math.max(connection.arrivesAt, schedule.now + this.#random.between(0, 3))
@@ -297,8 +297,7 @@ export class Watcher {
     } else if (last?.merged === true && parts.length > 1) witness.record('slow watch got latest states')
     if (parts.length > 1 && last?.merged === false && !last.reset)
       witness.record('transaction sent to a watch in parts')
-    // Record coverage for a tricky case: all parts of a merged batch describe the same revision, even though the
-    // watched keys have changed since that revision.
+    // Detect the case in which a lagging watch catches up to an intermediate revision rather than the latest one.
     const hasFixedRevision =
       parts.length > 1 && parts.every(({ merged, revision }) => merged && revision === last?.revision)
     const { watches } = this.#world.truth

@@ -41,7 +41,7 @@ function divergentDataFinding(nodes: readonly string[], text: string): FindingDr
   }
 }
 
-/** The maximum acceptable age of the latest backup, measured in backup intervals. It allows for one late backup. */
+/** The maximum acceptable age of the latest backup, in backup intervals. The limit allows for one late backup. */
 const INTERVALS_MAX = 2
 
 export const oldBackups: Rule = (view) => {

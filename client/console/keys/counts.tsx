@@ -39,8 +39,8 @@ async function* countKeys(prefix: string): Steps<number> {
 export class Counts {
   readonly #queries = new Map<string, LiveQuery<number>>()
   /**
-   * The lengths of the tracked folder names. To find the folders that contain a key, we look up only the key's prefixes
-   * of these lengths.
+   * The lengths of the tracked folder names. To find the folders that contain a key, we truncate the key to each length
+   * and look up the result.
    */
   readonly #lengths = new Set<number>()
 

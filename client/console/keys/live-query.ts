@@ -4,8 +4,8 @@ import { signal } from '@preact/signals'
 const COOLDOWN_FACTOR = 10
 const COOLDOWN_MS_MIN = 500
 /**
- * The most that one request can add to a query's measured running time, in ms. Slow queries are refreshed less often,
- * and this cap prevents one stalled request from delaying the next refresh for too long.
+ * Caps each request's contribution to a query's measured running time, in ms. Slow queries are refreshed less often, so
+ * without the cap, one stalled request could delay the next refresh for too long.
  */
 const STEP_MS_MAX = 50
 
@@ -76,8 +76,8 @@ export class LiveQuery<T> {
   }
 
   /**
-   * Runs the query until it finishes or is no longer displayed. Returns the total duration of its requests, with each
-   * duration capped at `STEP_MS_MAX`.
+   * Runs the query until it finishes or is no longer displayed. Returns the time spent, counting at most `STEP_MS_MAX`
+   * per request.
    */
   async #advance(steps: Steps<T>): Promise<number> {
     let workMs = 0

@@ -63,7 +63,8 @@ export interface ServerProfile {
 }
 
 /**
- * The profile for Decree's own clients. They need only two calls per connection: one for requests and one for watches.
+ * The profile for Decree's own clients. They need only two gRPC streams per connection: one for requests and one for
+ * watches.
  */
 const DIRECT_PROFILE: ServerProfile = { opening: OPENINGS.server, tableBytes: 0, callsMax: 16, lifetimeCallsMax: 1_000 }
 

@@ -35,7 +35,7 @@ describe('committed programs', () => {
     const story = (revision: number) =>
       new HistoryBuilder().run(0, runs('put "x" "a";', 1)).run(0, runs(removes, revision)).run(0, runs(removes, 2))
     expect(anomalies(story(2))).toEqual([])
-    // The second program deletes `x`. That is a write, so it cannot share revision 1 with the first program.
+    // Deleting `x` counts as a write, so the second program cannot share revision 1 with the first.
     expect(anomalies(story(1))).toEqual(['replay-mismatch'])
   })
 
@@ -124,8 +124,8 @@ describe('committed programs', () => {
     const story = (seen: number, reads: Json) =>
       new HistoryBuilder().run(0, asks).run(0, runs('get "x";', seen, reads === null ? {} : { x: reads }))
     expect(anomalies(story(1, 1))).toEqual([])
-    // A read that finds no `x` could also be correct. If an unrecorded transaction took revision 1, the program would
-    // see revision 2 and delete `x`. With no net change to commit, the program would still report revision 1.
+    // The checker cannot rule out that `x` is missing. The program may have run after an unrecorded transaction, seen
+    // revision 2 and deleted `x`.
     expect(anomalies(story(1, null))).toEqual(['undecided'])
   })
 
@@ -221,9 +221,8 @@ describe('programs with an unknown outcome', () => {
   })
 
   test('are inserted at most once, and moved if they cause a mismatch', () => {
-    // The client never learns the outcome of the program `both`, but the final read of `x` proves that the program ran.
-    // The checker must find its position in the history. The only clue is whether the transaction at revision 4 saw "u"
-    // in `y`.
+    // The client never learns this program's outcome, but the final read of `x` proves that the program ran. The
+    // checker must work out when the program ran, based on the value of `y` that was read at revision 4.
     const both = { program: 'put "x" get "x" + "u"; put "y" get "y" + "u";' }
     const story = (y: Reads) =>
       new HistoryBuilder()

@@ -21,8 +21,8 @@ export interface LoadSample {
   /** The latency of each successful call. */
   readonly latenciesMs: Float64Array
   /**
-   * A flat list with three numbers per successful call: its revision, when it started, and when it ended. The last two
-   * are `clockMs` timestamps. The list is empty unless `Task.keepsTimes` is set.
+   * A flat list with three numbers per successful call: its revision, start time and end time. The times come from
+   * `clockMs`. The list is empty unless `Task.keepsTimes` is set.
    */
   readonly times: Float64Array
   /** CPU time since the process started, in microseconds. */
@@ -107,8 +107,8 @@ export class Load {
   }
 
   /**
-   * Writes initial values to this process's share of the keys. Stops at key index `to` (exclusive), or after `msMax`
-   * ms. Returns the index of the first unwritten key in that share, or `to` if none remain.
+   * Writes initial values to the keys assigned to this process. Stops at key index `to` (exclusive), or when `msMax`
+   * has elapsed. Returns the index at which it stopped.
    */
   async fill(to: number, msMax: number): Promise<number> {
     const deadlineMs = performance.now() + msMax
@@ -233,8 +233,8 @@ export class Load {
   #recordSuccess(operation: Operation, number: number, answer: Answer): void {
     const { revision, read = UNREAD, second = UNREAD } = answer
     const transaction = this.#uniqueId(++this.#lastTransaction)
-    // The consistency check orders each key's operations by revision. Some databases report no revisions, so we fall
-    // back on our own counter. That works because we test those databases with one caller per key.
+    // The consistency check orders each key's operations by revision. If the database reports no revisions, use the
+    // transaction id instead. We test such databases with one caller per key, so each key's ids are in execution order.
     const at = revision ?? transaction
     switch (operation.type) {
       case 'read':
