@@ -33,7 +33,7 @@ export const PAUSE_MS_MAX = 250
 /** The cluster grows to `GROWN_SIZE` members and then shrinks to `SHRUNK_SIZE`. */
 const GROWN_SIZE = 5
 const SHRUNK_SIZE = 3
-/** The number of original members, meaning the first nodes to start. The scenario removes or replaces all of them. */
+/** The first three nodes to start are the "original" members. The scenario removes or replaces all of them. */
 const ORIGINAL_MEMBERS = 3
 /** The number of nodes that the run needs: enough to reach `GROWN_SIZE` and to replace each original member. */
 const NODES = GROWN_SIZE + ORIGINAL_MEMBERS

@@ -12,8 +12,8 @@ const OPEN = 'if !exists $at { put $at []; } return get $at;'
  * `[[0, 500], [700, 800]]`. The program adds this batch's range. To keep the list short, it also collapses everything
  * before index `$below` into one range.
  *
- * After a load is resumed, a delayed batch from the interrupted run may still commit. Those entries must not be written
- * twice. So if a batch overlaps a listed range, the program aborts and returns the list.
+ * After a load is resumed, a delayed batch from the interrupted run may still commit. To avoid writing an entry twice,
+ * the program aborts and returns the list if its batch overlaps a listed range.
  */
 const write = ({ text, usesTtl }: Puts) => `
 done = get $at;

@@ -6,17 +6,14 @@ import { LIMITS } from '../limits.ts'
 /** The `noteWarnings` option, which can be set on a connection or on an individual `run` or `call`. */
 export interface NoteWarningsOption {
   /**
-   * Whether to emit each note once as a process warning. A note points out a probable mistake in a program. Results
-   * include their notes regardless of this option. For a connection, the default is true. For a call, the default is
-   * the connection's setting.
+   * Whether to report probable mistakes in programs ("notes") as process warnings. Each note is reported once. Results
+   * include their notes regardless of this option. Defaults to true for a connection, and to the connection's setting
+   * for a call.
    */
   readonly noteWarnings?: boolean | undefined
 }
 
-/**
- * To detect duplicate warnings, we compare the first `KEY_LENGTH` characters of each program. A warning quotes the
- * program's first `SHOWN_LENGTH` characters.
- */
+/** How many characters of a program are compared to detect duplicate warnings. */
 const KEY_LENGTH = 2_000
 const SHOWN_LENGTH = 120
 

@@ -17,8 +17,8 @@ interface RangeRead {
   readonly last: string | null
   readonly at: bigint
   /**
-   * A page may contain entries that were written after revision `at` (see `State.isExact`). We record their revisions
-   * here, so that validation does not mistake those entries for conflicts.
+   * The revisions of any scanned entries that are newer than revision `at` (see `State.isExact`). We record them so
+   * that validation does not mistake those entries for conflicts.
    */
   readonly later: Readonly<Record<string, bigint>>
 }
@@ -85,9 +85,8 @@ export class ReadSet {
     const stored = await read()
     const { revision, at, isExact } = stored
     this.#keys.set(key, revision)
-    // We can skip validation if the key has not been written since `state`, the snapshot of the earlier reads. That is
-    // the case if we read the key after the snapshot was taken and found no newer revision. A missing key (revision 0)
-    // does not qualify, because it may have just been deleted.
+    // We can skip validation if the key is known to be unchanged since the snapshot that the earlier reads used. A
+    // missing key (revision 0) does not qualify, because it may have just been deleted.
     const isOlder = (state: State) =>
       (state === before || (state.isExact && at > state.at)) && revision > 0n && revision <= state.at
     return (await this.#accept({ at, isExact }, isOlder)) ? stored : null
@@ -114,10 +113,11 @@ export class ReadSet {
   }
 
   /**
-   * Returns whether a new read is consistent with the earlier reads. `seen` is the snapshot that the new read used.
+   * Returns whether a new read is consistent with the earlier reads. If necessary, asks the server to validate all
+   * reads.
    *
-   * If the earlier reads used a different snapshot, we ask the server to validate all reads, unless `isValidIn`
-   * confirms that the new result also holds in the earlier snapshot.
+   * `seen` is the snapshot that the new read used. `isValidIn` returns true if the read is known to have the same
+   * result in a given snapshot.
    */
   #accept(seen: State, isValidIn: (state: State) => boolean): Promise<boolean> {
     this.#added += 1

@@ -88,8 +88,8 @@ export class Watching implements Subscriber {
 
   readonly #deliver: Delivery = (nowMs) => {
     this.#isDeliveryDue = false
-    // If 100 watches share a subscription, the application processes each batch 100 times and can fall behind. We
-    // therefore let these watches catch up by merging their queued batches.
+    // When many watches share a subscription, the application processes each batch once per watch and can fall behind.
+    // To help it catch up, we merge the queued batches.
     const batch = this.backlog.take(nowMs, this.isShared)
     if (batch === undefined) return 0
     this.#deliveredRevision = batch.revision

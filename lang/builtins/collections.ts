@@ -29,8 +29,8 @@ const set = define(
 )
 
 /**
- * Returns the map or list `x` with key or index `k` set to `v`. `mayChange` means that `x` is unshared and may be
- * mutated.
+ * Returns the result of setting `x[k]` to `v`, where `x` is a map or a list. If `mayChange` is true, `x` is not shared
+ * and may be modified in place.
  */
 export function withPart(x: Value, k: Value, v: Value, call: BuiltinCall, mayChange = false): Value {
   const holder = opened(x)

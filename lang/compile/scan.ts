@@ -25,8 +25,8 @@ export function compileScan(scan: Scan, compile: Compile): Evaluate {
  * Compiles a scan's clauses into a function that returns the key range and the maximum number of entries to read
  * (`most`).
  *
- * `most` normally equals the scan's `limit`, or null if there is no limit. It is 0 for a scan with `to ""`, which
- * selects nothing.
+ * `most` is normally the same as `limit`, where null means unlimited. A scan with `to ""` selects nothing, so in that
+ * case `most` is 0.
  */
 export function compileRange(
   scan: Scan,

@@ -98,8 +98,8 @@ class Estimator {
   readonly #module: ModuleCosts | undefined
   readonly #reasons = new Set<CostReason>()
   /**
-   * The keys named directly by a `get`, as in `get "a"` or `get $key`. By default, the response includes their values,
-   * so these keys are read even if the `get` never runs.
+   * The keys that appear in a `get` as a literal or a parameter, as in `get "a"` or `get $key`. By default, the
+   * response includes their values even if the `get` is never reached, so each key costs a read.
    */
   readonly #readSetKeys = new Set<string>()
   /**
@@ -118,9 +118,8 @@ class Estimator {
   hasNonLiteralGets = false
 
   /**
-   * `isPlain` selects a more conservative estimate of the minimum cost. Set it if any `get` has a non-literal key. For
-   * example, `get $key` and `get "a"` may refer to the same key, and the normal estimate could then count one read too
-   * many.
+   * Set `isPlain` if any `get` has a non-literal key. The estimate of the minimum cost then takes into account that
+   * expressions such as `get $key` and `get "a"` may read the same key.
    */
   constructor(literals: readonly Value[], isPlain: boolean, module?: ModuleCosts) {
     this.#module = module
@@ -372,8 +371,8 @@ class Estimator {
     if (name === null || key.type === 'parameter') this.hasNonLiteralGets = true
     const inner = this.#expression(key)
     this.#touch(name)
-    // If the key is computed or the program is in a module, charge for the read here. All other keys go into
-    // `#readSetKeys`, and `program()` charges one read for each of them.
+    // Normally, `program()` charges for the first read of each key. Computed keys and reads inside a module are charged
+    // here instead.
     if (name === null || this.#module !== undefined) return sumCosts(costs.get, inner)
     const isPlain = this.#isPlain || key.type === 'parameter'
     const least = isPlain || this.#certainAccesses.has(`get ${name}`) ? costs.get : 0

@@ -40,8 +40,8 @@ export interface TokenGuard extends Guard {
   /** Whether the token has write access to at least one key. */
   readonly canWrite: boolean
   /**
-   * Whether the results of the holder's requests may be stored to deduplicate retries. True if the holder may write
-   * keys. Also true if the holder may call stored programs, because those programs might write.
+   * Whether the cluster may record the results of the holder's requests to deduplicate retries. True if the holder is
+   * allowed to write keys or to call stored programs (which can write keys).
    */
   readonly mayRecord: boolean
   /** Whether the holder may call a stored program such as `bank.transfer`. */

@@ -29,8 +29,8 @@ export class ServedThreadCall extends PausableCall implements StreamCall {
     if (token !== '') this.metadata.set('authorization', `Bearer ${token}`)
     this.path = StoreService[method].path
     this.#port = port
-    // A watch waits for an acknowledgement after every frame. If the client is slow to acknowledge, changes accumulate
-    // and go out in fewer, larger frames.
+    // A watch waits for an acknowledgement after every frame, so that a slow client receives its changes in fewer,
+    // larger frames.
     this.#ackIntervalBytes = method === 'watch' ? 0 : ACK_INTERVAL_BYTES
     this.on('error', (refusal: Refusal) => this.#finish(refusal))
     port.on('message', (message: Uint8Array | null) => {

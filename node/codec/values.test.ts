@@ -22,8 +22,8 @@ function decodeTree(tree: WireValue): Value {
 }
 
 /**
- * Replaces negative zero with zero, as storing the value would. Maps need no sorting, because the equality check
- * ignores key order.
+ * Replaces negative zero with zero, as the store does. Maps need no sorting, because the equality check ignores key
+ * order.
  */
 function normalize(value: Value): Value {
   if (typeof value === 'number') return value + 0

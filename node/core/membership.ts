@@ -101,8 +101,8 @@ function canTakeEffect(step: Step, phase: Leading, next: Config, slot: number): 
 
 /**
  * Whether a node is reachable and has answered a heartbeat since the current configuration took effect. Reachability
- * alone is not enough, because a member that has just failed still looks reachable. Counting that member could leave
- * the next configuration without a live majority.
+ * alone is not enough, because a member that has just failed still looks reachable. If we mistook that member for a
+ * live one, we could switch to a configuration with no live majority.
  */
 function hasAnswered(step: Step, phase: Leading, id: NodeId): boolean {
   if (id === step.state.id) return true
@@ -127,7 +127,8 @@ function knownComplete({ state }: Step, phase: Leading, id: NodeId): number {
   if (follower === undefined) return -1
   const { complete, votedFrom, votedTo } = follower
   // Under load, `complete` is often out of date, so we also use the follower's recent votes. A vote for slot n proves
-  // that the follower has applied slot n - 1. We ignore the votes if they leave any earlier slot unaccounted for.
+  // that the follower has applied slot n - 1. The votes help only if there is no gap between `complete` and those
+  // applied slots.
   return complete >= votedFrom - 2 ? Math.max(complete, votedTo - 1) : complete
 }
 

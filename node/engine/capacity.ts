@@ -18,8 +18,8 @@ export const CAPACITY = {
   /** The node warns that it is nearly full when this fraction of its space is in use. */
   warningShare: 0.9,
   /**
-   * The node logs "no longer full" when usage falls below this fraction. The value is well below `warningShare` to keep
-   * the warning from flapping.
+   * The node logs "no longer full" when less than this fraction of its space is in use. The value is well below
+   * `warningShare` to keep the warning from flapping.
    */
   reliefShare: 0.8,
   /**
@@ -94,8 +94,8 @@ export class Capacity {
   }
 
   /**
-   * Why the cluster rejects writes that need more space; null if no member is full. A single full member blocks such
-   * writes, because every member stores all the data.
+   * The reason why the cluster is rejecting writes that need more space, or null if it accepts them. Such writes are
+   * rejected as soon as any member runs out of space, because every member stores all the data.
    */
   get shortage(): string | null {
     if (this.ownShortage !== null) return this.ownShortage
@@ -181,9 +181,9 @@ function spaceLimitOf(usage: Usage, maxBytes = Number.POSITIVE_INFINITY): SpaceL
   const wouldDeletesHelp = freeBytes + logReserveBytes >= Math.min(CAPACITY.logBytesMin, reservedBytes / 4)
   const leftBytes = wouldDeletesHelp ? freeBytes + reusableBytes : freeBytes
   const spareBytes = leftBytes - reservedBytes
-  // Even on a full disk, new data can go into the data file's free pages. We keep a quarter of the file in reserve,
-  // because a commit writes new pages before it frees old ones. The reserve also absorbs writes that are still in
-  // flight when the node becomes full.
+  // Even on a full disk, new data can go into the data file's free pages. We keep a quarter of the file free, because a
+  // commit writes new pages before it releases old ones. This margin also leaves space for writes that are already in
+  // flight.
   const pagesBytes = reusableBytes - (usedBytes + reusableBytes) / 4
   const bytes = usedBytes + (wouldDeletesHelp ? Math.max(spareBytes, pagesBytes) : spareBytes)
   if (bytes >= maxBytes) return { bytes: maxBytes, leftBytes: null, reservedBytes, wouldDeletesHelp: true }

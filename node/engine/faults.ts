@@ -54,8 +54,8 @@ export class Faults {
   }
 
   /**
-   * Forgets repaired faults after a range has been checked. `unequal` lists the rows that are still inconsistent or
-   * damaged. `other` is the peer used for the comparison, or null in a single-node cluster.
+   * Clears the faults that have been repaired in the given range of rows. `unequal` lists the rows that are still
+   * inconsistent or damaged. `other` is the peer that the rows were compared with, or null in a single-node cluster.
    */
   clearRepaired({ behind, through }: RowRange, other: NodeId | null, unequal: ReadonlySet<string>): void {
     for (const [name, fault] of this.#faults) {

@@ -1,6 +1,6 @@
 /**
- * The minimum and maximum number of batches that take the exclusive lock after a conflict (see `Contention`). Each
- * further conflict doubles the number.
+ * After a conflict, the next N batches take the exclusive lock (see `Contention`). N doubles with each further
+ * conflict, within these bounds.
  */
 const LOCKED_BATCHES_MIN = 8
 const LOCKED_BATCHES_MAX = 512

@@ -20,8 +20,8 @@ interface Tables {
 export type MergedRows = ReturnType<typeof mergedRows>
 
 /**
- * Creates a `MergedRows`. The store applies writes lazily, so `tables()` must apply any pending writes before it
- * returns.
+ * Creates a `MergedRows`. The store applies writes lazily, so the `tables` callback must apply any pending writes
+ * before returning.
  */
 export function mergedRows(tables: () => Tables, observe: (observer: MergeObserver) => void) {
   return {

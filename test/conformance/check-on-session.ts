@@ -55,8 +55,8 @@ function withRevisions({ source, place }: Case, revisions: readonly number[]): C
 
 function expectedOf(one: Case): Effects {
   const { outcome, ...rest } = expectedEffects(one)
-  // Expect only what a client can observe. Responses do not distinguish compile errors from runtime errors, and do not
-  // yet list a program's writes.
+  // Expect only what a client can observe. A response does not distinguish compile errors from runtime errors, and it
+  // does not yet list a program's writes.
   return {
     outcome: outcome.type === 'uncompiled' ? { ...outcome, type: 'failed' } : outcome,
     reads: rest.reads,

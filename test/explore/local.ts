@@ -77,7 +77,10 @@ export type NodeEvent =
   | { readonly type: 'stand' }
   /** The leader proposes a decree for the next slot. */
   | { readonly type: 'propose' }
-  /** On a clock tick, the leader merges the chosen decrees, or fetches missing data if it is still catching up. */
+  /**
+   * On a clock tick, a leader applies the chosen decrees. A leader that is still catching up fetches missing data
+   * instead.
+   */
   | { readonly type: 'tick' }
   /** A read arrives at a leader. Writes up to slot `answered` have been acknowledged, so the read must see them. */
   | { readonly type: 'read'; readonly answered: number }
@@ -91,14 +94,14 @@ export interface Outcome {
   readonly local: NodeModel
   readonly sent: readonly Message[]
   /**
-   * The votes that became durable. The checker records votes first, because it must know what is chosen before it can
-   * check anything else.
+   * The votes that became durable during this step. The checker records them first, because its other checks depend on
+   * which decrees are chosen.
    */
   readonly votes: readonly Vote[]
   /** The write batches, and the node's data after each batch. Both are checked against the chosen decrees. */
   readonly merges: readonly { readonly view: Disk; readonly writes: readonly Write[] }[]
   readonly wins: readonly Win[]
-  /** The highest slot whose results the node may have sent to clients, or 0 if there is none. */
+  /** The highest slot whose results the node could have sent to clients in this step, or 0 if there is no such slot. */
   readonly answered: number
   /** Whether the node was notified that it has been removed from the cluster. */
   readonly isDismissed: boolean
@@ -200,7 +203,7 @@ class EventRunner {
         const { phase } = this.#state
         if (phase.type !== 'leading') return
         // Before changing the membership, a leader waits for fresh heartbeat responses to see who is alive. All nodes
-        // are alive in this model, so make every member count as having responded.
+        // are alive in this model, so pretend that every member has responded.
         phase.rulingSince = -1
         const { votesToAll, collects } = this.#bounds
         const body = bodyOf(phase.ballot, phase.chosen + 1, collects > 0)
@@ -226,8 +229,8 @@ class EventRunner {
 
   #restart(): void {
     const { disk, seed, firstNonce, ahead: still } = this.#local
-    // A restarted node needs a new seed, or it would reuse the nonces of its sync requests. But each new seed adds
-    // states to explore, so keep the old one if no nonce was used.
+    // If the node has used any nonces, change its random seed so that it does not repeat them after the restart.
+    // Otherwise keep the seed, because each new seed adds states to explore.
     const next = this.#state.nonce === firstNonce ? seed : seed + 1
     this.#local = start(indexOf(this.#id), disk, next, still, this.#bounds, this.#rules)
   }
@@ -243,8 +246,8 @@ class EventRunner {
   }
 
   /**
-   * Makes the node start an election by faking a handoff from a peer. The node ignores ballots below its promise, so
-   * the handoff carries a ballot that is just high enough.
+   * Makes the node start an election by faking a handoff from a peer. The handoff carries the lowest ballot that the
+   * node will not ignore as stale.
    */
   #stand(): void {
     if (this.#state.phase.type !== 'follower') {
@@ -352,8 +355,8 @@ class EventRunner {
           const { to, nonce, after, cursor, upTo } = notice
           const { chunk, cursor: next } = this.#local.view.chunk(after, cursor, ROWS_PER_CHUNK)
           const { floor } = this.#local.view.marks
-          // If tombstones have been dropped beyond the snapshot's slot (`upTo`), the requester could miss deletions and
-          // would have to start over. Do not send the chunk in that case.
+          // Do not send the chunk if this node has already dropped tombstones that the requester needs. The requester
+          // would have to start over anyway.
           if (this.#rules.isBelowFloor(after, floor) && !this.#rules.mayEnd(upTo, floor)) break
           this.#effects.sent.push({
             cluster: CLUSTER,

@@ -45,11 +45,11 @@ export class Shadow {
   }
 
   /**
-   * Checks that this process answers a read only if its peers form a majority without it. Its own vote no longer
-   * counts, because a new process has taken over the disk and may have promised a higher ballot. Call this method only
-   * for requests that arrived after the takeover.
+   * Checks that this process answers a read only if it is connected to a majority of the members, not counting itself.
+   * Its own vote is no longer valid, because a new process has taken over the disk and may have promised a higher
+   * ballot.
    *
-   * Other checks would usually miss a violation of this rule, because few violations cause a stale read.
+   * Call this method only for requests that arrived after the takeover.
    */
   checkResponse({ kind }: Request, response: Response): void {
     if (kind.type !== 'program' || canWrite(kind.text) || response.type !== 'committed') return

@@ -9,8 +9,8 @@ export const WALL_CLOCK_MS = 1_700_000_000_000
  */
 const TOLERANCE_MS = 1_700
 /**
- * When decree timestamps get ahead of the wall clocks, they should advance at half speed until the clocks catch up. We
- * allow a higher rate, because a node's monotonic clock may run fast.
+ * How fast decree timestamps may advance, relative to true time, while they are ahead of the wall clocks. The nominal
+ * rate is 0.5. We add a margin because a node's monotonic clock can run fast.
  */
 const SLOWED_RATE_MAX = 0.7
 

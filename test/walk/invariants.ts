@@ -78,7 +78,7 @@ export class Invariants {
     this.#configs.set(slot + 1, header?.next ?? config)
   }
 
-  /** Checks that a node merges only chosen decrees, and never claims to have merged a slot that it missed. */
+  /** Checks that a node applies only chosen decrees, and never claims to have applied a decree that it missed. */
   checkWrites(node: NodeId, view: Disk, writes: readonly Write[]): void {
     for (const write of writes) {
       if (write.type === 'merge') this.#merged(node, write.slot, text(write.decree.body))
@@ -146,8 +146,8 @@ export class Invariants {
         }
         return
       case 'heartbeatAck':
-        // A node need not promise a ballot to acknowledge a heartbeat. But it must not have durably promised a higher
-        // ballot.
+        // A node may acknowledge a heartbeat without promising the heartbeat's ballot, as long as it has not durably
+        // promised a higher one.
         if (compareBallots(disk.promised, body.ballot) > 0) fail(`${from} confirmed a ballot below its promise`)
         return
       default:

@@ -26,8 +26,8 @@ interface ReachedNode extends Pick<NodeStatus, 'address' | 'reached' | 'role' | 
 }
 
 /**
- * Returns a description of the current outage and how to end it. Returns null unless the cluster is known to lack a
- * majority.
+ * If the cluster is known to have lost its quorum, returns a description of the outage and how to fix it. Otherwise
+ * returns null.
  */
 export function outageIn({ up, members, nodes }: Pick<Top, 'up' | 'members' | 'nodes'>) {
   if (members === 0 || 2 * up > members) return null

@@ -53,10 +53,11 @@ function spansBetween(from: Buffer, to: Buffer): readonly Span[] {
 }
 
 /**
- * Whether we can read the range with a prefix scan. For example, the range from `a/` to `a0` is the prefix `a/`.
+ * Whether we can read the range with a prefix scan. For example, the range from `a/` to `a0` contains exactly the keys
+ * that start with `a/`.
  *
- * The prefix must not end in the middle of a UTF-8 character. We escape invalid UTF-8, so a scan for such a prefix
- * would miss the keys that contain the complete character.
+ * The prefix must not end in the middle of a UTF-8 character. The partial character would be escaped as invalid UTF-8,
+ * and the escaped prefix would not match keys that contain the complete character.
  */
 function isPrefixRange(from: Buffer, to: Buffer): boolean {
   const last = from.length - 1

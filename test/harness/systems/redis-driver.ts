@@ -68,7 +68,10 @@ async function open(
   }
 
   return {
-    /** Redis does not report the order of transactions, so we could not verify the results if callers shared keys. */
+    /**
+     * Each caller uses its own keys. Verifying the results for shared keys would require the order of transactions,
+     * which Redis does not report.
+     */
     ownKeys: true,
 
     async fill(from, to) {
