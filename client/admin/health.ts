@@ -68,8 +68,8 @@ export function assessHealth(servers: readonly ServerStatus[]): Health {
   }
   if (formed.length === 0) {
     const empty = listText(answers.map(({ address }) => address))
-    // With the wrong credentials, a healthy cluster can look empty. The nodes with data reject us. Only the empty nodes
-    // respond, because they have no access tokens to check against.
+    // With the wrong credentials, a healthy cluster can look empty. Nodes with data reject our request, but empty nodes
+    // accept it because they do not require an access token.
     if (isRefused) {
       const why = 'and the other nodes cannot be queried: a token or a certificate is wrong'
       return unhealthy(`${empty} ${answers.length === 1 ? 'has' : 'have'} no data, ${why}`, 'no-access')
@@ -116,9 +116,7 @@ export function assessHealth(servers: readonly ServerStatus[]): Health {
   }
 }
 
-/**
- * Returns the status that contains the most up-to-date member list. If there is a leader, this is the leader's status.
- */
+/** Returns the leader's status. If no leader responded, returns the status of the node with the highest ballot. */
 export function authoritativeStatus(servers: readonly ServerStatus[]): StatusResponse | undefined {
   const formed = servers.flatMap((server) => (server.reached && server.status.cluster !== '' ? [server.status] : []))
   return withHighestBallot(formed.filter(({ role }) => role === 'leader')) ?? withHighestBallot(formed)

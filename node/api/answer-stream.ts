@@ -130,8 +130,8 @@ export class AnswerStream {
   }
 
   /**
-   * Finishes closing the stream if no requests or responses remain. The receiving half of the stream must call this
-   * after it reads its last request.
+   * Ends the stream if `close` has been called and no requests or responses remain. The `AnswerStreamOwner` must call
+   * this method after reading the last request.
    */
   endIfDone(): void {
     if (!this.#isClosing || this.#isOver || this.#inFlight > 0 || this.bytes > 0 || this.#owner.hasUnread()) return

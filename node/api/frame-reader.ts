@@ -43,10 +43,10 @@ export class FrameReader {
   #next = 0
 
   /**
-   * Locates the requests in `frame` without validating them. Throws an Error if the frame is malformed or contains more
-   * than `clientFrameRequestsMax` requests.
+   * Locates the requests in `frame`, but does not decode them yet. Throws an Error if the frame is malformed or
+   * contains more than `clientFrameRequestsMax` requests.
    *
-   * `lane` names the queue in which the requests wait if the frame has no session.
+   * `lane` is the name of the queue for requests that have no session.
    */
   constructor(frame: Buffer, lane: string, caller: Caller | undefined, nowMs: number) {
     const reader = readerOf(frame)
@@ -115,8 +115,8 @@ export class FrameReader {
     const session = this.#session
     const kind = this.#kind(head)
     if (kind.type !== 'open') {
-      // An outcome query requires a session. So does a write, but we cannot recognize a write until its program has
-      // been compiled.
+      // Looking up the outcome of an earlier request requires a session. Writes also require a session, but they are
+      // checked later, after the program is compiled.
       if (session === 0 && kind.type === 'outcome') {
         throw protocolViolation(`Request ${head.number} has no session; open one first.`)
       }

@@ -13,8 +13,8 @@ const CONFIG: Config = {
 const PONG_TICKS = 50
 
 /**
- * Runs node `a` for the given number of ticks, and returns the highest slot whose tombstones may be dropped. At each
- * tick, `isWatched` decides whether node `b` has watchers.
+ * Runs a node for the given number of ticks, and returns the highest slot whose tombstones the node may drop.
+ * `isWatched` determines whether the node's peer reports any watchers at a given tick.
  */
 async function collectedAfter(ticks: number, isWatched: (tick: number) => boolean): Promise<number> {
   const { restored: nothing, merged, view } = await openMemoryStore()

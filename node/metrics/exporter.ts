@@ -41,7 +41,7 @@ export async function createExporter() {
     labelNames: ['outcome'],
     registers,
   })
-  // Export zeros from the start. If a counter first appears with the value 1, an alert sees no increase.
+  // Start these counters at 0. Otherwise, Prometheus would miss the first increment, and an alert might not fire.
   const outcomes = new Map(['committed', 'aborted', 'redirected', 'overloaded', 'timeout'].map((name) => [name, 0]))
   const calls = histogram('call_duration_seconds', 'Time from the arrival of a program at the leader to its response.')
   const slots = histogram(
@@ -89,8 +89,8 @@ export async function createExporter() {
     measurements,
     contentType: registry.contentType,
     /**
-     * Renders the metrics page. During startup, `reading` is null, and the page shows only the process metrics and the
-     * events recorded through `measurements`.
+     * Renders the metrics page. `reading` is the node's current status. During startup, `reading` is null, and the
+     * metrics that depend on it are omitted.
      */
     text: (reading: Reading | null): Promise<string> => {
       replaceSamples(transactions, 'outcome', outcomes)

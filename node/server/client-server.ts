@@ -95,8 +95,8 @@ export class ClientServer {
   }
 
   /**
-   * Closes each client stream once its pending requests have been answered. Stop the node or gateway immediately after
-   * calling this method, so that new requests are rejected.
+   * Closes each client stream once its pending requests have been answered. The caller must stop the node or gateway as
+   * soon as this method returns, so that new requests are rejected.
    */
   endStreams(): void {
     this.#clients?.close()

@@ -217,8 +217,8 @@ export class Ledger {
   }
 
   /**
-   * A score for how urgently a checkpoint is needed to remove deleted rows and tombstones, which slow down scans. The
-   * store adds the score to `changes` when deciding whether a checkpoint is due.
+   * How urgently deleted rows and tombstones need to be cleaned up, since they slow down scans. The store adds this
+   * score to `changes` when deciding whether a checkpoint is due.
    */
   get urgency(): number {
     return this.#entries.urgency + this.#sessions.urgency
@@ -341,8 +341,7 @@ export class Ledger {
    * Forces watchers to reload the full state if this write is part of restoring a backup. Restored entries keep their
    * old revisions, so watchers would otherwise miss them.
    *
-   * We trigger the reload by marking all tombstones up to `revision` as dropped, which prevents watchers from resuming
-   * at an earlier revision.
+   * Raising `#collected` to `revision` prevents watchers from resuming at an earlier revision.
    */
   #detectRestore({ revision, sessions }: Pick<Patch | Chunk, 'revision' | 'sessions'>): void {
     for (const [id] of sessions) if (isOfKind('restore', id)) this.#collected.raiseTo(revision)

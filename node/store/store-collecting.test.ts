@@ -107,8 +107,9 @@ describeStores('a store', (subject) => {
       const [empty, store] = [await openMemoryStore(), await openMemoryStore()]
       await subject.store.write([first, marks(1)])
       await store.write([first, marks(1)])
-      // An empty snapshot makes the source (`subject`) delete both rows. The tombstones keep the rows' slot number, 1.
-      // The receiver (`store`) must apply these tombstones even though it has already merged slot 1.
+      // First, `subject` receives an empty snapshot and deletes its key and session. Then `store` receives a snapshot
+      // from `subject`. `store` must apply the deletions even though they are tagged with slot 1, which it has already
+      // merged.
       await subject.store.write([(await readChunkAsWrite(empty, 0, { upTo: 4 })).write])
       const { write } = await readChunkAsWrite(subject.store, 0, { upTo: 4 })
       await store.write([{ ...write, after: 1 }])

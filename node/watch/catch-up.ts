@@ -23,10 +23,7 @@ export class CatchUp {
   #after: number | null
   /** The key at which the row scan resumes, or null if no scan is in progress. */
   #from: string | null
-  /**
-   * The last slot that the batch covers in full. A slot can hold many transactions, so `#revision` may already be
-   * partway through the next slot.
-   */
+  /** The last slot whose changes are all included in the batch. */
   slot: number
   #revision: number
   /**
@@ -36,11 +33,11 @@ export class CatchUp {
   #block = 0
   #index = 0
   /**
-   * The newest slot that may have affected the rows sent so far. The batch must include all changes up to this slot, or
-   * the client might see a partial transaction.
+   * The newest slot whose changes may appear in the rows sent so far. The batch must include all changes up to this
+   * slot, or the client might see a partial transaction.
    */
   #visibleSlot = 0
-  /** Maps each key to the slot at which we sent its latest state. The key's changes up to that slot can be skipped. */
+  /** Records that a key's state has been sent as of a given slot. Changes to the key up to that slot can be skipped. */
   readonly #slotBySentKey = new Map<string, number>()
   #isReset = false
   #hasBegun: boolean
@@ -49,7 +46,7 @@ export class CatchUp {
 
   /**
    * @param known The slot and revision that the client has reached, or null if the client needs all entries.
-   * @param isAgain Whether the client holds part of an abandoned batch and must discard that part.
+   * @param isAgain Whether the client must first discard the chunks of an earlier, unfinished batch.
    */
   constructor(
     prefix: string,
@@ -71,10 +68,10 @@ export class CatchUp {
   /** Returns the next chunk, of about `bytesMax` bytes. `more` is false in the last chunk. */
   read(bytesMax: number): Progress<Batch> {
     const { recent, rows } = this.#source
-    // If the decrees that we need are no longer in memory, scan the store for their changes. Never replace a scan that
-    // is in progress, because its remaining changes would be lost.
+    // If the decrees that we need are no longer in memory, scan the store for their changes. Let any running scan
+    // finish first, or the client would miss changes.
     if (this.#from === null && this.slot < recent.from) this.#beginScan(this.#revision)
-    // A scan finds deletions by their tombstones. If those may have been dropped, start over and send all entries.
+    // A scan needs tombstones to detect deletions. If some tombstones may be gone, start over and send all entries.
     if (this.#from !== null && this.#after !== null && this.#after < rows.collectedRevision) this.#beginFullScan()
     const changes = this.#from === null ? this.#readDecrees(bytesMax) : this.#scan(this.#from, bytesMax)
     const isWithinDecree = this.#index > 0 || this.#block > 0
@@ -92,11 +89,11 @@ export class CatchUp {
   /**
    * Whether ending the batch now could expose a half-finished deletion.
    *
-   * Deleting an owner, such as a lease, also deletes the keys attached to it. This can take several decrees. A client
-   * that asked for all entries (e.g. for an export) must see either all of the attached keys or none.
+   * Deleting an owner, such as a lease, also deletes the keys attached to it. The deletion can span several decrees. A
+   * client that asked for all entries must see either all of the attached keys or none.
    *
-   * We can check for an unfinished deletion only at the store's current slot. If the batch is at an earlier slot, we
-   * assume the worst.
+   * We can inspect only the store's current state. If the batch is at an earlier slot, we assume that a deletion was in
+   * progress.
    */
   #mayShowHalfDeleted(): boolean {
     const { rows, shown } = this.#source
@@ -161,8 +158,7 @@ export class CatchUp {
         const block = decree.blocks[this.#block] as ChangeBlock
         const matching = block.matching(this.#prefix, work)
         for (; this.#index < matching.length; this.#index += 1) {
-          // The `matching` call alone may use up the work limit. Process at least one change anyway, so that every
-          // chunk makes progress.
+          // To guarantee progress, process at least one change per chunk, even if the work limit has been reached.
           if (hasProgressed && isFull()) return changes
           hasProgressed = true
           const change = this.#changeAt(decree, block, matching[this.#index] ?? 0, work)

@@ -8,7 +8,9 @@ import { runClient } from '../../client/testing/run-client.ts'
 import { KVClient, type Response } from '../../proto/gen/client.ts'
 import { ProcessCluster } from '../support/cluster.ts'
 
-/** The invalid programs try to overwrite this key, so that we can check that a rejected program has no effect. */
+/**
+ * The invalid programs try to overwrite this key. Its value must not change, since a rejected program has no effect.
+ */
 const KEY = 'kept'
 const OVERWRITE_KEY = `put "${KEY}" "spoilt"; `
 

@@ -50,8 +50,7 @@ import { replay } from './trace.ts'
 
 const count = wholeNumber(0, 999_999_999)
 /**
- * Parses a bound such as `--crashes`. These bounds must be small, because each state stores the corresponding counters
- * in just a few bits (see `spent.ts`).
+ * Parses a search limit such as `--crashes`. The maximum is low because `spent.ts` packs each count into a few bits.
  */
 const smallCount = wholeNumber(0, 31)
 const collectCount = wholeNumber(0, 15)

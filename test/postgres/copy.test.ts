@@ -22,8 +22,8 @@ function copy(from = '', to = ''): void {
 }
 
 /**
- * Resumes a watch from `after`, which is a revision from a different store. Collects the changes until all copied
- * entries have arrived, and returns the sorted keys.
+ * Resumes a watch using a revision from a different store. Collects the changes until all copied entries have arrived,
+ * and returns the sorted keys.
  */
 async function watchedKeys(db: Database, after: bigint): Promise<readonly unknown[]> {
   const state = new Map<string, unknown>([['lost', 'written after the copy']])

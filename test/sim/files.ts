@@ -13,8 +13,8 @@ export type CrashKind = 'kill' | 'power'
 /** A simulated process, as seen by its disk. */
 export interface DiskUser {
   /**
-   * Runs a function in the process immediately. If the process is paused, the call is deferred. If the process has
-   * exited, the call is dropped.
+   * Runs a function immediately on behalf of the process. The call is deferred if the process is paused, and dropped if
+   * the process has exited.
    */
   act(run: () => void): void
   /** Schedules a function to run in the process, as a separate simulation event. */
@@ -22,8 +22,8 @@ export interface DiskUser {
   /** Called when bytes are written to the log. Returns a callback, which the disk calls once the write is durable. */
   wrote(bytes: Uint8Array): () => void
   /**
-   * Called when a running process starts to recreate its deleted data files. Returns a callback, which the disk calls
-   * once the new files are written.
+   * If the data files are deleted while the process is running, the process recreates them. This method is called when
+   * that work begins. It returns a callback, which the disk calls once the new files are written.
    */
   saving(): () => void
 }

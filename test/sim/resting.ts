@@ -9,7 +9,7 @@ import type { World } from './world.ts'
 interface Server {
   readonly name: string
   readonly clockRate: number
-  /** Calls `run` in the process. The call is queued if the process is paused, and dropped if the process has exited. */
+  /** Calls `run` on the simulated server. The call is queued if the server is paused, and dropped if it has exited. */
   act(run: () => void): void
 }
 
@@ -50,8 +50,7 @@ export class RestingTicks {
   sent({ body }: Message): void {
     if (!this.#isTicking || !URGENT.has(body.type)) return
     this.#urgent = body.type
-    // The node must set its timer so that urgent messages are sent on time. If the timer is not due yet, this message
-    // is on time only because another event happened to wake the node.
+    // The node must set its timer to wake up for each urgent message. It must not rely on being woken by other events.
     if (this.#restMs > ROUNDING_MS) this.#fail(`had set no timer for its ${body.type}`)
   }
 
@@ -71,9 +70,8 @@ export class RestingTicks {
 
   #tick(engine: Engine): void {
     const { now } = this.#world.schedule
-    // Two ticks at the same instant mean that the node is catching up, so the first tick ran late. Fail if that tick
-    // sent an urgent message. Skip the check if the timer is overdue, which means that the simulator paused the
-    // process.
+    // Fail if an urgent message was sent by a late tick. The previous tick was late if it ran at the same instant as
+    // this one. Skip the check if the timer is overdue, because the delay was then caused by a simulated pause.
     if (now === this.#tickedAt && now <= this.#timerDueAt) {
       this.#world.witness.record('tick postponed')
       if (this.#urgent !== null) this.#fail(`deferred the tick for its ${this.#urgent}`)
@@ -92,10 +90,7 @@ export class RestingTicks {
   }
 }
 
-/**
- * The messages that an idle node must still send on time. A tick can also cause an `accept` or a `handoff`, but those
- * are allowed to be late.
- */
+/** The types of messages that a node must send on time, even when it is idle. `accept` and `handoff` can wait. */
 const URGENT: ReadonlySet<Message['body']['type']> = new Set(['heartbeat', 'preVote', 'prepare'])
 
 /** The tolerance in timing checks. A tick may run a millisecond early, and the next timer delay is rounded up. */

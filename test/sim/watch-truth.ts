@@ -7,7 +7,7 @@ import { Failure } from './failure.ts'
 
 /**
  * A set of changes that watchers must receive atomically. A step is normally one transaction. If a decree keeps only
- * the last write to each key, its transactions cannot be separated and form a single step.
+ * the last write to each key, the entire decree is a single step.
  */
 interface Step {
   readonly revision: number

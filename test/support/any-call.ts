@@ -19,9 +19,8 @@ export function bearerMetadata(secret: string): Metadata {
 }
 
 /**
- * Calls a gRPC method with pre-encoded messages, and then stops sending. This works for both unary and streaming
- * methods, which look the same on the wire. If the server leaves the stream open, the call fails with DEADLINE_EXCEEDED
- * after `openMs`.
+ * Calls a unary or streaming gRPC method. Sends the pre-encoded messages, and then half-closes the stream. If the
+ * server leaves the stream open, the call fails with DEADLINE_EXCEEDED after `openMs`.
  */
 export function callAny(
   address: string,

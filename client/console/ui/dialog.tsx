@@ -53,9 +53,7 @@ interface FormDialogProps extends DialogProps {
   readonly submit: string
   readonly disabled?: boolean
   readonly onSubmit: () => Promise<void>
-  /**
-   * Called when the user dismisses the dialog. Unsaved input is kept for next time, unless the user clicked “Cancel”.
-   */
+  /** Called when the user dismisses the dialog. Unsaved input is kept as a draft, unless the user clicked “Cancel”. */
   readonly onClose: () => void
 }
 

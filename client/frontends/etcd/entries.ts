@@ -30,10 +30,9 @@ export function keyValue(key: string, { value, version, revision, created, owner
 }
 
 /**
- * Decodes a result of `entry(key)`. Returns undefined if the key does not exist.
+ * Decodes the result of `entry(key)`. Returns undefined if the key does not exist.
  *
- * If the result omits the value, the value is taken from `reads`. Some of our programs fetch the value separately to
- * stay within the nesting limit.
+ * If the result omits the value, the value is taken from `reads`. See `BY_READS` in txn-programs.ts for the reason.
  */
 export function foundEntry(key: string, entry: WireValue | undefined, reads?: Reads): KeyValue | undefined {
   if (isNull(entry)) return undefined
