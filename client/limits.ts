@@ -47,23 +47,23 @@ export const LIMITS = {
   reconnectFirstMs: 100,
   reconnectLastMs: 500,
   /**
-   * How late a response may be before the client considers the server silent and sends a copy of the request to another
-   * server. Lateness is measured against the server's fastest recent response time.
+   * How long the client waits for a response, in addition to the server's fastest recent response time. The client then
+   * considers the server unresponsive and sends a copy of the request to another server.
    */
   silenceMs: 100,
   /**
-   * A server that has sent any data in the last `heardMs` is considered busy rather than silent, even if a response is
-   * late (see `silenceMs`).
+   * If a server has sent any data within this period, the client does not consider it unresponsive, even if a response
+   * is overdue (see `silenceMs`).
    */
   heardMs: 100,
   /**
-   * Requests above this size count as large. They can be slow to upload, so the client waits longer before it considers
-   * the server silent (see `takingInMs`).
+   * Requests of at least this size can be slow to upload, so the client waits longer before it considers the server
+   * unresponsive (see `takingInMs`).
    */
   largeBytes: 16 * KiB,
   /**
-   * Extra time added to `silenceMs` and `heardMs` for a large request, because the server reports upload progress only
-   * twice a second.
+   * Extra time added to `silenceMs` and `heardMs` for a large request. During an upload, a healthy server may send
+   * nothing but a progress report every 500 ms.
    */
   takingInMs: 600,
   /** The slowest upload rate that timeouts allow for: 1 Mbit/s. */
@@ -97,10 +97,7 @@ export const LIMITS = {
    * the leader again.
    */
   forwardingMs: 30_000,
-  /**
-   * How often the client tries to switch back to its first listed server after a failover. This applies only if that
-   * server forwards requests to the leader.
-   */
+  /** After a failover, the client checks at this interval whether it can switch back to its preferred server. */
   failbackMs: 1_000,
   /**
    * When an idle client loses its last stream, it opens a new one after this delay. Without a stream, the client would
@@ -115,7 +112,7 @@ export const LIMITS = {
   /** The first backoff before a call is sent again. It doubles up to `retryLastMs` and is randomized. */
   retryFirstMs: 10,
   retryLastMs: 100,
-  /** Maximum backoff between attempts to find the leader. A single call makes these attempts on behalf of all calls. */
+  /** Maximum backoff between attempts to find the leader. All pending calls share one search. */
   searchLastMs: 20,
   /**
    * A call that failed with no effect is retried only if at least this much time remains before its deadline. With less
@@ -133,26 +130,29 @@ export const LIMITS = {
    */
   outcomeQueryMs: 60_000,
   /**
-   * Maximum number of timed-out or cancelled calls whose outcomes the client keeps querying. The cache of outcomes has
-   * the same limit. The oldest entries are dropped first.
+   * Maximum number of timed-out or cancelled calls whose outcomes the client tracks. The oldest calls are dropped
+   * first.
    */
   unknownOutcomesMax: 1_000,
   /**
-   * Maximum size of the result that the client or the cluster retains for a timed-out or cancelled call. If a result is
-   * larger, the program's return value and reads are dropped.
+   * Maximum size of the result that the client or the cluster retains for a timed-out or cancelled call. A larger
+   * result is retained without its `value` and `reads` fields.
    */
   retainedResultBytesMax: 16 * KiB,
   /**
-   * Concurrent `change` calls on the same key are batched. If a call's callback takes longer than this limit, the batch
-   * proceeds without that call. The limit doubles with each write conflict, up to 32 times its initial value.
+   * How long a batch of concurrent `change` calls waits for a slow callback before continuing without it. The timeout
+   * doubles with each write conflict, up to 32 times its initial value.
    */
   changeWaitMs: 10,
   /**
-   * If a `change` callback returns a value above this size, later calls go into a separate batch. That way, they do not
-   * fail if the server rejects the value as too large.
+   * If a `change` callback returns a value above this size, the remaining calls go into a separate batch. The server
+   * may reject the value as too large, which would fail every call in the same batch.
    */
   changeBytesShared: 16 * KiB,
-  /** Transactions that conflict on the same key take turns to retry. This is the maximum length of a turn. */
+  /**
+   * Transactions that conflict on the same key are retried one at a time. Each retry can block the next one for at most
+   * this long.
+   */
   turnMsMax: 100,
   /**
    * Maximum backoff after a conflict. The backoff is random. Its upper bound is proportional to the response time and
@@ -194,8 +194,8 @@ export const LIMITS = {
   /** How often the client checks whether a watch stream has been silent for `watchSilentMs`. */
   watchLookMs: 250,
   /**
-   * How many bytes a server must send per `watchLookMs` to count as alive while a large watch response is still
-   * arriving. Fewer bytes could just be replies to pings, which even a partitioned node sends.
+   * While a large watch response is arriving, the server is considered healthy if it sends at least this many bytes
+   * between checks (see `watchLookMs`). A few bytes are not enough, because even a partitioned node replies to pings.
    */
   watchPartBytes: 4 * KiB,
   /** Maximum backoff between attempts to find a server that serves watches. The initial backoff is `retryFirstMs`. */
@@ -206,8 +206,8 @@ export const LIMITS = {
    */
   noteWarningsMax: 100,
   /**
-   * A connection remembers which stored programs perform writes, up to this many programs. Any other stored program is
-   * first sent as a read-only request, which wastes a round trip if the program does write.
+   * Maximum number of entries in a connection's cache of stored programs that are known to write. On a cache miss, the
+   * client tries a read-only request first, which wastes a round trip if the program does write.
    */
   knownWritersMax: 10_000,
 } as const

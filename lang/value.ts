@@ -1,5 +1,5 @@
 /**
- * A value of the language at run time:
+ * The run-time representation of a value in Decree's language:
  *
  * - An int is a `bigint` in the signed 64-bit range.
  * - A float is a finite `number` other than negative zero.

@@ -72,14 +72,15 @@ export interface FoundEntry {
   readonly value: WireValue
   readonly revision: bigint
   /**
-   * The expiry time in ms since 1970. Undefined if the entry never expires or the scan did not request expiry times.
+   * The expiry time, as a Unix timestamp in ms. Undefined if the entry never expires or the scan did not request expiry
+   * times.
    */
   readonly expiresMs?: number | undefined
 }
 
 /**
- * One page of a scan: consecutive entries, all read from the same snapshot. The page starts just past the key `after`,
- * or at the start of the range if `after` is null. Only the last page can contain fewer than `asked` entries.
+ * One page of a scan: consecutive entries, all read from the same snapshot. `after` is the exclusive start key, or null
+ * if the page begins at the start of the range. Only the last page can contain fewer entries than requested.
  */
 export interface Page extends State {
   readonly after: string | null

@@ -14,9 +14,9 @@ interface Chunk {
 /**
  * Tracks all unsettled calls.
  *
- * The cluster must retain every result from our lowest unsettled sequence number onwards. To let the cluster discard
- * results sooner, we do not number a call until we send it. For the same reason, a call gives up its number while
- * waiting for a retry, unless an earlier attempt may have taken effect.
+ * The cluster cannot discard a result until all calls with lower sequence numbers have settled. We therefore assign a
+ * number only when a call is sent. A call that has to wait for a retry releases its number, unless an earlier attempt
+ * may have taken effect.
  *
  * Calls mostly settle in order, so we keep them in arrays indexed by number. A `Map` would rehash frequently and create
  * more work for the garbage collector.

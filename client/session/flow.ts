@@ -67,8 +67,8 @@ export class Flow {
   overloaded(sentAtMs: number, inFlight: number, nowMs: number): void {
     this.#recordResponseTime(Math.max(this.#meanMs, nowMs - sentAtMs))
     this.#uncongestedResponses = 0
-    // Do not reduce the limit again for a call sent before the last reduction. Such a call says nothing about whether
-    // that reduction was enough.
+    // If the call was sent before we last reduced the limit, its failure reflects the old limit. Do not reduce the
+    // limit again.
     if (sentAtMs < this.#cutAtMs) return
     this.#limit = Math.max(LIMITS.inFlightMin, Math.min(this.#limit, inFlight) * DECREASE_FACTOR)
     this.#cutAtMs = nowMs

@@ -21,10 +21,7 @@ export class Liveness {
   readonly #onSilent: () => void
   readonly #connectionBytes: () => number
   readonly #timer: NodeJS.Timeout | undefined
-  /**
-   * The sizes of the requests that might still be in transit, oldest first. Each response removes the oldest size,
-   * because requests reach the node in order.
-   */
+  /** The sizes of the requests that might still be in transit, oldest first. */
   readonly #inTransit: number[] = []
   #receivedBytes = 0
   #arrivedBytes = 0

@@ -64,8 +64,8 @@ export function checkNullConcatenation(left: Value, right: Value, sum: Value, fr
 const READS: ReadonlySet<Expression['type']> = new Set(['exists', 'version', 'revision', 'expires', 'scan'])
 
 /**
- * Implements the `+` in an expression such as `exists "user/" + id`. It behaves like `add`, but its error message
- * suggests putting the key in parentheses. `type` names the read operator, such as `exists`.
+ * Implements the `+` in an expression such as `exists "user/" + id`, which parses as `(exists "user/") + id`. The
+ * resulting type error suggests putting the whole key in parentheses. `type` is the name of the read operator.
  */
 function addToRead(type: string): Operation {
   return (left, right, at, spend) => {
@@ -133,9 +133,9 @@ export function choose(
 /**
  * Compiles a comparison.
  *
- * A missing key reads as null, and outside modules `null == ""` is true. An empty parameter can therefore match a
- * missing key's value by accident. If an operand may come from a parameter, set `comparesInput` to warn about such
- * matches.
+ * A missing key reads as null, and null equals the empty string (except in modules). An empty parameter can therefore
+ * match a missing key's value by accident. If an operand may come from a parameter, set `comparesInput` to warn about
+ * such matches.
  */
 export function compare(
   { operator, at }: Comparison,

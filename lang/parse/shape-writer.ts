@@ -5,7 +5,7 @@ export const SEPARATOR = '\u0001'
 
 /**
  * The placeholder character for each type of literal.
- * - `lowest` is the literal 2^63. It is valid only after a minus sign, where it forms the lowest int.
+ * - `lowest` is the literal 2^63. It is valid only after a minus sign, because -2^63 fits in an int but 2^63 does not.
  * - `head`, `middle` and `tail` are the text parts of a template string: `a`, `b` and `c` in `$"a{x}b{y}c"`.
  */
 export const MARKS = {

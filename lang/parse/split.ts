@@ -17,8 +17,8 @@ export interface Segment {
   /** The number of literals before the segment. */
   readonly firstSlot: number
   /**
-   * True if we assumed that the segment's final `}` closes an `if` or `for` block. The parser must verify this, because
-   * the brace could also close a map. An example is `x = {a: 1} get k`, where the author forgot a semicolon.
+   * True if we assumed that the segment's final `}` closes an `if` or `for` block. The parser must verify the
+   * assumption: if the author forgot a semicolon, the brace could be the end of a map literal instead.
    */
   readonly needsBlock: boolean
 }
@@ -63,8 +63,8 @@ function extractNames(tokens: readonly string[]): Pick<Segment, 'template' | 'na
 }
 
 /**
- * Builds a segment's syntax tree by copying the parsed template `tree` and filling in the segment's names, token
- * numbers and literal slots.
+ * Builds a segment's syntax tree by copying `tree`, its parsed template. The copy uses the original names, and its
+ * token and literal indexes are relative to the whole program.
  */
 export function instantiate(tree: Block, { names, firstToken, firstSlot }: Segment): Block {
   const copy = (value: unknown, field?: string): unknown => {

@@ -34,7 +34,7 @@ export interface Behaviour extends KeySets {
   readonly cost: CostEstimate & { readonly max: number }
 }
 
-/** What is known about a program without running it. The explanation of a module combines all its exported programs. */
+/** What is known about a program without running it. For a module, the information covers all exported programs. */
 export interface Explanation extends Behaviour {
   /**
    * The program's shape: its canonical text, with `‹string›`, `‹int›` and `‹float›` in place of literals. Comments and
@@ -59,7 +59,7 @@ export interface Explanation extends Behaviour {
   readonly call?: string
 }
 
-/** Explains a program, a module, or a call of a stored program. Throws a LanguageError if the text does not compile. */
+/** Explains a program, a module, or a call to a stored program. Throws a LanguageError if the text does not compile. */
 export function explain(text: string): Explanation {
   return withSourcePositions(text, true, () => {
     const scanned = scan(text)

@@ -46,8 +46,7 @@ test("another application's long transaction does not hold back the horizon", ()
   const before = horizons.from(row(foreign - 1, next, [foreign, own]), horizons.floor)
   const ownRange = [own, own + REVISIONS_PER_TRANSACTION - 1]
   expect(before.unseen).toEqual([[foreign, foreign + REVISIONS_PER_TRANSACTION - 1], ownRange, allFrom(next)])
-  // `add` returns true because there are unfinished transactions. Raise the floor so that the horizon ignores the
-  // `foreign` transaction.
+  // `add` returns true because some transactions are still running.
   expect(horizons.add(before)).toBe(true)
   horizons.raiseFloor(own)
   const after = horizons.from(row(foreign - 1, next, [foreign, own]), horizons.floor)

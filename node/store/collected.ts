@@ -13,15 +13,15 @@ interface Sample {
  * When in doubt it rounds up, because an underestimate could make a watcher miss a deletion.
  */
 export class CollectedRevision {
-  /** Maps selected slots to their final revisions, in slot order. New samples are at least `#distance` slots apart. */
+  /** Each sample records a slot and the last revision in that slot. The samples are sorted by slot. */
   #samples: Sample[] = []
   #distance = 1
   #latest: number
   #revision: number
 
   /**
-   * `revision` is the revision up to which tombstones may already have been dropped. `latest` is the highest revision
-   * that the store has applied.
+   * Tombstones up to `revision` may already have been dropped. `latest` is the highest revision that the store has
+   * applied.
    */
   constructor(revision: number, latest: number) {
     this.#revision = revision
@@ -36,7 +36,7 @@ export class CollectedRevision {
   /** Records that the store has applied the decree in `slot`. The decree's last revision is `revision`. */
   merged(slot: number, revision: number): void {
     this.#latest = Math.max(this.#latest, revision)
-    // It is safe to skip slots. If a slot has no sample, `raise` uses the revision of a later slot.
+    // Not every slot needs a sample. `raise` falls back to a later slot's revision, which is a safe overestimate.
     if (slot < (this.#samples.at(-1)?.slot ?? 0) + this.#distance) return
     this.#samples.push({ slot, revision })
     if (this.#samples.length <= SAMPLES_MAX) return

@@ -29,8 +29,8 @@ export class WriteError extends Error {
 }
 
 /**
- * Thrown if the store's files were deleted and the store has saved its data to new files. Reopen the store to resume
- * writing.
+ * Thrown if the store's files were deleted while open, and the store has rescued their contents by copying them to new
+ * files. Reopen the store to resume writing.
  */
 export class RewrittenError extends WriteError {}
 

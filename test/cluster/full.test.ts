@@ -52,8 +52,7 @@ describe('a node that has reached --max-bytes', () => {
       expect(error.message).toContain(address)
       expect(await db.get(`k${keys}`)).toBeNull()
 
-      // Operations still succeed if they add no data. Writes that add data are rejected, and each client protocol
-      // reports the rejection in its own error format.
+      // A full node rejects only the writes that would increase the size of its data.
       expect(await db.get('k0')).toBe(VALUE)
       await db.put('k0', VALUE.replaceAll('x', 'y'))
       await db.put('k0', 'small')

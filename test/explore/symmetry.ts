@@ -3,8 +3,8 @@ import { IDS, RENAMINGS, type Renaming } from './names.ts'
 import type { Spent } from './spent.ts'
 
 /**
- * Finds the ways to permute the node ids without changing how a state behaves. We call such a permutation a renaming.
- * If two states differ only by a renaming, it is enough to explore one of them.
+ * Finds the permutations of node ids ("renamings") that do not affect the protocol's behavior. If two states differ
+ * only by a renaming, it is enough to explore one of them.
  *
  * Ids break ties between ballots, so a renaming must keep the candidates in the same order. A candidate is any node
  * that has stood for election or may still do so. The other nodes can be renamed freely.

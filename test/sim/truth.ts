@@ -102,8 +102,8 @@ export class Truth {
   }
 
   /**
-   * Checks that a removed node did not exit too early. An election may still need the node until the new members have
-   * chosen a decree.
+   * Checks that a removed node did not exit too early. Until the new members have chosen a decree, the removed node's
+   * vote may be needed to elect a leader.
    */
   checkRemovedNodeExit(node: NodeId): void {
     const latest = this.#configs.get(Math.max(1, this.slots))
@@ -146,9 +146,8 @@ export class Truth {
           break
         }
         case 'chunk':
-          // A node needs a full snapshot only if its peers have dropped tombstones that it has not seen. That must not
-          // happen in a run that keeps tombstones for absent members indefinitely. Nodes that joined or left are
-          // exempt, because no tombstones are kept for non-members.
+          // If this run keeps tombstones for absent members indefinitely, a member must be able to catch up without a
+          // full snapshot. Nodes that joined or left are exempt, because no tombstones are kept for non-members.
           if (write.whole !== null && this.#bounds.absentTicks >= LONG_TICKS && this.#isFounderAndMember(node)) {
             fail(`${node} needed a whole snapshot, although it was only briefly absent`)
           }

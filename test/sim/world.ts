@@ -104,8 +104,8 @@ export class World {
   }
 
   /**
-   * Reports the current clock skews to the timestamp checker. The median skew limits how far ahead a decree's timestamp
-   * may be. For example, if the clocks are 0, 2 and 5 s fast, the limit is 2 s.
+   * Reports the current clock skews to the timestamp checker. A decree's timestamp may be ahead of the true time by at
+   * most the median skew.
    */
   sampleClocks(): void {
     const ahead = this.machines.map(({ clock }) => clock.recentSkewMsMax).sort((a, b) => b - a)

@@ -22,7 +22,10 @@ export function parseReplCommand(line: string): ReplCommand | undefined {
   return word.startsWith('.') ? { name: word, rest } : undefined
 }
 
-/** Splits the arguments of `.call` at white space, except inside double quotes and brackets. A final semicolon is ignored. */
+/**
+ * Splits the arguments of `.call` on whitespace, except inside double quotes and brackets. A trailing semicolon is
+ * ignored.
+ */
 export function splitWords(text: string): readonly string[] {
   const words = ['']
   let depth = 0

@@ -1,8 +1,9 @@
 import { fstatSync, readSync } from 'node:fs'
 
-// Validates the two meta pages at the start of an lmdb file, using only a few reads. Commits write the two pages
-// alternately, and the page with the higher commit number is current. lmdb does not validate these pages itself. If
-// they are damaged, lmdb crashes without an error or reads pages that do not exist.
+// Validates the two meta pages at the start of an lmdb file. lmdb does not validate them itself, so a damaged meta page
+// can make it crash or read pages that do not exist.
+//
+// lmdb alternates between the two pages when it commits. The page with the higher commit number is current.
 
 /** The smallest page size that lmdb uses. */
 const PAGE_BYTES_MIN = 4096

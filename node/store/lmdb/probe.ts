@@ -11,7 +11,7 @@ import { checkMetaPages } from './meta.ts'
 // Some damaged data files make lmdb crash the process instead of throwing an error. The functions in this file detect
 // the damage before it can cause a crash.
 
-/** Throws a StoreError `corrupt` or `unusable` if lmdb would be unable to open the files in the directory. */
+/** Throws a StoreError with code `corrupt` or `unusable` if lmdb would be unable to open the files in the directory. */
 export function throwIfUnopenable(directory: string): void {
   let fault: string | null
   try {
@@ -49,7 +49,7 @@ const tables = names.map((name) => root.openDB(name, binary))
 for (const table of tables) for (const { value } of table.getRange()) value.at(-1)`
 
 /**
- * Throws a StoreError `corrupt` if the data file is truncated.
+ * Throws a StoreError with code `corrupt` if the data file is truncated.
  *
  * An intact file is occasionally shorter than lmdb's page count suggests, because lmdb never writes a page that it
  * allocates and frees in the same commit. A short file is therefore tested by reading all its data. The test runs in a

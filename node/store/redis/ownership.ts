@@ -80,7 +80,8 @@ export async function headOf(connection: Connection): Promise<Head> {
 
 /**
  * Waits up to `waitMsMax` for other nodes to disconnect, because Redis may take a moment to notice that a node was
- * killed. Rejects with a StoreError `locked` if another node is still connected to any database of the instance.
+ * killed. Rejects with a StoreError (code `locked`) if another node is still connected to any database on the Redis
+ * instance.
  */
 export async function waitForExclusiveUse(connection: Connection, waitMsMax = DISCONNECT_WAIT_MS_MAX): Promise<void> {
   const startedMs = performance.now()

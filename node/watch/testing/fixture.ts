@@ -71,8 +71,8 @@ export class TestNode {
   }
 
   /**
-   * Merges the decrees into the store, and records all slots up to `complete` as merged. `isSnapshot` hides the decrees
-   * from the watches, as if the changes had arrived in a snapshot.
+   * Merges the decrees into the store, and marks all slots up to `complete` as merged. Set `isSnapshot` to simulate
+   * changes that arrive in a snapshot: the watches then do not receive the decrees.
    */
   merge(
     decrees: readonly { readonly slot: number; readonly body: Uint8Array }[],

@@ -193,8 +193,8 @@ export const MACHINE_CASES = {
     {
       servers: healthy({
         [A]: { process: { settings: settings([A, D]) } },
-        // B and C also have outdated `--node-ips` lists. The doctor reports neither node, because a node can still
-        // restart as long as its list includes at least one other member.
+        // B and C also have outdated `--node-ips` lists, but cause no warning. A node can still restart as long as its
+        // list includes at least one other member.
         [B]: { process: { settings: settings([A, B]) } },
         [C]: { process: { settings: settings([A, B, C, D]) } },
       }),
