@@ -85,17 +85,17 @@ test('onServer is called once when a server is lost and once when it returns', a
 
 describe('closing a connection', () => {
   test('waits for calls in progress and rejects new calls', async () => {
-    const met: ReceivedRequest[] = []
-    const db = await join(await serve(programs((one) => met.push(one))))
+    const received: ReceivedRequest[] = []
+    const db = await join(await serve(programs((one) => received.push(one))))
     const call = db.change('k', () => 1)
-    await vi.waitUntil(() => met.length === 1, WAIT)
+    await vi.waitUntil(() => received.length === 1, WAIT)
     const closing = db.close({ timeoutMs: 10_000 })
     expect(await failure(db.get('k'))).toMatchObject({ code: 'closed', outcome: 'none' })
-    met[0]?.reply(committed({}, wireOf({ $case: 'int', value: 0n })))
+    received[0]?.reply(committed({}, wireOf({ $case: 'int', value: 0n })))
     // `change` now sends its second request. Although the connection is closing, this request is allowed because it
     // belongs to a call in progress.
-    await vi.waitUntil(() => met.length === 2, WAIT)
-    met[1]?.reply(committed({}))
+    await vi.waitUntil(() => received.length === 2, WAIT)
+    received[1]?.reply(committed({}))
     expect(await call).toBe(1)
     await closing
   })

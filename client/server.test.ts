@@ -160,16 +160,16 @@ describe('a server started from code', () => {
 
   test('reports a failure even if it is stopped afterwards', async () => {
     const [address = ''] = await freeAddresses(1)
-    let trouble: Error | null = null
+    let injectedError: Error | null = null
     const write = async () => {
-      if (trouble !== null) throw trouble
+      if (injectedError !== null) throw injectedError
     }
     const storage = storageOf({ write })
     const said: string[] = []
     const log: Log = { ...SILENT, error: (_, message) => said.push(message) }
     const server = await start({ myIp: address, nodeIps: address, storage, log })
     const db = await client(address)
-    trouble = new Error('the quota is used up')
+    injectedError = new Error('the quota is used up')
     const put = db.put('k', 'v', { timeoutMs: 1_000 }).catch(() => undefined)
     await waitFor('the failure', () => said.length > 0)
     await server.stop()
@@ -180,15 +180,15 @@ describe('a server started from code', () => {
 
   test('releases everything else if its storage cannot be closed', async () => {
     const [address = ''] = await freeAddresses(1)
-    let trouble: Error | null = new Error('the connection is lost')
+    let injectedError: Error | null = new Error('the connection is lost')
     const close = async () => {
-      if (trouble !== null) throw trouble
+      if (injectedError !== null) throw injectedError
     }
     const options = { myIp: address, nodeIps: address, storage: storageOf({ close }), log: SILENT }
     const server = await startServer(options)
     await expect(server.stop()).rejects.toMatchObject({ code: 'internal', message: 'the connection is lost' })
     expect(await server.ended).toEqual({ reason: 'stopped', message: '' })
-    trouble = null
+    injectedError = null
     await start(options)
   })
 

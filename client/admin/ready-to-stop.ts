@@ -50,8 +50,8 @@ export function describeStopRisk(view: View, address: string): string | null {
   const current = others.filter(({ complete }) => complete >= highestApplied(before))
   // The remaining nodes must be able to elect a leader. For each up-to-date node, count the votes that it could get:
   // its own, plus those of the up-to-date peers that it can reach.
-  const heard = current.map((node) => current.filter((peer) => peer === node || !isSilent(node, peer)).length)
-  if (2 * Math.max(0, ...heard) > members.length) return null
+  const reachableCounts = current.map((node) => current.filter((peer) => peer === node || !isSilent(node, peer)).length)
+  if (2 * Math.max(0, ...reachableCounts) > members.length) return null
   const away = addresses.filter((each) => each !== address && !others.some((node) => node.address === each))
   const behind = others.filter((node) => !current.includes(node)).map((node) => node.address)
   const reasons = [

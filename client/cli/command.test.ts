@@ -102,15 +102,15 @@ describe('client', () => {
   test('reports a refused connection immediately, and throttles repeated messages with --verbose', async () => {
     const address = await freeAddress()
     const nobody = ['--server-ip', address, '--timeout', '1.1s', '-e', '']
-    const trouble = `${address} cannot be reached: connection refused`
-    const error = `error: no server answered within 1100 ms: ${trouble}`
+    const connectError = `${address} cannot be reached: connection refused`
+    const error = `error: no server answered within 1100 ms: ${connectError}`
     expect(await run(nobody)).toEqual({
       status: 1,
       stdout: '',
-      stderr: `${trouble}; trying for 1.1 s\n${error}\n`,
+      stderr: `${connectError}; trying for 1.1 s\n${error}\n`,
     })
     const verbose = await run(['--verbose', ...nobody])
-    expect(verbose.stderr.split('\n').filter((line) => line === trouble).length).toBeLessThan(3)
+    expect(verbose.stderr.split('\n').filter((line) => line === connectError).length).toBeLessThan(3)
     expect(await run(['--json', ...nobody])).toMatchObject({ stderr: '' })
   })
 
@@ -383,8 +383,8 @@ describe('client status', () => {
     expect(stdout).toContain(`\n${gone} ${sentence}\n`)
     const json = await run(['status', '--json', '--server-ip', leader.address])
     const { nodes } = JSON.parse(json.stdout) as { nodes: readonly { held?: unknown }[] }
-    const told = { address: gone, slots: null, sinceMs: null, leftMs: null, ...delay }
-    expect(nodes.map(({ held }) => held)).toContainEqual(expect.objectContaining({ entries: 100_000, delay: told }))
+    const reported = { address: gone, slots: null, sinceMs: null, leftMs: null, ...delay }
+    expect(nodes.map(({ held }) => held)).toContainEqual(expect.objectContaining({ entries: 100_000, delay: reported }))
     expect(nodes.map(({ held }) => held)).toContain(null)
     // `status` must also report a node that delays the cleanup of expired sessions, even if there are no tombstones.
     Object.assign(leader.status!.held!, { tombstones: 0, expiredSessions: 1 })

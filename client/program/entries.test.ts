@@ -88,10 +88,10 @@ describe('single entries', () => {
 test('a token that may write a key but not read it can still delete it', async () => {
   const store = new Store()
   store.put('k', 1n)
-  const server = await serve((met) => {
-    const { kind } = met.request
+  const server = await serve((received) => {
+    const { kind } = received.request
     const reads = kind?.$case === 'program' && kind.value.text.includes('exists')
-    met.reply(reads ? failed('not_allowed', 'the access token may not read "k"') : store.execute(met))
+    received.reply(reads ? failed('not_allowed', 'the access token may not read "k"') : store.execute(received))
   })
   expect(await (await join(server)).delete('k')).toEqual({ revision: expect.any(BigInt) })
   expect(store.entries.get('k')?.value ?? null).toBeNull()

@@ -12,11 +12,11 @@ test.each([
 ])('export still works on servers without expiry support: %s', async (code, message) => {
   const store = new Store()
   store.put('a', 1n)
-  const server = await serve((met) => {
-    const { kind } = met.request
+  const server = await serve((received) => {
+    const { kind } = received.request
     const text = kind?.$case === 'program' ? kind.value.text : ''
-    if (text.includes('owned(')) met.reply(failed('unknown_name', 'there is no function owned'))
-    else met.reply(text.includes('expires') ? failed(code, 'a node is too old') : store.execute(met))
+    if (text.includes('owned(')) received.reply(failed('unknown_name', 'there is no function owned'))
+    else received.reply(text.includes('expires') ? failed(code, 'a node is too old') : store.execute(received))
   })
   const run = (...args: readonly string[]) => runClient(['--server-ip', server.address, 'export', ...args])
   expect(await run()).toEqual({

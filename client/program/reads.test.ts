@@ -82,15 +82,15 @@ describe('a read-only client', () => {
 describe('the first call that may write', () => {
   test('opens a session, and reads do not wait for it', async () => {
     const held: ReceivedRequest[] = []
-    const server = await serve((met) =>
-      met.request.kind?.$case === 'open' ? void held.push(met) : defaultBehaviour(met),
+    const server = await serve((received) =>
+      received.request.kind?.$case === 'open' ? void held.push(received) : defaultBehaviour(received),
     )
     const db = await join(server)
     const writes = Promise.all([db.put('a', 1), db.put('b', 1)])
     await until(() => expect(held).toHaveLength(1))
     for (let n = 0; n < 3; n += 1) await db.get('a')
     expect(sessions(server)).toEqual([0, 0, 0])
-    for (const met of held) defaultBehaviour(met)
+    for (const received of held) defaultBehaviour(received)
     await writes
     expect(sessions(server)).toEqual([0, 0, 0, SESSION, SESSION])
   })
@@ -106,7 +106,9 @@ describe('the first call that may write', () => {
   })
 
   test('fails at its deadline without effect when no session can be opened', async () => {
-    const server = await serve((met) => (met.request.kind?.$case === 'open' ? undefined : defaultBehaviour(met)))
+    const server = await serve((received) =>
+      received.request.kind?.$case === 'open' ? undefined : defaultBehaviour(received),
+    )
     const db = await join(server)
     const error = await failure(db.put('a', 1, { timeoutMs: 200 }))
     expect(error).toMatchObject({ code: 'timeout', outcome: 'none', requestId: undefined })

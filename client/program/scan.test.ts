@@ -131,10 +131,10 @@ test('a scan fetches each page on demand in one request, and retries it if the c
   const store = new Store()
   for (let n = 0; n < 1_001; n++) store.put(`k${String(n).padStart(4, '0')}`, null)
   for (let n = 0; n < 1_001; n++) store.put(`k${String(n).padStart(4, '0')}`, BigInt(n))
-  let met = 0
+  let count = 0
   const server = await serve((request) => {
     const answer = store.execute(request)
-    if (!isGreeting(request.request) && met++ === 1) request.hangUp()
+    if (!isGreeting(request.request) && count++ === 1) request.hangUp()
     else request.reply(answer)
   })
   const db = await join(server)
@@ -164,10 +164,10 @@ test('a scan fetches no more pages after the caller breaks out of the loop', asy
 test('older servers can scan, but not in reverse or between bounds', async () => {
   const store = new Store()
   store.put('k', 1n)
-  const server = await serve((met) => {
-    const { kind } = met.request
+  const server = await serve((received) => {
+    const { kind } = received.request
     const isNew = kind?.$case === 'program' && / from | reverse /.test(kind.value.text)
-    met.reply(isNew ? failed('syntax_error', 'expected ;') : store.execute(met))
+    received.reply(isNew ? failed('syntax_error', 'expected ;') : store.execute(received))
   })
   const db = await join(server)
   const expected = {
@@ -183,10 +183,10 @@ test('older servers can scan, but not in reverse or between bounds', async () =>
 
 test('a scan fails with limit_exceeded if even a single entry exceeds a limit', async () => {
   const store = new Store()
-  const server = await serve((met) => {
-    const isProgram = met.request.kind?.$case === 'program'
-    if (!isProgram) return store.handle(met)
-    met.reply({
+  const server = await serve((received) => {
+    const isProgram = received.request.kind?.$case === 'program'
+    if (!isProgram) return store.handle(received)
+    received.reply({
       $case: 'failed',
       value: {
         code: 'limit_exceeded',

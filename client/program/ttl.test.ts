@@ -182,10 +182,10 @@ describe('the expiry of a key', () => {
 
   test('needs no server support unless a TTL is set', async () => {
     const store = new Store()
-    const server = await serve((met) => {
-      const { kind } = met.request
+    const server = await serve((received) => {
+      const { kind } = received.request
       const isNew = kind?.$case === 'program' && /ttl|expires/.test(kind.value.text)
-      met.reply(isNew ? failed('syntax_error', 'expected ;') : store.execute(met))
+      received.reply(isNew ? failed('syntax_error', 'expected ;') : store.execute(received))
     })
     const db = await join(server)
     for (const [, write] of WRITERS) {
@@ -199,10 +199,10 @@ describe('the expiry of a key', () => {
   test('is preserved on servers that do not support `ttl keep`', async () => {
     const store = new Store()
     store.clock = () => 0
-    const server = await serve((met) => {
-      const { kind } = met.request
+    const server = await serve((received) => {
+      const { kind } = received.request
       const isNew = kind?.$case === 'program' && /ttl keep/.test(kind.value.text)
-      met.reply(isNew ? failed('unknown_name', 'no variable keep') : store.execute(met))
+      received.reply(isNew ? failed('unknown_name', 'no variable keep') : store.execute(received))
     })
     const db = await join(server)
     for (const [, write] of WRITERS) {
@@ -215,11 +215,11 @@ describe('the expiry of a key', () => {
   test("stays tied to the key's owner after a write fails on a full disk", async () => {
     const store = new Store()
     let hasRoom = false
-    const server = await serve((met) => {
-      const { kind } = met.request
+    const server = await serve((received) => {
+      const { kind } = received.request
       const isFull = !hasRoom && kind?.$case === 'program' && /ttl keep/.test(kind.value.text)
       if (isFull) hasRoom = true
-      met.reply(isFull ? failed('limit_exceeded', 'the disk is full') : store.execute(met))
+      received.reply(isFull ? failed('limit_exceeded', 'the disk is full') : store.execute(received))
     })
     const db = await join(server)
     store.put('owner', 1n)

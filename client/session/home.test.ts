@@ -52,7 +52,7 @@ test('the client does not switch back to a server that responds slowly', async (
   const first = await serve()
   first.forwardsRequests = true
   const db = await join(first, await serve())
-  first.behave = (met) => setTimeout(defaultBehaviour, 3 * LIMITS.silenceMs, met)
+  first.behave = (received) => setTimeout(defaultBehaviour, 3 * LIMITS.silenceMs, received)
   // The client starts on the slow server, so allow a couple of slow calls before it fails over.
   await expect.poll(() => callFor(4 * LIMITS.failbackMs, db), { interval: 0, timeout: 50_000 }).toBeLessThan(3)
 })
@@ -63,7 +63,7 @@ test('a call does not fail if a probe finds that the first server has become inc
   const db = await connectAndFailOver(first, second)
   const before = first.programs.length
   first.behave = programs(({ refuse }) => refuse(status.UNIMPLEMENTED, 'no such service'))
-  second.behave = programs((met) => setTimeout(defaultBehaviour, 30, met))
+  second.behave = programs((received) => setTimeout(defaultBehaviour, 30, received))
   for (const untilMs = performance.now() + 2 * LIMITS.failbackMs; performance.now() < untilMs; )
     await db.run('put "a" 1;')
   expect(first.programs.length).toBeGreaterThan(before)

@@ -66,19 +66,20 @@ describe("a client's latency report", () => {
     server.forceShutdown()
   })
 
-  const told = (times: number) => expect.poll(() => reports.length, { interval: 5, timeout: 50_000 }).toBe(times)
+  const waitForReports = (times: number) =>
+    expect.poll(() => reports.length, { interval: 5, timeout: 50_000 }).toBe(times)
 
   it('contains the latency to each reachable node and the number of calls since the last report', async () => {
     reporter = createReporter(address, [address, '127.0.0.1:1'])
     reporter.received(responses(3))
     reporter.received(responses(4))
-    await told(1)
+    await waitForReports(1)
     expect(reports[0]?.calls).toBe(7)
     expect(reports[0]?.distances.map((node) => node.address)).toEqual([address])
     expect(reports[0]?.distances[0]?.ms).toBeGreaterThan(0)
     expect(reports[0]?.distances[0]?.ms).toBeLessThan(2_000)
     reporter.received(responses(2))
-    await told(2)
+    await waitForReports(2)
     expect(reports[1]?.calls).toBe(2)
   })
 
@@ -86,14 +87,14 @@ describe("a client's latency report", () => {
     // Simulate a connection to a follower at 127.0.0.1:1. The leader is at `address`.
     reporter = createReporter('127.0.0.1:1', [address])
     reporter.received(responses(1))
-    await told(1)
+    await waitForReports(1)
   })
 
   it('takes no more samples from a node that has left the cluster', async () => {
     reporter = createReporter(address, [address])
     onAsked = () => reporter?.received({ responses: [], members: { version: 2, addresses: ['127.0.0.1:1'] } })
     reporter.received(responses(1))
-    await told(1)
+    await waitForReports(1)
     expect(asked).toBe(1)
   })
 
@@ -103,7 +104,7 @@ describe("a client's latency report", () => {
     reporter.close()
     const other = createReporter(address, [address])
     other.received(responses(1))
-    await told(1)
+    await waitForReports(1)
     other.close()
     expect(reports).toHaveLength(1)
     expect(asked).toBe(3)

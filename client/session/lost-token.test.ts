@@ -24,18 +24,18 @@ async function writeWithExpiringToken(write: (db: Database) => Promise<unknown>,
   let sessions = 0
   let isLosing = false
   let writes = 0
-  const server = await serve((met) => {
-    const { kind } = met.request
+  const server = await serve((received) => {
+    const { kind } = received.request
     // Each token has a separate session.
-    if (kind?.$case === 'open') return met.reply({ $case: 'opened', value: { session: ++sessions } })
-    const answer = store.execute(met)
+    if (kind?.$case === 'open') return received.reply({ $case: 'opened', value: { session: ++sessions } })
+    const answer = store.execute(received)
     const isWrite = kind?.$case === 'program' && /put|delete/.test(kind.value.text)
-    if (!isWrite || !isLosing) return met.reply(answer)
+    if (!isWrite || !isLosing) return received.reply(answer)
     writes += 1
-    if (writes > 1) return met.reply(answer)
+    if (writes > 1) return received.reply(answer)
     secret = 'second'
     server.token = secret
-    met.refuse(status.UNAUTHENTICATED, 'the access token is not valid')
+    received.refuse(status.UNAUTHENTICATED, 'the access token is not valid')
   })
   server.token = secret
   await using db = await connect({ servers: server.address, token: isRenewed ? () => secret : secret })

@@ -36,7 +36,9 @@ describe('the outcome of a call that got no response', () => {
   test('is not_executed if the call was not executed', async () => {
     const store = new Store()
     const controller = new AbortController()
-    const db = await join(await serve((met) => (isProgram(met) ? controller.abort() : store.handle(met))))
+    const db = await join(
+      await serve((received) => (isProgram(received) ? controller.abort() : store.handle(received))),
+    )
     const { code, requestId = '' } = await failure(db.run(WRITE, {}, controller))
     expect(code).toBe('cancelled')
     expect(await db.outcome(requestId)).toEqual({ status: 'not_executed' })
@@ -57,10 +59,10 @@ describe('the outcome of a call that got no response', () => {
     const store = new Store()
     let isMute = true
     const questions: (() => void)[] = []
-    const server = await serve((met) => {
-      if (!isMute || met.request.number !== 3) store.handle(met)
-      else if (isProgram(met)) expireCalls()
-      else questions.push(() => store.handle(met))
+    const server = await serve((received) => {
+      if (!isMute || received.request.number !== 3) store.handle(received)
+      else if (isProgram(received)) expireCalls()
+      else questions.push(() => store.handle(received))
     })
     const db = await join(server)
     const { requestId = '' } = await failure(db.run(WRITE))
@@ -76,10 +78,10 @@ describe('the outcome of a call that got no response', () => {
   test('can be determined by a late response', async () => {
     let answer = () => {}
     const store = new Store()
-    const server = await serve((met) => {
-      if (met.request.number !== 3) return store.handle(met)
-      if (!isProgram(met)) return
-      answer = () => met.reply(store.execute(met))
+    const server = await serve((received) => {
+      if (received.request.number !== 3) return store.handle(received)
+      if (!isProgram(received)) return
+      answer = () => received.reply(store.execute(received))
       expireCalls()
     })
     const db = await join(server)
@@ -90,8 +92,8 @@ describe('the outcome of a call that got no response', () => {
   })
 
   test('stays unknown if the query times out or is cancelled', async () => {
-    const silent = programs((met) => {
-      if (isProgram(met)) expireCalls()
+    const silent = programs((received) => {
+      if (isProgram(received)) expireCalls()
     })
     const db = await join(await serve(silent))
     const { requestId = '' } = await failure(db.run(WRITE))
@@ -113,10 +115,10 @@ describe('the outcome of a call that got no response', () => {
     const first = await join(await serve(timeOutWrites(store)))
     const { requestId = '' } = await failure(first.run(WRITE))
     await first.close()
-    const server = await serve((met) => {
+    const server = await serve((received) => {
       // Put the second client in a different session from the first.
-      if (met.request.kind?.$case === 'open') met.reply({ $case: 'opened', value: { session: SESSION + 1 } })
-      else met.reply(store.execute(met))
+      if (received.request.kind?.$case === 'open') received.reply({ $case: 'opened', value: { session: SESSION + 1 } })
+      else received.reply(store.execute(received))
     })
     const second = await join(server)
     expect(await second.outcome(requestId)).toMatchObject({ status: 'committed', value: 'done' })
@@ -137,12 +139,12 @@ describe('the outcome of a call that got no response', () => {
 
   test('is queried again after a disconnect, an overload or a redirect', async () => {
     const store = new Store()
-    let met = 0
+    let count = 0
     const server = await serve(
       programs((request) => {
-        if (met++ === 0) request.hangUp()
-        else if (met === 2) request.reply(failed('overloaded', 'later'))
-        else if (met === 3) request.reply({ $case: 'redirect', value: { address: '', leader: '', proposed: false } })
+        if (count++ === 0) request.hangUp()
+        else if (count === 2) request.reply(failed('overloaded', 'later'))
+        else if (count === 3) request.reply({ $case: 'redirect', value: { address: '', leader: '', proposed: false } })
         else request.reply(store.execute(request))
       }),
     )

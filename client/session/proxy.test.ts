@@ -140,7 +140,7 @@ describe('a node behind a proxy', () => {
     fakeIntervals()
     const { node, proxy, db } = await connectThroughProxy()
     const held: ReceivedRequest[] = []
-    node.behave = programs((met) => held.push(met))
+    node.behave = programs((received) => held.push(received))
     const call = db.run('put "a" 2;', {}, { timeoutMs: 60_000 })
     await until(() => expect(held).toHaveLength(1))
     for (let elapsedMs = 0; elapsedMs <= 3 * LIMITS.proxySilentMs; elapsedMs += 500) {

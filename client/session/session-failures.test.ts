@@ -150,7 +150,7 @@ describe('broken streams', () => {
   })
 
   test('a distant server is not mistaken for a silent one', async () => {
-    const answerAfter = (ms: number) => (met: ReceivedRequest) => setTimeout(defaultBehaviour, ms, met)
+    const answerAfter = (ms: number) => (received: ReceivedRequest) => setTimeout(defaultBehaviour, ms, received)
     const far = await serve(answerAfter(2 * LIMITS.silenceMs))
     const farther = await serve(answerAfter(4 * LIMITS.silenceMs))
     const db = await join(far, farther)
@@ -239,9 +239,9 @@ describe('deadlines', () => {
   test('a request carries its remaining timeout', async () => {
     const server = await serve()
     await (await join(server)).run('', {}, { timeoutMs: 10_000 })
-    const told = server.programs[0]?.timeoutMs ?? 0
-    expect(told).toBeGreaterThan(5_000)
-    expect(told).toBeLessThanOrEqual(10_000)
+    const sentTimeoutMs = server.programs[0]?.timeoutMs ?? 0
+    expect(sentTimeoutMs).toBeGreaterThan(5_000)
+    expect(sentTimeoutMs).toBeLessThanOrEqual(10_000)
   })
 
   test('a signal cancels a call, even if it fired before the call started', async () => {
@@ -279,12 +279,13 @@ describe('expired sessions', () => {
    */
   function forgetful(before: Behaviour = () => {}): Behaviour {
     let opened = 6
-    return (met) => {
-      if (isGreeting(met.request)) return defaultBehaviour(met)
-      if (met.request.kind?.$case === 'open') return met.reply({ $case: 'opened', value: { session: ++opened } })
-      before(met)
-      if (met.frame.session === opened && opened > 7) return met.reply(committed({}))
-      met.reply(failed('session_expired', 'the session is unknown', true))
+    return (received) => {
+      if (isGreeting(received.request)) return defaultBehaviour(received)
+      if (received.request.kind?.$case === 'open')
+        return received.reply({ $case: 'opened', value: { session: ++opened } })
+      before(received)
+      if (received.frame.session === opened && opened > 7) return received.reply(committed({}))
+      received.reply(failed('session_expired', 'the session is unknown', true))
     }
   }
 

@@ -19,8 +19,10 @@ const textOf = ({ kind }: ReceivedRequest['request']) => (kind?.$case === 'progr
 
 /** Simulates a server on which no stored program is read-only. The server rejects every call marked `readonly`. */
 function withWriters(behave: Behaviour): Behaviour {
-  return programs((met) =>
-    textOf(met.request).startsWith('readonly ') ? met.reply(failed('protocol_error', 'it can write')) : behave(met),
+  return programs((received) =>
+    textOf(received.request).startsWith('readonly ')
+      ? received.reply(failed('protocol_error', 'it can write'))
+      : behave(received),
   )
 }
 
@@ -96,7 +98,9 @@ test.each(['type_error', 'unknown_program'])(
 test('batched changes are not retried if the outcome of their write is unknown', async () => {
   const write = failingRetry('syntax_error')
   const absent = committed({}, encodeValue(0, 'the revision'))
-  const db = await join(await serve((met) => (textOf(met.request).startsWith('get') ? met.reply(absent) : write(met))))
+  const db = await join(
+    await serve((received) => (textOf(received.request).startsWith('get') ? received.reply(absent) : write(received))),
+  )
   // The first call only keeps the key busy, so that the next two queue up and are sent as one batch.
   const first = db.change('k', () => null)
   const errors = await Promise.all([1, 2].map((value) => failure(db.change('k', () => value))))
@@ -107,7 +111,7 @@ test('batched changes are not retried if the outcome of their write is unknown',
 test('a call continues if the token is replaced between its two requests', async () => {
   const held: ReceivedRequest[] = []
   const server = await serve(
-    programs((met) => (held.length === 0 ? held.push(met) : withWriters(defaultBehaviour)(met))),
+    programs((received) => (held.length === 0 ? held.push(received) : withWriters(defaultBehaviour)(received))),
   )
   server.token = 'old'
   await using db = await connect({ servers: server.address, token: () => server.token ?? '' })

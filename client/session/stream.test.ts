@@ -13,8 +13,8 @@ describe('a stream', () => {
     let events: LineEvents | undefined
     const channel = {
       ...NO_WATCHES,
-      open(heard: LineEvents) {
-        events = heard
+      open(listener: LineEvents) {
+        events = listener
         return { write: (frame: ClientFrame) => frames.push(frame), cancel: () => undefined }
       },
       close: () => undefined,

@@ -33,7 +33,7 @@ export interface ReceivedRequest {
 export type WatchBehaviour = (request: WatchRequest, call: ServerDuplexStream<WatchRequest, WatchResponse>) => void
 
 /** A fake server's request handler. The default, `defaultBehaviour`, opens sessions and commits programs. */
-export type Behaviour = (met: ReceivedRequest) => void
+export type Behaviour = (received: ReceivedRequest) => void
 
 /** A `decree.v1.Store` server in this process. Its behaviour is set by the test, and it records all frames. */
 export class FakeServer {
@@ -182,7 +182,10 @@ export function defaultBehaviour({ request, reply }: ReceivedRequest): void {
  * connect or open a session. Those requests get the default response.
  */
 export function programs(behave: Behaviour): Behaviour {
-  return (met) => (met.request.kind?.$case === 'open' || isGreeting(met.request) ? defaultBehaviour(met) : behave(met))
+  return (received) =>
+    received.request.kind?.$case === 'open' || isGreeting(received.request)
+      ? defaultBehaviour(received)
+      : behave(received)
 }
 
 /** Whether this is the request that clients send automatically when they connect. */

@@ -51,17 +51,18 @@ export class Store {
   }
 
   /** A request handler for a fake server. It executes each request on this store and replies with the result. */
-  readonly handle = (met: ReceivedRequest): void => met.reply(this.execute(met))
+  readonly handle = (received: ReceivedRequest): void => received.reply(this.execute(received))
 
   /**
    * Like `handle`, but simulates lost responses. All programs run, but for half of them the stream closes without a
    * reply.
    */
-  readonly handleWithLostResponses = (met: ReceivedRequest): void => {
-    const answer = this.execute(met)
-    const isLost = met.request.kind?.$case === 'program' && !isGreeting(met.request) && this.#programs++ % 2 === 0
-    if (isLost) met.hangUp()
-    else met.reply(answer)
+  readonly handleWithLostResponses = (received: ReceivedRequest): void => {
+    const answer = this.execute(received)
+    const isLost =
+      received.request.kind?.$case === 'program' && !isGreeting(received.request) && this.#programs++ % 2 === 0
+    if (isLost) received.hangUp()
+    else received.reply(answer)
   }
 
   #programs = 0

@@ -97,10 +97,10 @@ test("a transaction is retried if a key's owner changes between two reads", asyn
 
 test('a transaction can read after a delete on servers that do not support owners', async () => {
   const store = new Store()
-  const server = await serve((met) => {
-    const { kind } = met.request
+  const server = await serve((received) => {
+    const { kind } = received.request
     const isNew = kind?.$case === 'program' && kind.value.text.includes('entry(')
-    met.reply(isNew ? failed('unknown_name', 'no function entry') : store.execute(met))
+    received.reply(isNew ? failed('unknown_name', 'no function entry') : store.execute(received))
   })
   store.put('a', 1n)
   const read = (await join(server)).transact((tx) => {

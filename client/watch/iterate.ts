@@ -17,7 +17,7 @@ export function iterate(watches: Watches, prefix: string, options: WatchOptions)
   const { after, signal, previous } = options
   const start = {
     after: after === undefined ? watches.currentRevision(signal) : Promise.resolve(Number(after)),
-    showsFirst: after !== undefined,
+    deliversEmptyFirstBatch: after !== undefined,
     signal,
     previous,
   }

@@ -67,12 +67,12 @@ export class Subscription implements FeedConsumer {
    */
   #checkedBytes = 0
 
-  constructor(feed: Feed, pacer: Pacer, { prefix, previous }: Interest, showsFirst: boolean | undefined) {
+  constructor(feed: Feed, pacer: Pacer, { prefix, previous }: Interest, deliversEmptyFirstBatch: boolean | undefined) {
     this.#feed = feed
     this.#pacer = pacer
     this.prefix = prefix
     this.previous = previous
-    this.#deliversEmptyFirstBatch = showsFirst
+    this.#deliversEmptyFirstBatch = deliversEmptyFirstBatch
   }
 
   /** Starts watching for changes after the given revision. */

@@ -11,7 +11,7 @@ export interface WatchStart {
   /** Deliver changes after this revision. */
   readonly after: Promise<number>
   /** Whether to deliver the first batch of changes even if nothing has changed. */
-  readonly showsFirst: boolean
+  readonly deliversEmptyFirstBatch: boolean
   /** Whether each change includes the key's previous entry. Defaults to false. */
   readonly previous?: boolean | undefined
   readonly signal?: AbortSignal | undefined
@@ -43,11 +43,17 @@ export class Watches {
   }
 
   /** Starts a watch. The caller must end it. */
-  begin(prefix: string, { after, showsFirst, signal, previous = false }: WatchStart): Watching {
-    const watching: Watching = new Watching(this.feed, this.#pacer, { prefix, previous }, showsFirst, () => {
-      forget?.()
-      this.#all.delete(watching)
-    })
+  begin(prefix: string, { after, deliversEmptyFirstBatch, signal, previous = false }: WatchStart): Watching {
+    const watching: Watching = new Watching(
+      this.feed,
+      this.#pacer,
+      { prefix, previous },
+      deliversEmptyFirstBatch,
+      () => {
+        forget?.()
+        this.#all.delete(watching)
+      },
+    )
     this.#all.add(watching)
     const cancel = () =>
       watching.end(new DecreeError('cancelled', 'the watch was cancelled', { cause: signal?.reason }))

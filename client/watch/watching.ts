@@ -26,9 +26,9 @@ export class Watching implements Subscriber {
   /** The error that stopped the watch, kept until a `next()` call rejects with it. */
   #error: DecreeError | undefined
 
-  /** If `showsFirst` is set, the first batch is delivered even if it is empty. */
-  constructor(feed: Feed, pacer: Pacer, interest: Interest, showsFirst: boolean, release: () => void) {
-    this.subscription = new Subscription(feed, pacer, interest, showsFirst)
+  /** If `deliversEmptyFirstBatch` is set, the first batch is delivered even if it is empty. */
+  constructor(feed: Feed, pacer: Pacer, interest: Interest, deliversEmptyFirstBatch: boolean, release: () => void) {
+    this.subscription = new Subscription(feed, pacer, interest, deliversEmptyFirstBatch)
     this.subscription.subscribers.add(this)
     this.backlog = new Backlog(this.subscription.batches)
     this.#pacer = pacer

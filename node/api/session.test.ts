@@ -109,15 +109,15 @@ describe('a session', () => {
     handler.membership = { version: 1, addresses: ['a:1', 'b:1'] }
     const { call } = open()
     const greeted = new Promise<Metadata>((resolve) => call.on('metadata', resolve))
-    const told: unknown[] = []
-    call.on('data', ({ members }) => told.push(members))
+    const announced: unknown[] = []
+    call.on('data', ({ members }) => announced.push(members))
     call.write(frame([], { hello: HELLO }))
     const [header = ''] = (await greeted).get('decree-members')
     expect(header).toBe('1 a:1,b:1')
     expect(decodeMembers(String(header))).toEqual(handler.membership)
     handler.membership = { version: 3, addresses: ['b:1'] }
     handler.changed()
-    await until(() => expect(told).toEqual([{ version: 3, addresses: ['b:1'] }]))
+    await until(() => expect(announced).toEqual([{ version: 3, addresses: ['b:1'] }]))
   })
 
   test('announces that reads need no session, and gives each stream its own placeholder session', async () => {

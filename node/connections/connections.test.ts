@@ -247,10 +247,10 @@ describe("a node's server", () => {
     stream.write(head)
     const sending = setInterval(() => stream.write(Buffer.alloc(1_000)), 50)
     cleanups.push(() => clearInterval(sending))
-    const heard = new Set<number>()
+    const byteCounts = new Set<number>()
     await until(() => {
-      heard.add(socket.bytesRead)
-      expect(heard.size).toBeGreaterThan(5)
+      byteCounts.add(socket.bytesRead)
+      expect(byteCounts.size).toBeGreaterThan(5)
     })
   })
 })

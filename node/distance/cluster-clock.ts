@@ -64,10 +64,10 @@ export class ClusterClock {
   compareClocks(config: Config, nowMs: number): void {
     const ownMs = this.#wallClockMs() - nowMs
     const others = config.members.flatMap(({ id }) => {
-      const heard = this.#samples.get(id)
-      return id === this.#id || heard === undefined || nowMs - heard.atMs > SAMPLE_AGE_MS_MAX
+      const sample = this.#samples.get(id)
+      return id === this.#id || sample === undefined || nowMs - sample.atMs > SAMPLE_AGE_MS_MAX
         ? []
-        : [heard.baseMs === null ? 0 : heard.baseMs - ownMs]
+        : [sample.baseMs === null ? 0 : sample.baseMs - ownMs]
     })
     // Find the latest time that a majority of the clocks has reached. The result is an offset from this node's clock.
     const most = [0, ...others].sort((a, b) => b - a)[majority(config) - 1]

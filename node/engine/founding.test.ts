@@ -11,7 +11,7 @@ const addresses = members.map(({ address }) => address)
 /** Creates a node with an empty disk at member `a`'s address, and captures its log output. */
 function newcomer(joins: boolean) {
   const logged: string[] = []
-  const met: string[] = []
+  const contacted: string[] = []
   const log = { debug: () => undefined, info: () => undefined, error: () => undefined }
   const founding = new Founding(
     {
@@ -27,7 +27,7 @@ function newcomer(joins: boolean) {
       send: () => undefined,
       write: (_, durable) => durable(),
       formed: () => logged.push('formed'),
-      outside: (_, { address }) => met.push(address),
+      outside: (_, { address }) => contacted.push(address),
     },
   )
   founding.begin()
@@ -36,7 +36,7 @@ function newcomer(joins: boolean) {
   const wait = (asks: number) => {
     for (let ask = 0; ask < asks; ask += 1) founding.announce()
   }
-  return { logged, met, receive, wait }
+  return { logged, contacted, receive, wait }
 }
 
 it('a node logs the peers it is waiting for after ten seconds, and again when that list changes', () => {
@@ -65,10 +65,10 @@ it('a joining node warns once that the cluster has not admitted it', () => {
 })
 
 it('a node without --join warns immediately that it is not part of the cluster', () => {
-  const { logged, met, receive, wait } = newcomer(false)
+  const { logged, contacted, receive, wait } = newcomer(false)
   receive(CONFIG)
   wait(200)
   // The node redirects its clients to `b:1`, the member that sent the configuration.
-  expect(met).toEqual(['b:1'])
+  expect(contacted).toEqual(['b:1'])
   expect(logged).toEqual([expect.stringMatching(/^This node has no data, but a:1 is already a member/)])
 })

@@ -16,16 +16,16 @@ let observer: Observer
 beforeEach(() => {
   nowMs = 1_000
   measured = []
-  const told =
+  const recorder =
     (what: string) =>
     (...values: readonly unknown[]): void =>
       void measured.push([what, ...values])
   const measurements: Measurements = {
-    transaction: told('transaction'),
-    slot: told('slot'),
-    sync: told('sync'),
-    roundTrip: told('roundTrip'),
-    leading: told('leading'),
+    transaction: recorder('transaction'),
+    slot: recorder('slot'),
+    sync: recorder('sync'),
+    roundTrip: recorder('roundTrip'),
+    leading: recorder('leading'),
   }
   observer = new Observer(measurements, () => nowMs)
 })

@@ -22,15 +22,15 @@ const STRANGER = '127.9.9.9:1'
 const until = (condition: () => void) => vi.waitFor(condition, { timeout: 50_000, interval: 5 })
 
 function recorder() {
-  const heard: PeerMessage[] = []
+  const inbox: PeerMessage[] = []
   const unreachable: string[] = []
   const misbehaved: (readonly [address: string, why: string])[] = []
   const events: PeerEvents = {
-    received: (message) => heard.push(message),
+    received: (message) => inbox.push(message),
     unreachable: (address) => unreachable.push(address),
     misbehaved: (address, why) => misbehaved.push([address, why]),
   }
-  return { heard, unreachable, misbehaved, events }
+  return { inbox, unreachable, misbehaved, events }
 }
 
 function handoff(counter: number): PeerMessage {
@@ -124,12 +124,12 @@ describe('incoming streams', () => {
     await until(() => expect(stream.end).not.toBeNull())
     expect(stream.end).toEqual({ code, details: expect.stringMatching(why) })
     expect(node.misbehaved).toEqual([[expect.stringMatching(/^127\./), expect.stringMatching(why)]])
-    expect(node.heard).toEqual([])
+    expect(node.inbox).toEqual([])
 
     const honest = open()
     honest.call.write(hello())
     honest.call.write(encode(handoff(1), handoff(2)))
-    await until(() => expect(node.heard).toEqual([handoff(1), handoff(2)]))
+    await until(() => expect(node.inbox).toEqual([handoff(1), handoff(2)]))
   })
 
   test('a frame above the gRPC size limit closes only its own stream', async () => {
@@ -140,20 +140,20 @@ describe('incoming streams', () => {
     const honest = open()
     honest.call.write(hello())
     honest.call.write(encode(handoff(1)))
-    await until(() => expect(node.heard).toEqual([handoff(1)]))
+    await until(() => expect(node.inbox).toEqual([handoff(1)]))
   })
 
   test('a cancelled stream is not reported and does not affect others', async () => {
     const stream = open()
     stream.call.write(hello())
     stream.call.write(encode(handoff(1)))
-    await until(() => expect(node.heard).toHaveLength(1))
+    await until(() => expect(node.inbox).toHaveLength(1))
     stream.call.cancel()
     await until(() => expect(stream.end?.code).toBe(status.CANCELLED))
     const honest = open()
     honest.call.write(hello())
     honest.call.write(encode(handoff(2)))
-    await until(() => expect(node.heard).toHaveLength(2))
+    await until(() => expect(node.inbox).toHaveLength(2))
     expect(node.misbehaved).toEqual([])
   })
 
@@ -161,22 +161,22 @@ describe('incoming streams', () => {
     const [first, second] = [open(), open()]
     first.call.write(hello())
     first.call.write(encode(handoff(1)))
-    await until(() => expect(node.heard).toHaveLength(1))
+    await until(() => expect(node.inbox).toHaveLength(1))
     second.call.write(hello())
     await until(() => expect(first.end?.code).toBe(status.OK))
     second.call.write(encode(handoff(2)))
-    await until(() => expect(node.heard).toEqual([handoff(1), handoff(2)]))
+    await until(() => expect(node.inbox).toEqual([handoff(1), handoff(2)]))
   })
 
   test('closing the transport does not wait for the peer to end its stream', async () => {
     const stream = open()
     stream.call.write(hello())
     stream.call.write(encode(handoff(1)))
-    await until(() => expect(node.heard).toHaveLength(1))
+    await until(() => expect(node.inbox).toHaveLength(1))
     await transport.close()
     stream.call.write(encode(handoff(2)))
     await until(() => expect(stream.end?.code).toBe(status.OK))
-    expect(node.heard).toHaveLength(1)
+    expect(node.inbox).toHaveLength(1)
   })
 })
 
@@ -208,10 +208,10 @@ describe('outgoing streams', () => {
   })
 
   test('each traffic class has its own stream and hello, and messages from one turn share a frame', async () => {
-    const heard = { liveness: [] as PeerFrame[], bulk: [] as PeerFrame[] }
+    const inbox = { liveness: [] as PeerFrame[], bulk: [] as PeerFrame[] }
     handleStream = (call) => {
       call.once('data', (first: PeerFrame) => {
-        const frames = first.hello?.liveness === true ? heard.liveness : heard.bulk
+        const frames = first.hello?.liveness === true ? inbox.liveness : inbox.bulk
         frames.push(first)
         call.on('data', (frame: PeerFrame) => frames.push(frame))
         call.sendMetadata(new Metadata())
@@ -223,17 +223,17 @@ describe('outgoing streams', () => {
     }
     transport.send(address, voted(1))
     transport.send(address, handoff(1))
-    await until(() => expect([heard.liveness.length, heard.bulk.length]).toEqual([2, 2]))
+    await until(() => expect([inbox.liveness.length, inbox.bulk.length]).toEqual([2, 2]))
     for (const slot of [2, 3, 4]) transport.send(address, voted(slot))
-    await until(() => expect(heard.bulk).toHaveLength(3))
-    expect(heard.bulk[0]?.hello).toEqual({ protocolVersion: 1, address: expect.any(String), liveness: false })
-    expect(heard.liveness[0]?.hello).toEqual({ protocolVersion: 1, address: expect.any(String), liveness: true })
-    expect(heard.bulk.map(({ messages }) => messages.map(decodePeerMessage))).toEqual([
+    await until(() => expect(inbox.bulk).toHaveLength(3))
+    expect(inbox.bulk[0]?.hello).toEqual({ protocolVersion: 1, address: expect.any(String), liveness: false })
+    expect(inbox.liveness[0]?.hello).toEqual({ protocolVersion: 1, address: expect.any(String), liveness: true })
+    expect(inbox.bulk.map(({ messages }) => messages.map(decodePeerMessage))).toEqual([
       [],
       [voted(1)],
       [2, 3, 4].map(voted),
     ])
-    expect(heard.liveness[1]?.messages.map(decodePeerMessage)).toEqual([handoff(1)])
+    expect(inbox.liveness[1]?.messages.map(decodePeerMessage)).toEqual([handoff(1)])
   })
 
   test('a rejection is reported once, and the peer counts as unreachable', async () => {

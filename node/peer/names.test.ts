@@ -39,10 +39,10 @@ describe('a peer addressed by host name', () => {
     const peers = grpcPeers(server)
     const bind = promisify(server.bindAsync.bind(server))
     const port = await bind(`${host}:${atPort}`, ServerCredentials.createInsecure())
-    let heard = 0
+    let messageCount = 0
     const lost: string[] = []
     const events = {
-      received: () => (heard += 1),
+      received: () => (messageCount += 1),
       unreachable: (peer: string) => lost.push(peer),
       misbehaved: () => {},
     }
@@ -52,15 +52,15 @@ describe('a peer addressed by host name', () => {
       server.forceShutdown()
     }
     ends.push(end)
-    return { port, transport, end, lost, heard: () => heard }
+    return { port, transport, end, lost, messageCount: () => messageCount }
   }
 
-  async function expectDelivery(from: PeerTransport, by: { heard(): number }, address: string) {
-    const before = by.heard()
+  async function expectDelivery(from: PeerTransport, by: { messageCount(): number }, address: string) {
+    const before = by.messageCount()
     await vi.waitFor(
       () => {
         from.send(address, MESSAGE)
-        expect(by.heard()).toBeGreaterThan(before)
+        expect(by.messageCount()).toBeGreaterThan(before)
       },
       { timeout: CONNECT_TIMEOUT_MS, interval: 20 },
     )

@@ -52,15 +52,15 @@ describe('a ping', () => {
 
   it("carries the responder's accepted slot and configuration version", () => {
     const { type, ping: answer } = ping([]) as Extract<PeerMessage, { type: 'ping' }>
-    const told: PeerMessage = { type, ping: { ...answer, acceptedSlot: 7, configVersion: 1 } }
-    expect(decodePeerMessage(encodePeerMessage(told))).toEqual(told)
+    const original: PeerMessage = { type, ping: { ...answer, acceptedSlot: 7, configVersion: 1 } }
+    expect(decodePeerMessage(encodePeerMessage(original))).toEqual(original)
   })
 
   it("carries the responder's feature level, including to and from older versions", () => {
     const { type, ping: answer } = ping([]) as Extract<PeerMessage, { type: 'ping' }>
-    const told: PeerMessage = { type, ping: { ...answer, level: 3 } }
-    const wire = encodePeerMessage(told)
-    expect(decodePeerMessage(wire)).toEqual(told)
+    const original: PeerMessage = { type, ping: { ...answer, level: 3 } }
+    const wire = encodePeerMessage(original)
+    expect(decodePeerMessage(wire)).toEqual(original)
     // Old versions have no `level` field. They announce their features with two flags, so we must still send and
     // understand those.
     const { body } = wire

@@ -16,7 +16,7 @@ const B = '000000000000000b'
 interface TestNode {
   readonly address: string
   readonly transport: PeerTransport
-  readonly heard: PeerMessage[]
+  readonly inbox: PeerMessage[]
   readonly unreachable: string[]
   readonly misbehaved: string[]
   /** Takes the node off the network, as a crash would. */
@@ -24,15 +24,15 @@ interface TestNode {
 }
 
 function recorder() {
-  const heard: PeerMessage[] = []
+  const inbox: PeerMessage[] = []
   const unreachable: string[] = []
   const misbehaved: string[] = []
   const events: PeerEvents = {
-    received: (message) => heard.push(message),
+    received: (message) => inbox.push(message),
     unreachable: (address) => unreachable.push(address),
     misbehaved: (address, why) => misbehaved.push(`${address} ${why}`),
   }
-  return { heard, unreachable, misbehaved, events }
+  return { inbox, unreachable, misbehaved, events }
 }
 
 interface Network {
@@ -45,9 +45,9 @@ function overMemory(): Network {
   let next = 0
   return {
     start: async (address = `memory:${++next}`) => {
-      const { events, ...heard } = recorder()
+      const { events, ...inbox } = recorder()
       const transport = (await connectPeers(network, address)).peers(address, events)
-      return { address, transport, ...heard, stop: () => transport.close() }
+      return { address, transport, ...inbox, stop: () => transport.close() }
     },
   }
 }
@@ -55,7 +55,7 @@ function overMemory(): Network {
 function overGrpc(): Network {
   return {
     start: async (address) => {
-      const { events, ...heard } = recorder()
+      const { events, ...inbox } = recorder()
       const server = new Server(SERVER_OPTIONS)
       const factory = grpcPeers(server)
       const own = await listen(server, address)
@@ -64,7 +64,7 @@ function overGrpc(): Network {
         server.forceShutdown()
         await transport.close()
       }
-      return { address: own, transport, ...heard, stop }
+      return { address: own, transport, ...inbox, stop }
     },
   }
 }
@@ -93,7 +93,7 @@ function chunk(nonce: number, bytes = 1): PeerMessage {
 }
 
 function numbers(node: TestNode, kind: 'heartbeat' | 'syncChunk'): number[] {
-  return node.heard.flatMap((message) => {
+  return node.inbox.flatMap((message) => {
     if (message.type !== 'core' || message.message.body.type !== kind) return []
     const { body } = message.message
     return [body.type === 'heartbeat' ? body.round : body.type === 'syncChunk' ? body.nonce : -1]
@@ -107,10 +107,10 @@ const until = (condition: () => void) => vi.waitFor(condition, { timeout: 50_000
  * is still connecting.
  */
 async function connected(from: TestNode, to: TestNode): Promise<void> {
-  const before = to.heard.length
+  const before = to.inbox.length
   await until(() => {
     from.transport.send(to.address, heartbeat(0))
-    expect(to.heard.length).toBeGreaterThan(before)
+    expect(to.inbox.length).toBeGreaterThan(before)
   })
 }
 
@@ -137,8 +137,8 @@ describe.each([
     } = await start(2)
     a.transport.send(b.address, heartbeat(1))
     a.transport.send(b.address, chunk(2))
-    await until(() => expect(b.heard).toHaveLength(2))
-    expect(b.heard).toEqual(expect.arrayContaining([heartbeat(1), chunk(2)]))
+    await until(() => expect(b.inbox).toHaveLength(2))
+    expect(b.inbox).toEqual(expect.arrayContaining([heartbeat(1), chunk(2)]))
   })
 
   test('never delivers synchronously', async () => {
@@ -146,9 +146,9 @@ describe.each([
       nodes: [a, b],
     } = await start(2)
     await connected(a, b)
-    const before = b.heard.length
+    const before = b.inbox.length
     a.transport.send(b.address, heartbeat(1))
-    expect(b.heard.length).toBe(before)
+    expect(b.inbox.length).toBe(before)
   })
 
   test('preserves order within each traffic class', async () => {
@@ -161,7 +161,7 @@ describe.each([
       a.transport.send(b.address, heartbeat(index))
       if (index % 50 === 0) await new Promise(setImmediate)
     }
-    await until(() => expect(b.heard).toHaveLength(600))
+    await until(() => expect(b.inbox).toHaveLength(600))
     expect(numbers(b, 'heartbeat')).toEqual(order)
     expect(numbers(b, 'syncChunk')).toEqual(order)
   })
@@ -181,11 +181,11 @@ describe.each([
     a.transport.send(b.address, heartbeat(1))
     b.transport.send(a.address, heartbeat(2))
     c.transport.send(a.address, heartbeat(3))
-    await until(() => expect(a.heard).toHaveLength(2))
-    await until(() => expect(b.heard).toHaveLength(1))
+    await until(() => expect(a.inbox).toHaveLength(2))
+    await until(() => expect(b.inbox).toHaveLength(1))
     expect(numbers(b, 'heartbeat')).toEqual([1])
     expect(numbers(a, 'heartbeat').sort()).toEqual([2, 3])
-    expect(c.heard).toEqual([])
+    expect(c.inbox).toEqual([])
   })
 
   test('reports a peer that was never reachable only once', async () => {
@@ -250,13 +250,13 @@ describe.each([
     await connected(b, a)
     await connected(b, c)
     await Promise.all([a.transport.close(), a.transport.close()])
-    const heard = [a.heard.length, b.heard.length]
+    const inbox = [a.inbox.length, b.inbox.length]
     a.transport.send(b.address, heartbeat(9))
     for (let round = 0; round < 20; round++) {
       b.transport.send(a.address, heartbeat(round))
       await connected(b, c)
     }
-    expect([a.heard.length, b.heard.length]).toEqual(heard)
+    expect([a.inbox.length, b.inbox.length]).toEqual(inbox)
     expect(a.unreachable).toEqual([])
   })
 })
@@ -268,13 +268,13 @@ test('an isolated node and its peers see each other as unreachable until the par
   const atB = (await connectPeers(network, 'b')).peers('b', b.events)
   atA.send('b', heartbeat(1))
   atB.send('a', heartbeat(2))
-  await until(() => expect(b.heard).toEqual([heartbeat(1)]))
+  await until(() => expect(b.inbox).toEqual([heartbeat(1)]))
   network.isolate('b')
   await until(() => expect([a.unreachable, b.unreachable]).toEqual([['b'], ['a']]))
   atA.send('b', heartbeat(3))
   network.heal('b')
   atA.send('b', heartbeat(4))
-  await until(() => expect(b.heard).toEqual([heartbeat(1), heartbeat(4)]))
+  await until(() => expect(b.inbox).toEqual([heartbeat(1), heartbeat(4)]))
   expect([a.unreachable, b.unreachable]).toEqual([['b'], ['a']])
 })
 
@@ -290,5 +290,5 @@ test('unreadable messages are reported once per sender and otherwise ignored', a
   expect(a.misbehaved[0]).toBe('stranger It speaks version 99 of the peer protocol; this node speaks 1.')
   expect(a.misbehaved[1]).toMatch(/^a node A frame cannot be decoded: /)
   expect(a.misbehaved[2]).toBe('a node A message does not name its sender.')
-  expect(a.heard).toEqual([])
+  expect(a.inbox).toEqual([])
 })

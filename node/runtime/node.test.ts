@@ -25,8 +25,8 @@ it('warns about an unreachable member, but not about an unreachable non-member',
     address: OURS,
     addresses: [OURS, PEER],
     store: await openMemoryStore(disk),
-    peers: (_, heard) => {
-      events = heard
+    peers: (_, listener) => {
+      events = listener
       return { send: silent, close: async () => undefined }
     },
     log: { debug: silent, info: silent, warn, error: silent },

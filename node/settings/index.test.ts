@@ -182,8 +182,8 @@ describe('a server on PostgreSQL', () => {
     const alone = parseSettings(['--store', URL])
     expect(alone).toMatchObject({ store: URL, dataDirectory: null, listen: '127.0.0.1:50051' })
     expect(postgresUrlOf(alone)).toBe(URL)
-    const told = parseSettings(['--my-ip', '10.0.0.1:7'], { DECREE_STORE: URL })
-    expect(told).toMatchObject({ address: '10.0.0.1:7', addresses: ['10.0.0.1:7'] })
+    const explicit = parseSettings(['--my-ip', '10.0.0.1:7'], { DECREE_STORE: URL })
+    expect(explicit).toMatchObject({ address: '10.0.0.1:7', addresses: ['10.0.0.1:7'] })
     expect(postgresUrlOf(parseSettings([...BASE, '--store', 'redis://h']))).toBe(null)
   })
 

@@ -7,13 +7,13 @@ import { Gaps, scanLive } from './gaps.ts'
 import type { Keyed } from './merge-scans.ts'
 
 /**
- * A model of a store. `keys` maps each written key to true if it is live, or false if it was deleted. `met` counts the
+ * A model of a store. `keys` maps each written key to true if it is live, or false if it was deleted. `visited` counts the
  * keys that scans have read.
  */
 class Model {
   readonly gaps = new Gaps()
   readonly keys = new Map<string, boolean>()
-  met = 0
+  visited = 0
 
   set(key: string, isLiving: boolean): void {
     this.keys.set(key, isLiving)
@@ -37,7 +37,7 @@ class Model {
 
   *#open(range: ScanRange): Iterable<Keyed<string | undefined>> {
     for (const [key, isLiving] of naiveScan(this.keys, ...range)) {
-      this.met += 1
+      this.visited += 1
       yield [key, isLiving ? key : undefined]
     }
   }
@@ -93,7 +93,7 @@ test('scanning the head of a queue does not reread deleted keys', () => {
     model.set(numbered(n), false)
   }
   // Each scan reads only the most recently deleted key and the key after it.
-  expect(model.met).toBeLessThan(3 * 300 + 20)
+  expect(model.visited).toBeLessThan(3 * 300 + 20)
 })
 
 test('scanning the top of a stack in reverse does not reread deleted keys', () => {
@@ -103,10 +103,10 @@ test('scanning the top of a stack in reverse does not reread deleted keys', () =
     expect(model.scanBack('q/', '', 1)).toEqual([numbered(n)])
     model.set(numbered(n), false)
   }
-  expect(model.met).toBeLessThan(3 * 300 + 20)
-  model.met = 0
+  expect(model.visited).toBeLessThan(3 * 300 + 20)
+  model.visited = 0
   expect(model.scan('q/', numbered(701))).toEqual([])
-  expect(model.met).toBeLessThan(3)
+  expect(model.visited).toBeLessThan(3)
 })
 
 test('a key written into a gap is found, and the rest of the gap is still skipped', () => {
@@ -114,9 +114,9 @@ test('a key written into a gap is found, and the rest of the gap is still skippe
   for (let n = 0; n < 1_000; n += 1) model.set(numbered(n), n === 999)
   expect(model.scan('q/', '')).toEqual([numbered(999)])
   model.set(numbered(500), true)
-  model.met = 0
+  model.visited = 0
   expect(model.scan('q/', '')).toEqual([numbered(500), numbered(999)])
-  expect(model.met).toBeLessThan(10)
+  expect(model.visited).toBeLessThan(10)
 })
 
 test('scans stay correct when there are more gaps than can be remembered', () => {

@@ -21,8 +21,8 @@ test('a watch after revision 0 starts with all entries, unless it is exact', asy
 test('a large transaction is sent in parts, and completed even if its last changes have other prefixes', async () => {
   const node = await TestNode.open({ responseBytes: 1 })
   node.write({ a1: '1', a2: '1', b: '1' }, { a1: '2' })
-  const told = new TestClient(node).watch('a', 0, 1, { exact: true }).takeBatches()
-  expect(told).toEqual(['1 more: a1=1', '1 more: a2=1', '1:', '2: a1=2'])
+  const delivered = new TestClient(node).watch('a', 0, 1, { exact: true }).takeBatches()
+  expect(delivered).toEqual(['1 more: a1=1', '1 more: a2=1', '1:', '2: a1=2'])
 })
 
 test('a partly sent transaction is replaced by a catch-up batch once it leaves the history window', async () => {

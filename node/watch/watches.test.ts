@@ -79,17 +79,17 @@ test('overlapping watches each receive their matching transactions, however larg
     .watch('a', 1, 2 ** 31)
     .watch('b', 1, 2 ** 52)
   node.runPendingWork()
-  const told = new Map<number, string[]>()
+  const delivered = new Map<number, string[]>()
   for (const { watch, revision, changes } of client.responses.flatMap(({ batches }) => batches)) {
-    told.set(watch, [
-      ...(told.get(watch) ?? []),
+    delivered.set(watch, [
+      ...(delivered.get(watch) ?? []),
       `${revision}: ${changes
         .map(({ key }) => key)
         .toSorted()
         .join(' ')}`,
     ])
   }
-  expect([...told]).toEqual([
+  expect([...delivered]).toEqual([
     [128, ['2: a b', '3: b', '4: a']],
     [16_384, ['3: b', '4: a']],
     [2 ** 31, ['2: a', '4: a']],
@@ -263,14 +263,14 @@ test('change tracking stops after a period without watches', async () => {
 })
 
 test('changes made before the first watch are sent individually if change tracking is always on', async () => {
-  const told = async (options: object) => {
+  const delivered = async (options: object) => {
     const node = await TestNode.open(options)
     node.watches.tick(null)
     for (const value of ['1', '2', '3']) node.write({ a: value })
     return new TestClient(node).watch('', 1).takeBatches()
   }
-  expect(await told({ quietTicksMax: Number.POSITIVE_INFINITY })).toEqual(['2: a=2', '3: a=3'])
-  expect(await told({})).toEqual(['3 merged: a=3'])
+  expect(await delivered({ quietTicksMax: Number.POSITIVE_INFINITY })).toEqual(['2: a=2', '3: a=3'])
+  expect(await delivered({})).toEqual(['3 merged: a=3'])
 })
 
 test('after a snapshot, watches begin when the node learns the decree of its last slot', async () => {

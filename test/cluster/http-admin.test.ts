@@ -41,12 +41,12 @@ describe('administration over HTTP', () => {
 
   it('polls the nodes once per second, and shares the result among all subscribers', async () => {
     const streams = await Promise.all([0, 1, 2].map(async () => eventsOf(await open('GET', '/v1/top'))))
-    const told = streams.map(async (events) => {
+    const received = streams.map(async (events) => {
       const lines: string[] = []
       for await (const event of events) if (lines.push(event) === 4) break
       return lines
     })
-    const [first, ...others] = await Promise.all(told)
+    const [first, ...others] = await Promise.all(received)
     expect(JSON.parse(first?.[3]?.replace(/^data: /, '') ?? '')).toMatchObject({
       up: 2,
       committed: expect.any(Number),

@@ -249,8 +249,8 @@ describe('client member', () => {
       // The leader will refuse to remove `second` only once it knows that `third` is down. Either survivor may be the
       // leader, so wait until both have noticed.
       await waitFor('both survivors to notice the failure', async () => {
-        const told = await Promise.all([first, second].map((address) => statusOf(address)))
-        const silences = told.map(({ peers }) => peers.find(({ address }) => address === third)?.silentMs)
+        const reports = await Promise.all([first, second].map((address) => statusOf(address)))
+        const silences = reports.map(({ peers }) => peers.find(({ address }) => address === third)?.silentMs)
         return silences.every((silentMs) => (silentMs ?? Number.POSITIVE_INFINITY) > 1_000)
       })
       await refused(majority, 'remove', second, '--yes')

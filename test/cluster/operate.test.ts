@@ -142,15 +142,15 @@ describe('client status of a running cluster', () => {
       const gone = cluster.addresses.find((address) => address !== leader) ?? ''
       await cluster.kill(gone)
       for (const key of keys.slice(1, 6)) await db.delete(key)
-      const told = await waitFor('the tombstone notice', () => {
+      const notice = await waitFor('the tombstone notice', () => {
         const args = [CLIENT, '--server-ip', leader, 'status']
         const { stdout } = spawnSync(process.execPath, args, { encoding: 'utf8' })
         return stdout.split('\n').find((line) => line.includes('tombstones are kept'))
       })
-      expect(told).toMatch(
+      expect(notice).toMatch(
         / has been unreachable since \S+Z: 5 tombstones are kept for it for another 60 minutes at most$/,
       )
-      expect(told).toContain(gone)
+      expect(notice).toContain(gone)
       cluster.start(gone)
       await waitFor('no tombstones', async () => (await held()).every((one) => one?.tombstones === 0))
     }))

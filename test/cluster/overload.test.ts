@@ -35,10 +35,10 @@ describe('an overloaded cluster', () => {
         // The light client has its own connection, so all its writes must have succeeded despite the overload.
         await lightClient
         expect(await db.get('small')).toBe(lightWrites - 1)
-        const { answered, doubtful } = crowd
+        const { answered, unknownWrites } = crowd
         const done = Number(await db.get('n'))
         expect(done).toBeGreaterThanOrEqual(answered)
-        expect(done).toBeLessThanOrEqual(answered + doubtful)
+        expect(done).toBeLessThanOrEqual(answered + unknownWrites)
         expect(await leading(cluster)).toEqual({ leader, ballot })
       }),
     120_000,
@@ -109,7 +109,7 @@ class Crowd {
   answered = 0
   refused = 0
   /** The number of calls with an unknown outcome. */
-  doubtful = 0
+  unknownWrites = 0
   isOver = false
   /** Rejects if a caller gets an unexpected error. */
   readonly failure: Promise<never>
@@ -159,7 +159,7 @@ class Crowd {
   }
 
   #failed(error: DecreeError): void {
-    if (error.outcome === 'unknown') this.doubtful += 1
+    if (error.outcome === 'unknown') this.unknownWrites += 1
     if (error.code === 'timeout') return
     if (error.code !== 'overloaded' || error.outcome !== 'none' || !error.retryAfterMs) throw error
     this.refused += 1

@@ -34,15 +34,15 @@ it('a node notifies systemd once it can serve, and prefixes each log line with i
   const socket = join(cluster.directory, 'notify')
   const systemd = spawn('perl', ['-e', RECEIVE, socket])
   try {
-    let heard = ''
-    systemd.stdout.on('data', (data: Buffer) => (heard += String(data)))
+    let received = ''
+    systemd.stdout.on('data', (data: Buffer) => (received += String(data)))
     await once(systemd.stdout, 'data')
     const [first = '', second = ''] = cluster.addresses
     cluster.start(first)
     await waitFor('the first node', () => cluster.output(first).includes('listening'))
-    expect(heard).toBe('bound\n')
+    expect(received).toBe('bound\n')
     cluster.start(second)
-    await waitFor('both messages', () => heard.match(/^READY=1$/gm)?.length === 2)
+    await waitFor('both messages', () => received.match(/^READY=1$/gm)?.length === 2)
     const lines = cluster.output(first).trimEnd().split('\n')
     expect(lines.filter((line) => !/^<6>\[.* INFO: /.test(line))).toEqual([])
   } finally {

@@ -39,9 +39,9 @@ describe('a client pointed at something other than a Decree node', () => {
       const { address, close } = await listen(stranger)
       try {
         const ask = (...args: readonly string[]) => run(CLIENT, ['--server-ip', address, '--timeout', TIMEOUT, ...args])
-        const [told, status] = await Promise.all([ask('--json', '-e', 'put "k" "v";'), ask('status')])
-        expect({ status: told.status, stderr: told.stderr }).toEqual({ status: 1, stderr: '' })
-        const answer = JSON.parse(told.stdout) as { readonly message: string }
+        const [write, status] = await Promise.all([ask('--json', '-e', 'put "k" "v";'), ask('status')])
+        expect({ status: write.status, stderr: write.stderr }).toEqual({ status: 1, stderr: '' })
+        const answer = JSON.parse(write.stdout) as { readonly message: string }
         expect(answer).toMatchObject({ status: 'error', code, outcome: 'none' })
         expect(answer.message).toContain(`${address} ${programMessage}`)
         expect(answer.message).not.toMatch(/\n/)

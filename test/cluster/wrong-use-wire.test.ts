@@ -180,14 +180,14 @@ describe('three nodes that receive malformed traffic', () => {
     }
     const sentence = (await send())[0]?.details ?? ''
     for (const address of cluster.addresses) {
-      const told = await waitFor('the log message', () => {
+      const logLines = await waitFor('the log message', () => {
         const lines = cluster
           .output(address)
           .split('\n')
           .filter((line) => line.includes(sentence))
         return lines.length > 0 && lines
       })
-      expect(told.length).toBeLessThanOrEqual(SENDERS)
+      expect(logLines.length).toBeLessThanOrEqual(SENDERS)
     }
   })
 
@@ -207,11 +207,11 @@ describe('three nodes that receive malformed traffic', () => {
     const strange = peerMessage({ cluster: 'another', body: handoff })
     await each((address) => stream(address, exchange, [peerHello(), strange, strange], 0))
     for (const address of cluster.addresses) {
-      const told = await waitFor(
+      const logLines = await waitFor(
         'the log message',
         () => cluster.output(address).match(/ignoring messages from a node of another cluster.*/g) ?? false,
       )
-      expect(told).toEqual([expect.stringContaining(`peer=${A}`)])
+      expect(logLines).toEqual([expect.stringContaining(`peer=${A}`)])
     }
   })
 

@@ -159,9 +159,9 @@ describe('a case', () => {
     ['an abort', 'returns', 'aborts'],
     ['one fewer read', 'reads "b" = [2.0, null]\n', ''],
   ])('has different expected effects with %s', (_, from, to) => {
-    const told = (text: string) => parse(text).map((each) => formatEffects(expectedEffects(each)))
+    const effectsOf = (text: string) => parse(text).map((each) => formatEffects(expectedEffects(each)))
     const changed = to === 'aborts' ? change(from, to).replace(/after.*\n/g, '') : change(from, to)
-    expect(told(changed)).not.toEqual(told(GOOD))
+    expect(effectsOf(changed)).not.toEqual(effectsOf(GOOD))
   })
 })
 

@@ -131,8 +131,8 @@ describe('the alerts that fire for', () => {
 
   afterAll(() => rmSync(directory, { recursive: true }))
 
-  it.each(SCENARIOS.map((trouble) => [trouble.name, trouble] as const))('%s', async (_name, trouble) => {
-    const { status, reading, others = '', happens, up = [1, 1], alerts } = trouble
+  it.each(SCENARIOS.map((scenario) => [scenario.name, scenario] as const))('%s', async (_name, scenario) => {
+    const { status, reading, others = '', happens, up = [1, 1], alerts } = scenario
     const exporter = await createExporter()
     const own = { ...HEALTHY, ...reading, status: { ...HEALTHY.status, ...status } }
     const before = (await exporter.text(own)) + others

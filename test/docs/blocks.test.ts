@@ -106,7 +106,7 @@ async function checkProgram(page: Page, block: Block): Promise<void> {
 
 async function checkExamples(block: Block): Promise<void> {
   const examples = examplesOf(block)
-  const told = (brief: (example: Example) => string | null) =>
+  const summarize = (brief: (example: Example) => string | null) =>
     examples.map((example) => `line ${example.line}: ${example.text} gives ${brief(example)}`)
   const given = new Map<Example, string>()
   for (const example of examples) {
@@ -114,7 +114,7 @@ async function checkExamples(block: Block): Promise<void> {
     const isSame = isAsShown(example.expected, brief)
     given.set(example, isSame ? example.expected : `${brief} (${lines.join('; ')})`)
   }
-  expect(told((example) => given.get(example) ?? '')).toEqual(told(({ expected }) => expected))
+  expect(summarize((example) => given.get(example) ?? '')).toEqual(summarize(({ expected }) => expected))
 }
 
 /** Runs the HTTP examples, and compares the actual responses with the documented ones. */

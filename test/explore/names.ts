@@ -106,8 +106,11 @@ export class Names {
 
   rows(chunk: Uint8Array): string {
     const { merged, rows } = decodeChunk(chunk)
-    const told = merged.map(([slot, body]) => `${slot}:${this.body(body)}`)
-    return [...told, ...rows.map(([key, { slot, body }]) => `${key}@${slot}${body === null ? ' deleted' : ''}`)].join()
+    const mergedNames = merged.map(([slot, body]) => `${slot}:${this.body(body)}`)
+    return [
+      ...mergedNames,
+      ...rows.map(([key, { slot, body }]) => `${key}@${slot}${body === null ? ' deleted' : ''}`),
+    ].join()
   }
 }
 

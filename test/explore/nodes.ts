@@ -182,9 +182,9 @@ export class Nodes {
       transition.next.isLeading &&
       transition.sent.length === 0 &&
       transition.violation === null
-    const heeded = isIrrelevant ? asNoOp(state, transition) : transition
-    state.byMessageId[messageId] = heeded
-    return heeded
+    const effective = isIrrelevant ? asNoOp(state, transition) : transition
+    state.byMessageId[messageId] = effective
+    return effective
   }
 
   /**

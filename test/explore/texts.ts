@@ -156,11 +156,11 @@ function waitingTexts({ core }: NodeModel, names: Names): string[] {
   const { waiting, durableToken, durableComplete } = core.state
   const seen = new Set<string>()
   const lines: string[] = []
-  let told = durableComplete
+  let lastPrinted = durableComplete
   for (const { token, complete, messages } of waiting) {
     const writes = token - durableToken
-    if (complete > told) lines.push(`${writes}: complete ${complete}`)
-    told = Math.max(told, complete)
+    if (complete > lastPrinted) lines.push(`${writes}: complete ${complete}`)
+    lastPrinted = Math.max(lastPrinted, complete)
     for (const message of messages) {
       const text = messageText(message, names)
       if (!seen.has(text)) lines.push(`${writes}: ${text}`)

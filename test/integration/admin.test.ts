@@ -71,11 +71,11 @@ it('an application can administer a cluster from first start through backup and 
   })
   expect(await admin.handOff({ to: added })).toMatchObject({ leader: added })
   await start(other, founders)
-  const told: string[] = []
-  expect(await admin.members.replace(third, other, { onProgress: (text) => told.push(text) })).toMatchObject({
+  const progress: string[] = []
+  expect(await admin.members.replace(third, other, { onProgress: (text) => progress.push(text) })).toMatchObject({
     members: [first, second, added, other].sort(),
   })
-  expect(told).toContainEqual(expect.stringContaining(other))
+  expect(progress).toContainEqual(expect.stringContaining(other))
   expect(await admin.members.remove(added)).toMatchObject({ tolerates: 1 })
   // This removal requires confirmation, because it would leave the cluster unable to tolerate a node failure.
   const warnings: string[] = []

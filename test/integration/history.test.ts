@@ -103,7 +103,7 @@ it('access tokens restrict historical reads, counts and previous values', async 
   expect((await readPageAt(session, 'shop/', { at })).entries).toMatchObject([{ owner: HIDDEN_OWNER }])
   const watching = new Watches(session).begin('shop/', {
     after: Promise.resolve(Number(at)),
-    showsFirst: false,
+    deliversEmptyFirstBatch: false,
     previous: true,
   })
   onTestFinished(() => watching.end())

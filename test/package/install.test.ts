@@ -106,12 +106,12 @@ describe(`the package installed from ${IS_SHORT ? 'this build' : 'an unbuilt clo
         console.log((await nobody.status()).summary)
         await nobody.handOff().catch((error) => console.log(error instanceof DecreeError, error.code))
       })`
-    const told = 'no node can be reached\ntrue unreachable\n'
+    const expectedTail = 'no node can be reached\ntrue unreachable\n'
     writeFileSync(join(project, file), use)
-    expect(await runOrThrow(project, [process.execPath, file])).toBe(`false 1\n${told}`)
+    expect(await runOrThrow(project, [process.execPath, file])).toBe(`false 1\n${expectedTail}`)
     // Jest and older loaders cannot `require` ES modules. Check that the package works under the same restriction.
     expect(await runOrThrow(project, [process.execPath, '--no-experimental-require-module', file])).toBe(
-      `false 2\n${told}`,
+      `false 2\n${expectedTail}`,
     )
   })
 

@@ -179,18 +179,18 @@ describe('a store in PostgreSQL', () => {
         const read = await other!.run('return 1;')
         return read.status === 'committed' && read.revision > revision
       })
-      const told: unknown[] = []
+      const delivered: unknown[] = []
       const following = (async () => {
         for await (const { changes } of other!.watch('k')) {
-          told.push(...changes.map(({ value }) => value))
-          if (told.at(-1) === 2) return
+          delivered.push(...changes.map(({ value }) => value))
+          if (delivered.at(-1) === 2) return
         }
       })()
-      await waitFor('the watch', async () => (await db!.put('k', 1)) && told.includes(1))
+      await waitFor('the watch', async () => (await db!.put('k', 1)) && delivered.includes(1))
       await db!.load(Array.from({ length: 2_500 }, (_, n) => [`other ${n}`, n]))
       await db!.put('k', 2)
       await following
-      expect(told).not.toContain(0)
+      expect(delivered).not.toContain(0)
       const engine = await PostgresEngine.open({ url: server.url(), schema: `store ${schemas}` })
       const pieces: BackupPiece[] = []
       for await (const piece of engine.backup()) pieces.push(BackupPiece.decode(piece))

@@ -38,8 +38,8 @@ it("calls, locks and watches continue while the connection's token is rotated re
   }
   await load.verify()
   const last = await db.get('caller 0')
-  let told: unknown
-  while (told !== last) told = (await watch.next()).value?.changes.at(-1)?.value
+  let delivered: unknown
+  while (delivered !== last) delivered = (await watch.next()).value?.changes.at(-1)?.value
   expect(lock.signal.aborted).toBe(false)
   await lock.release()
   await db.close()

@@ -57,18 +57,18 @@ export class Truth {
    * The callbacks report back to the simulator:
    * - `sampleClocks` runs when a slot is chosen. It samples the machines' clocks for the timestamp checks.
    * - `membersChanged` runs when a slot adds or removes a member.
-   * - `saw` records that the run has covered a scenario, such as "expired key deleted".
+   * - `observer` records that the run has covered a scenario, such as "expired key deleted".
    */
   constructor(
     bounds: TruthBounds,
     sampleClocks: () => void,
     membersChanged: (before: Config, after: Config) => void = () => undefined,
-    saw: ConstructorParameters<typeof Decrees>[1] = () => undefined,
+    observer: ConstructorParameters<typeof Decrees>[1] = () => undefined,
   ) {
     this.#bounds = bounds
     this.#sampleClocks = sampleClocks
     this.#membersChanged = membersChanged
-    this.decrees = new Decrees(bounds, saw)
+    this.decrees = new Decrees(bounds, observer)
   }
 
   /** Number of chosen slots. */

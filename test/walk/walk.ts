@@ -40,10 +40,10 @@ interface Node {
   /**
    * Reads that are waiting for the leader to confirm its leadership.
    * - `answered`: the highest slot whose results had been sent to clients before the read arrived.
-   * - `saw`: the highest slot that the read observed.
+   * - `seenSlot`: the highest slot that the read observed.
    * - `round`: the confirmation round that the read is waiting for, or 0 if that round has not started.
    */
-  reads: { answered: number; saw: number; round: number }[]
+  reads: { answered: number; seenSlot: number; round: number }[]
 }
 
 /** Counts the interesting events in a walk. If an event never occurs, the walk has not tested that case. */
@@ -262,8 +262,8 @@ export class Walk {
     else if (node.core?.role === 'leader') {
       const { phase } = node.core.state
       // A read also sees the leader's pending proposal, if any. Its response waits until that proposal is chosen.
-      const saw = phase.type === 'leading' ? (phase.inFlight?.slot ?? phase.chosen) : 0
-      node.reads.push({ answered: this.#answered, saw, round: 0 })
+      const seenSlot = phase.type === 'leading' ? (phase.inFlight?.slot ?? phase.chosen) : 0
+      node.reads.push({ answered: this.#answered, seenSlot, round: 0 })
       this.#step(node, { type: 'confirm' })
     }
   }
@@ -338,8 +338,8 @@ export class Walk {
     if (node?.core === null || node === undefined || this.#cut.has(`${message.from}>${message.to}`)) return
     const { body } = message
     const isEager = body.type === 'heartbeat' && this.#random.chance(this.#faults.eager)
-    const heard = isEager ? { ...message, body: { ...body, collectable: Number.MAX_SAFE_INTEGER } } : message
-    this.#step(node, { type: 'message', message: heard })
+    const delivered = isEager ? { ...message, body: { ...body, collectable: Number.MAX_SAFE_INTEGER } } : message
+    this.#step(node, { type: 'message', message: delivered })
   }
 
   #step(node: Node, event: Event): void {
@@ -419,10 +419,11 @@ export class Walk {
   #checkReads(node: Node, confirmed: number): void {
     const phase = node.core?.state.phase
     if (phase?.type !== 'leading' || phase.stage !== 'established') return
-    for (const { answered, saw, round } of node.reads) {
+    for (const { answered, seenSlot, round } of node.reads) {
       if (round === 0 || round > confirmed) continue
       this.witnesses.readsConfirmed += 1
-      if (saw < answered) fail(`${node.id} confirmed a read at slot ${saw}; ${answered} was answered before it arrived`)
+      if (seenSlot < answered)
+        fail(`${node.id} confirmed a read at slot ${seenSlot}; ${answered} was answered before it arrived`)
     }
     node.reads = node.reads.filter(({ round }) => round === 0 || round > confirmed)
   }

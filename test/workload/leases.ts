@@ -42,7 +42,7 @@ export function leasesWorkload(hasOwned = true): Workload {
     if (recent.length > RECENT) recent.shift()
     return lease
   }
-  const saw = (lease: Lease, expiresMs: number, begunAt: number): void => {
+  const observe = (lease: Lease, expiresMs: number, begunAt: number): void => {
     if (begunAt > lease.goneAt) throw new Error(`${lease.key} reappeared after it had expired`)
     lease.expiresMs = Math.max(lease.expiresMs, expiresMs)
     lease.seenAt = Math.min(lease.seenAt, moments.now)
@@ -60,7 +60,7 @@ export function leasesWorkload(hasOwned = true): Workload {
     next(random: Random): WorkloadCall {
       if (recent.length === 0 || random.chance(0.2)) {
         const lease = take(random.pick([50, 300, 1_500, 4_000]))
-        const taken = ({ value }: ObservedResult, begunAt: number): void => saw(lease, Number(value), begunAt)
+        const taken = ({ value }: ObservedResult, begunAt: number): void => observe(lease, Number(value), begunAt)
         return moments.call(hasOwned ? TAKE_BOTH : TAKE, { key: lease.key, ms: lease.ms }, taken)
       }
       const lease = random.pick(recent)
@@ -70,7 +70,7 @@ export function leasesWorkload(hasOwned = true): Workload {
         if (isFound !== (expiresMs !== null)) throw new Error(`a scan and expires do not agree on ${key}`)
         if (hasOwned && isOwned !== isFound) throw new Error(`only one of ${key} and its owned key exists`)
         if (expiresMs === null) missed(lease, nowMs, begunAt)
-        else saw(lease, expiresMs, begunAt)
+        else observe(lease, expiresMs, begunAt)
       }
       return random.chance(0.4) ? moments.call(RENEW, { key, ms }, check) : moments.call(INSPECT, { key }, check)
     },

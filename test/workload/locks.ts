@@ -32,7 +32,7 @@ export function locksWorkload(): Workload {
   const holders: Holder[] = []
   const moments = new CallSequencer('locks')
 
-  const saw = (caller: Caller, ahead: unknown, begunAt: number): void => {
+  const observe = (caller: Caller, ahead: unknown, begunAt: number): void => {
     if (!Array.isArray(ahead) || ahead.length > 0) return
     const { token } = caller
     const later = holders.find((holder) => holder.token > token && holder.seenAt < begunAt)
@@ -52,14 +52,14 @@ export function locksWorkload(): Workload {
           const caller = { place, token, isFirst: false }
           recent.push(caller)
           if (recent.length > RECENT) recent.shift()
-          saw(caller, ahead, begunAt)
+          observe(caller, ahead, begunAt)
         })
       }
       const caller = random.pick(recent)
       const { place, token, isFirst } = caller
       if (isFirst && random.chance(0.4)) return moments.call(WRITE, { place, token })
       if (random.chance(0.1)) return moments.call(UNLOCK, { place })
-      return moments.call(RENEW, { place, ms }, ({ value }, begunAt) => saw(caller, value, begunAt))
+      return moments.call(RENEW, { place, ms }, ({ value }, begunAt) => observe(caller, value, begunAt))
     },
     final: [moments.call(READ_VIOLATIONS, {})],
     verify([marked]) {

@@ -32,7 +32,7 @@ export function ownersWorkload(): Workload {
   const moments = new CallSequencer('owners')
   let last = 0
 
-  const saw = (group: Group, exists: boolean, begunAt: number): void => {
+  const observe = (group: Group, exists: boolean, begunAt: number): void => {
     if (exists && begunAt > group.goneAt) throw new Error(`a part of ${group.owner} exists after another was deleted`)
     if (exists) group.seenAt = Math.min(group.seenAt, moments.now)
     // A key can also be missing because it has not been created yet. So count it as deleted only if the group was seen
@@ -47,7 +47,7 @@ export function ownersWorkload(): Workload {
     recent.push(group)
     if (recent.length > RECENT) recent.shift()
     return moments.call(CREATE, { owner: group.owner, seats: group.seats, ms }, (_, begunAt) =>
-      saw(group, true, begunAt),
+      observe(group, true, begunAt),
     )
   }
 
@@ -59,16 +59,16 @@ export function ownersWorkload(): Workload {
       if (recent.length === 0 || random.chance(0.12)) return create(ms)
       const group = random.pick(recent)
       const { owner, seats } = group
-      const existed = ({ value }: ObservedResult, begunAt: number): void => saw(group, value === true, begunAt)
+      const existed = ({ value }: ObservedResult, begunAt: number): void => observe(group, value === true, begunAt)
       const counted = ({ value }: ObservedResult, begunAt: number): void => {
         if (value !== 0 && value !== KEYS_PER_OWNER)
           throw new Error(`${owner} has ${String(value)} of its ${KEYS_PER_OWNER} keys`)
-        saw(group, value === KEYS_PER_OWNER, begunAt)
+        observe(group, value === KEYS_PER_OWNER, begunAt)
       }
       const deleted = ({ value }: ObservedResult, begunAt: number): void => {
         const [hasExisted, left] = value as readonly [boolean, number]
         if (left !== 0) throw new Error(`the program that deleted ${owner} still saw ${left} of its keys`)
-        saw(group, hasExisted, begunAt)
+        observe(group, hasExisted, begunAt)
         if (hasExisted) group.goneAt = Math.min(group.goneAt, moments.now)
       }
       if (random.chance(0.1)) return moments.call(DELETE, { owner, seats }, deleted)

@@ -43,7 +43,7 @@ export async function watchChanges(
     outage = createOutageReporter(examine, (sentence) => void stderr.write(`${sentence}\n`))
     const watches = new Watches(session, outage)
     const start = after === undefined ? watches.currentRevision(signal) : Promise.resolve(after)
-    const watching = watches.begin(prefix, { after: start, showsFirst: after !== undefined, signal })
+    const watching = watches.begin(prefix, { after: start, deliversEmptyFirstBatch: after !== undefined, signal })
     for (let batch = await watching.next(); batch !== undefined; batch = await watching.next()) {
       for (const piece of joinIntoChunks(json ? batchLine(batch) : batchText(batch))) await print(piece)
     }

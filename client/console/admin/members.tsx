@@ -23,19 +23,19 @@ const REMOVAL_WARNING =
 export function Members() {
   const [isAdding, setAdding] = useState(false)
   const [removal, setRemoval] = useState<Removal | null>(null)
-  const [news, setNews] = useState('')
+  const [notice, setNotice] = useState('')
   const { problem, act } = useAction()
   const stop = useRef(new AbortController())
   useEffect(() => () => stop.current.abort(), [])
 
   const report = (begin: string, work: () => Promise<string>) =>
     act(async () => {
-      setNews(begin)
+      setNotice(begin)
       let end = ''
       try {
         end = await work()
       } finally {
-        setNews(end)
+        setNotice(end)
       }
     })
   /** Requests a membership change, and polls until it completes. A change may take minutes. */
@@ -46,7 +46,7 @@ export function Members() {
       const response = await fetchApi(path, { ...request, signal: stop.current.signal })
       const { status, why }: { status: 'done' | 'waiting'; why: string | null } = await response.json()
       if (status === 'done') return 'The change is complete.'
-      setNews(why ?? '')
+      setNotice(why ?? '')
     }
   }
   const add = (body: string, onDone: () => void) =>
@@ -79,9 +79,9 @@ export function Members() {
         <h2>Members</h2>
         <Button onClick={() => setAdding(true)}>Add a node</Button>
       </div>
-      {news !== '' && (
+      {notice !== '' && (
         <p class="message" role="status">
-          {news}
+          {notice}
         </p>
       )}
       {problem !== null && <ProblemMessage error={problem} />}

@@ -221,7 +221,7 @@ function withWatch(
   return withSession({ ...call, timeoutMs: Number.POSITIVE_INFINITY }, async ({ watches }) => {
     // We need every change, but by default a watch may merge changes to the same key. Asking for previous values makes
     // the node replay each change from its history.
-    const start = { after: Promise.resolve(Number(revision)), showsFirst: false, previous: true, signal }
+    const start = { after: Promise.resolve(Number(revision)), deliversEmptyFirstBatch: false, previous: true, signal }
     const watching = watches.begin(prefix, start)
     await use(watching).finally(() => watching.end())
     signal.throwIfAborted()

@@ -51,7 +51,7 @@ export function addWatchRoute(app: Api, sessions: SessionPool, { limits }: HttpC
     const signal = disconnectSignal(reply)
     await sessions.with(tokenOf(request), async ({ watches }) => {
       const start = after === undefined ? watches.currentRevision(signal) : Promise.resolve(after)
-      const watching = watches.begin(prefix, { after: start, showsFirst: true, signal, previous })
+      const watching = watches.begin(prefix, { after: start, deliversEmptyFirstBatch: true, signal, previous })
       try {
         const first = watching.next()
         // We cannot send an HTTP error status once the event stream is open, so first give the node a moment to reject

@@ -33,10 +33,10 @@ describe('a data file', () => {
     )
   }
 
-  /** Opens the tables. The returned `heard` array records each call to the compaction callback. */
-  async function reopen(): Promise<{ readonly tables: LmdbTables; readonly heard: readonly unknown[] }> {
-    const heard: unknown[] = []
-    return { tables: await openLmdbTables(directory, (bytes, failure) => heard.push({ bytes, failure })), heard }
+  /** Opens the tables. The returned `reports` array records each call to the compaction callback. */
+  async function reopen(): Promise<{ readonly tables: LmdbTables; readonly reports: readonly unknown[] }> {
+    const reports: unknown[] = []
+    return { tables: await openLmdbTables(directory, (bytes, failure) => reports.push({ bytes, failure })), reports }
   }
 
   /** Writes many rows, then deletes 99% of them. */
@@ -73,8 +73,8 @@ describe('a data file', () => {
   it('is compacted once at startup if it is mostly free space', async () => {
     await fillAndEmpty()
     expect(sizeOf()).toBeGreaterThan(10 * MIB)
-    const { tables, heard } = await reopen()
-    expect(heard).toEqual([{ bytes: expect.any(Number), failure: null }])
+    const { tables, reports } = await reopen()
+    expect(reports).toEqual([{ bytes: expect.any(Number), failure: null }])
     expect(sizeOf()).toBeLessThan(3 * MIB)
     expectRows(tables)
     await tables.close()
@@ -85,7 +85,7 @@ describe('a data file', () => {
     await commit(second.tables, [{ table: 'entries', key: LARGE, value: VALUE }])
     await second.tables.close()
     const next = await reopen()
-    expect([...second.heard, ...next.heard]).toEqual([])
+    expect([...second.reports, ...next.reports]).toEqual([])
     expect(textOf(next.tables, LARGE)).toBe(VALUE.toString())
     await next.tables.close()
     expect(readdirSync(directory).sort()).toEqual(['data.mdb', 'lock.mdb'])

@@ -68,9 +68,9 @@ describe('a data directory in an older format', () => {
 
   it('is converted from format 2, preserving live rows and tombstones', async () => {
     const hash = await write(5_000)
-    const told: (readonly [number, number])[] = []
-    const store = await openLmdbStore(directory, { onConversion: (done, all) => told.push([done, all]) })
-    const [done, all] = told.at(-1) ?? []
+    const reports: (readonly [number, number])[] = []
+    const store = await openLmdbStore(directory, { onConversion: (done, all) => reports.push([done, all]) })
+    const [done, all] = reports.at(-1) ?? []
     expect(done).toBeGreaterThan(10_000)
     expect(done).toBe(all)
     expect(store.view.held).toEqual({ entries: 2, tombstones: 5_000, sessions: 1, expiredSessions: 5_001 })

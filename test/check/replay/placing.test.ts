@@ -19,14 +19,14 @@ const programs = new Map<string, Program>()
 function run(
   text: string,
   state: Contents,
-): { readonly told: string; readonly after: Contents; readonly wrote: boolean } {
+): { readonly readsJson: string; readonly after: Contents; readonly wrote: boolean } {
   const program = programs.get(text) ?? compile(text)
   programs.set(text, program)
   const get = (key: string) => (state.has(key) ? { value: state.get(key) ?? null, version: 0, revision: 0 } : undefined)
   const { reads, writes } = program.run({ revision: 0, get, scan: () => [] }, new Map())
   const after = new Map(state)
   for (const [key, { value }] of writes) after.set(key, value)
-  return { told: JSON.stringify([...reads]), after, wrote: writes.size > 0 }
+  return { readsJson: JSON.stringify([...reads]), after, wrote: writes.size > 0 }
 }
 
 function textOf(random: Random, token: string): string {
@@ -57,7 +57,7 @@ function story(random: Random): HistoryBuilder {
   for (let step = 0; step < 7; step += 1) {
     const text = textOf(random, String.fromCharCode(112 + step))
     const process = step + 1
-    const { told, after, wrote } = run(text, state)
+    const { readsJson, after, wrote } = run(text, state)
     if (random.chance(0.4)) {
       events.begin(process, { program: text }).info(process)
       // A program with an unknown outcome may or may not have committed. If it did not, we sometimes advance the
@@ -70,7 +70,7 @@ function story(random: Random): HistoryBuilder {
     }
     if (wrote) revision += 1
     state = after
-    const reads = Object.fromEntries(JSON.parse(told))
+    const reads = Object.fromEntries(JSON.parse(readsJson))
     if (isWrong && step === wrongAt) reads[random.pick(['a', 'b'])] = random.pick(['p', 'q', 'pq', 'rp'])
     events.run(process, { program: text, answer: { revision, reads, value: null } })
   }
@@ -90,8 +90,8 @@ function agrees(operations: readonly Operation[]): boolean {
     JSON.stringify(Object.entries(answer.reads ?? {}).sort(([a], [b]) => (a < b ? -1 : 1)))
   const textIn = ({ program }: Operation): string => program?.text ?? ''
   const isReadOf = (operation: Operation, state: Contents): boolean => {
-    const { told, wrote } = run(textIn(operation), state)
-    return !wrote && told === toldBy(operation)
+    const { readsJson, wrote } = run(textIn(operation), state)
+    return !wrote && readsJson === toldBy(operation)
   }
   const follow = (revision: number, state: Contents, unknown: readonly Operation[]): boolean => {
     if (revision > last) return true
@@ -100,8 +100,8 @@ function agrees(operations: readonly Operation[]): boolean {
       here.every((each) => each === writer || isReadOf(each, after)) && follow(revision + 1, after, rest)
     if (goOn(state, undefined, unknown)) return true
     for (const writer of here) {
-      const { told, after, wrote } = run(textIn(writer), state)
-      if (wrote && told === toldBy(writer) && goOn(after, writer, unknown)) return true
+      const { readsJson, after, wrote } = run(textIn(writer), state)
+      if (wrote && readsJson === toldBy(writer) && goOn(after, writer, unknown)) return true
     }
     return unknown.some((placed) => {
       const { after, wrote } = run(textIn(placed), state)

@@ -193,11 +193,11 @@ describe('programs with an unknown outcome', () => {
 
   test('must commit after every revision that was reported before they began', () => {
     const story = (isLate: boolean) => {
-      const told = new HistoryBuilder()
-      if (!isLate) told.begin(1, unknown('x', 'u')).info(1)
-      told.begin(0, adds('x', 'b', 3, 'u')).run(2, adds('y', 'a', 2))
-      if (isLate) told.begin(1, unknown('x', 'u')).info(1)
-      return told.ok(0)
+      const builder = new HistoryBuilder()
+      if (!isLate) builder.begin(1, unknown('x', 'u')).info(1)
+      builder.begin(0, adds('x', 'b', 3, 'u')).run(2, adds('y', 'a', 2))
+      if (isLate) builder.begin(1, unknown('x', 'u')).info(1)
+      return builder.ok(0)
     }
     expect(anomalies(story(false))).toEqual([])
     expect(anomalies(story(true))).toEqual(['replay-mismatch'])
@@ -206,18 +206,18 @@ describe('programs with an unknown outcome', () => {
   test('are inserted in whichever order explains the reported results', () => {
     const tokens = ['p', 'q', 'r', 's', 't', 'u', 'v', 'w']
     const story = (seen: string) => {
-      const told = new HistoryBuilder().run(0, adds('x', 'a', 1))
-      for (const [index, token] of tokens.entries()) told.begin(index + 1, unknown('x', token)).info(index + 1)
-      return told.run(0, adds('x', 'b', 20, seen))
+      const builder = new HistoryBuilder().run(0, adds('x', 'a', 1))
+      for (const [index, token] of tokens.entries()) builder.begin(index + 1, unknown('x', token)).info(index + 1)
+      return builder.run(0, adds('x', 'b', 20, seen))
     }
     for (const seen of ['apqrstuvw', 'awvutsrqp', 'aqsw', 'a']) expect(anomalies(story(seen))).toEqual([])
   })
 
   test('do not hide a mismatch that no order can explain', () => {
-    const told = new HistoryBuilder().run(0, adds('x', 'a', 1))
+    const builder = new HistoryBuilder().run(0, adds('x', 'a', 1))
     for (const [index, token] of ['p', 'q', 'r', 's', 't'].entries())
-      told.begin(index + 1, unknown('x', token)).info(index + 1)
-    expect(anomalies(told.run(0, adds('x', 'b', 20, 'apqz')))).toEqual(['replay-mismatch'])
+      builder.begin(index + 1, unknown('x', token)).info(index + 1)
+    expect(anomalies(builder.run(0, adds('x', 'b', 20, 'apqz')))).toEqual(['replay-mismatch'])
   })
 
   test('are inserted at most once, and moved if they cause a mismatch', () => {
@@ -241,27 +241,27 @@ describe('programs with an unknown outcome', () => {
     const first = { program: 'put "x" "go";' }
     const second = { program: 'if get "x" == "go" { put "y" "done"; }' }
     const story = (...programs: readonly OperationSpec[]) => {
-      const told = new HistoryBuilder()
-      for (const [index, program] of programs.entries()) told.begin(index + 1, program).info(index + 1)
-      return told.run(0, adds('z', 'a', 3)).run(0, runs('get "y";', 3, { y: 'done' }))
+      const builder = new HistoryBuilder()
+      for (const [index, program] of programs.entries()) builder.begin(index + 1, program).info(index + 1)
+      return builder.run(0, adds('z', 'a', 3)).run(0, runs('get "y";', 3, { y: 'done' }))
     }
     expect(anomalies(story(second, first))).toEqual([])
     expect(anomalies(story(second))).toEqual(['replay-mismatch'])
   })
 
   test('do not hide an unrelated mismatch, no matter how many there are', () => {
-    const told = new HistoryBuilder()
-    for (let index = 1; index <= 40; index += 1) told.begin(index, unknown(`k${index % 4}`, `u${index}`)).info(index)
-    told.run(0, adds('x', 'a', 50)).run(0, runs('get "k1";', 50, { k1: 'u1u5u9' }))
-    told.run(0, runs('get "k2";', 50, { k2: 'u2u6u10' })).run(0, adds('x', 'b', 90, 'WRONG'))
-    expect(anomalies(told)).toEqual(['replay-mismatch'])
+    const builder = new HistoryBuilder()
+    for (let index = 1; index <= 40; index += 1) builder.begin(index, unknown(`k${index % 4}`, `u${index}`)).info(index)
+    builder.run(0, adds('x', 'a', 50)).run(0, runs('get "k1";', 50, { k1: 'u1u5u9' }))
+    builder.run(0, runs('get "k2";', 50, { k2: 'u2u6u10' })).run(0, adds('x', 'b', 90, 'WRONG'))
+    expect(anomalies(builder)).toEqual(['replay-mismatch'])
   })
 
   test('leave the replay undecided if the search exceeds its limit', () => {
-    const told = new HistoryBuilder()
-    for (let index = 1; index <= 30; index += 1) told.begin(index, unknown('x', `u${index}`)).info(index)
-    told.run(0, runs('get "x";', 50, { x: 'WRONG' }))
-    const { valid, findings } = judgeReplay(told.history().operations, { runsMax: 500 })
+    const builder = new HistoryBuilder()
+    for (let index = 1; index <= 30; index += 1) builder.begin(index, unknown('x', `u${index}`)).info(index)
+    builder.run(0, runs('get "x";', 50, { x: 'WRONG' }))
+    const { valid, findings } = judgeReplay(builder.history().operations, { runsMax: 500 })
     expect({ valid, anomaly: findings[0]?.anomaly }).toEqual({ valid: 'unknown', anomaly: 'undecided' })
   })
 

@@ -30,8 +30,8 @@ export function rerun(entry: Entry, state: ProgramView): Rerun {
   const [key] = keys
   if (key !== undefined) {
     const found = result.reads.get(key)
-    const saw = reads !== undefined && Object.hasOwn(reads, key) ? reads[key] : undefined
-    const difference = `reads ${shown(found === undefined ? undefined : toJson(found))} from ${show(key)}, not ${shown(saw)}`
+    const reportedValue = reads !== undefined && Object.hasOwn(reads, key) ? reads[key] : undefined
+    const difference = `reads ${shown(found === undefined ? undefined : toJson(found))} from ${show(key)}, not ${shown(reportedValue)}`
     return { type: 'other', keys, difference }
   }
   const cause = isCertain(entry) ? [] : null
@@ -61,13 +61,13 @@ function execute({ program, parameters }: Entry, state: ProgramView): RunResult 
 }
 
 function differingReads({ operation }: Entry, { reads }: RunResult): readonly string[] {
-  const told = operation.answer.reads
-  if (told === undefined) return []
+  const reportedReads = operation.answer.reads
+  if (reportedReads === undefined) return []
   const keys: string[] = []
   for (const [key, value] of reads) {
-    if (!Object.hasOwn(told, key) || !matchesJson(value, told[key])) keys.push(key)
+    if (!Object.hasOwn(reportedReads, key) || !matchesJson(value, reportedReads[key])) keys.push(key)
   }
-  for (const key of Object.keys(told)) if (!reads.has(key)) keys.push(key)
+  for (const key of Object.keys(reportedReads)) if (!reads.has(key)) keys.push(key)
   return keys
 }
 

@@ -18,10 +18,10 @@ export class HistoryBuilder {
   readonly events: (Event | EndEvent)[] = []
   readonly #open = new Map<number, OperationSpec>()
 
-  /** Records an operation's `invoke` event. Any results in `told` are held back until `ok` is called. */
-  begin(process: number, told: OperationSpec): this {
-    const { ops, program, parameters, workload } = told
-    this.#open.set(process, told)
+  /** Records an operation's `invoke` event. Any results in `spec` are held back until `ok` is called. */
+  begin(process: number, spec: OperationSpec): this {
+    const { ops, program, parameters, workload } = spec
+    this.#open.set(process, spec)
     this.events.push({
       process,
       type: 'invoke',
@@ -50,13 +50,13 @@ export class HistoryBuilder {
   }
 
   /** Adds an operation that begins and completes with no other event in between. */
-  run(process: number, told: OperationSpec): this {
-    return this.begin(process, told).ok(process)
+  run(process: number, spec: OperationSpec): this {
+    return this.begin(process, spec).ok(process)
   }
 
   /** Adds concurrent operations: all of them are invoked before any completes. */
   together(...all: readonly OperationSpec[]): this {
-    for (const [process, told] of all.entries()) this.begin(process, told)
+    for (const [process, spec] of all.entries()) this.begin(process, spec)
     for (const process of all.keys()) this.ok(process)
     return this
   }

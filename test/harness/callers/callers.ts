@@ -76,14 +76,14 @@ export class Callers {
 
   /** Stops the callers and checks their responses. Throws an Error if the responses are inconsistent. */
   async stop(): Promise<void> {
-    for (const { operations, doubtful, failures } of await Promise.all(
+    for (const { operations, unknownWrites, failures } of await Promise.all(
       this.#workers.map((worker) => worker.call('stop')),
     )) {
       this.#ledger.add(operations)
-      for (let n = 0; n + 1 < doubtful.length; n += 2) {
-        this.#ledger.maybeWrote(doubtful[n] ?? 0, doubtful[n + 1] ?? 0)
+      for (let n = 0; n + 1 < unknownWrites.length; n += 2) {
+        this.#ledger.maybeWrote(unknownWrites[n] ?? 0, unknownWrites[n + 1] ?? 0)
       }
-      this.unknownOutcomes += doubtful.length / 2
+      this.unknownOutcomes += unknownWrites.length / 2
       for (const [code, count] of failures) this.failures.set(code, (this.failures.get(code) ?? 0) + count)
     }
     this.#ledger.check()
@@ -152,9 +152,9 @@ class Worker {
   }
 
   async #request(request: Request): Promise<unknown> {
-    const heard = once(this.#child, 'message')
+    const replied = once(this.#child, 'message')
     this.#child.send(request)
-    const [reply] = (await Promise.race([heard, this.#failure])) as [Reply]
+    const [reply] = (await Promise.race([replied, this.#failure])) as [Reply]
     if ('error' in reply) throw new Error(reply.error)
     return reply.answer
   }

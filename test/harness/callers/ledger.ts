@@ -85,12 +85,12 @@ export class Ledger {
   #expect(key: number, read: number, when: string): void {
     const held = this.#expected[key]
     if (read === held) return
-    const doubtful = this.#unknownWrites.get(key) ?? []
-    const found = doubtful.findIndex((number) => number === read || number === ANY)
+    const unknownWrites = this.#unknownWrites.get(key) ?? []
+    const found = unknownWrites.findIndex((number) => number === read || number === ANY)
     if (found < 0) {
       throw new Error(`Key ${key} held value ${read} ${when}, but ${held} was the last one written to it.`)
     }
-    doubtful.splice(found, 1)
+    unknownWrites.splice(found, 1)
     this.#expected[key] = read
   }
 }

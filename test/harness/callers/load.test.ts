@@ -79,10 +79,10 @@ async function run(memory: MemoryDriver, task: Partial<Task>, calls = 500): Prom
   await load.fill(KEYS.count, Number.POSITIVE_INFINITY)
   load.start({ workload: 'rmw', callers: 8, ...task })
   while (memory.calls < calls) await new Promise(setImmediate)
-  const { operations, doubtful } = await load.stop()
+  const { operations, unknownWrites } = await load.stop()
   const ledger = new Ledger(KEYS.count, (key) => KEYS.firstNumber(key))
   ledger.add(operations)
-  for (let n = 0; n < doubtful.length; n += 2) ledger.maybeWrote(doubtful[n]!, doubtful[n + 1]!)
+  for (let n = 0; n < unknownWrites.length; n += 2) ledger.maybeWrote(unknownWrites[n]!, unknownWrites[n + 1]!)
   ledger.check()
   const held = await load.readBack(0, KEYS.count)
   held.forEach((number, key) => {

@@ -54,7 +54,7 @@ export interface LoadResults {
    * The writes with an unknown outcome, as a flat list of (key index, value id) pairs. The value id is `ANY` if the
    * written value is unknown.
    */
-  readonly doubtful: readonly number[]
+  readonly unknownWrites: readonly number[]
   /** Number of failed calls by error code. */
   readonly failures: ReadonlyMap<string, number>
 }
@@ -151,7 +151,11 @@ export class Load {
     this.#isRunning = false
     this.#pacer?.stop()
     await this.#running
-    const results = { operations: this.#operations.take(), doubtful: this.#unknownWrites, failures: this.#failures }
+    const results = {
+      operations: this.#operations.take(),
+      unknownWrites: this.#unknownWrites,
+      failures: this.#failures,
+    }
     this.#unknownWrites = []
     this.#failures = new Map()
     return results
