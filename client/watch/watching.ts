@@ -26,7 +26,6 @@ export class Watching implements Subscriber {
   /** The error that stopped the watch, kept until a `next()` call rejects with it. */
   #error: DecreeError | undefined
 
-  /** If `deliversEmptyFirstBatch` is set, the first batch is delivered even if it is empty. */
   constructor(feed: Feed, pacer: Pacer, interest: Interest, deliversEmptyFirstBatch: boolean, release: () => void) {
     this.subscription = new Subscription(feed, pacer, interest, deliversEmptyFirstBatch)
     this.subscription.subscribers.add(this)
