@@ -11,8 +11,8 @@ export interface CacheStats {
   /** The number of lookups that found the exact program text. */
   readonly textHits: number
   /**
-   * The number of lookups that found the program's shape (its text without the literal values). Finding a cached
-   * compile error for the shape also counts.
+   * The number of lookups that found a cache entry for the program's shape (its text without the literal values).
+   * Includes hits on cached compile errors.
    */
   readonly shapeHits: number
   /** The number of lookups that required parsing the program. */
@@ -183,8 +183,8 @@ type CachedError = Pick<TokenError, 'code' | 'message' | 'at'>
  */
 const SMALL_TOKENS_MAX = 50
 /**
- * The maximum number of tokens to parse on the current thread. If a program needs more, another thread parses it.
- * Repeated statements count as fewer tokens (see `COPIED_PER_PARSED_TOKEN`).
+ * The maximum number of tokens to parse on the current thread. Larger programs are parsed on another thread. Repeated
+ * statements count as fewer tokens (see `COPIED_PER_PARSED_TOKEN`).
  */
 const INLINE_PARSED_TOKENS_MAX = 150
 /** Repeated statements are copied rather than parsed again. Copying is about this many times faster than parsing. */

@@ -11,7 +11,8 @@ const isProgram = ({ request }: ReceivedRequest) => request.kind?.$case === 'pro
 /**
  * A program that writes, so its outcome is unknown if no response arrives.
  *
- * A client's first write is request 3. Request 1 finds the leader, and request 2 opens the session.
+ * A new client uses request 1 to find the leader and request 2 to open a session. The tests therefore expect the first
+ * write to be request 3.
  */
 const WRITE = 'put "k" get "k" + 1; return "done";'
 
@@ -162,8 +163,8 @@ describe('the outcome of a call that got no response', () => {
     await vi.waitFor(() => expect(server.programs).toHaveLength(calls.length), { timeout: 10_000 })
     expireCalls()
     await Promise.all(calls)
-    // We exceeded the limit by 500, so the client has stopped tracking the oldest 500 calls. It should acknowledge
-    // those calls, so that the cluster can discard their results.
+    // We exceeded `unknownOutcomesMax` by 500, so the client has stopped tracking the oldest 500 calls. It should
+    // acknowledge those calls, so that the cluster can discard their results.
     await vi.waitFor(() => expect(server.frames.at(-1)?.acked).toBe(3 + 500), { timeout: 10_000 })
   })
 

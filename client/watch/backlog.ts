@@ -83,7 +83,7 @@ export class Backlog {
   }
 
   /**
-   * Switches this reader to `list` when two subscriptions are combined. The reader keeps its unread batches.
+   * Switches this reader to `list` without losing any unread batches. Called when two subscriptions are combined.
    *
    * All readers of the old list must switch at the same time.
    */
@@ -135,7 +135,7 @@ function mergeFrom(first: Link, nowMs: number): Span | undefined {
     link = follow(link.span.next)
     const more = link.span !== undefined && (!link.isBoundary || isOverdue(link, nowMs))
     if (count === 1 && !more) break
-    // A reset batch is a full snapshot, so we set `again` to make `parts` discard the changes collected so far.
+    // A reset batch is a full snapshot, so it replaces all earlier changes. The `again` flag discards those changes.
     const batch = parts.add({ revision, changes, merged: true, reset, more, again: reset })
     if (batch === undefined) continue
     link.isBoundary = true

@@ -473,8 +473,8 @@ describe('watches of the same prefix', () => {
         expect(formatBatch(await take(n))).toBe(`${last} k=${last} merged`)
         if (n === 0) write()
       }
-      // By the second round, all readers have the same backlog, so the client should merge it only once. That merge
-      // accounts for half of the expected calls, and the `write()` above accounts for the rest.
+      // By the second round, all readers have the same backlog, so the client should merge it only once. Half of the
+      // calls to `BatchAssembler.add` come from that merge, and the rest come from the `write()` above.
       if (round === 2) expect(added).toHaveBeenCalledTimes(4 * LIMITS.watchBatchesMax)
       added.mockRestore()
     }

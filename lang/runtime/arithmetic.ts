@@ -188,7 +188,7 @@ function adviceOnNumbers(left: Value, right: Value): string {
   return '; the operands must be numbers'
 }
 
-/** The size below which a concatenated string counts as short. Short strings are exempt from the per-byte cost. */
+/** Concatenation has no per-byte cost if the result is certain to be smaller than this size. */
 const SMALL_BYTES = 256
 const REFERENCE_BYTES = 10
 /** The maximum length of a string that `adviceToConvert` tries to parse as a number. */

@@ -97,8 +97,8 @@ const last = (waits: readonly number[] | undefined) => waits?.slice(-10).map((ms
 describe('slot timing on a leader that is far from a majority', () => {
   it('waits for callers that send again right after a response', () => {
     const [here, there] = simulateCallers([1, 20], 20)
-    // The first caller sends its next request 1 ms after each response. If the leader did not wait, that request would
-    // always just miss a slot and take nearly twice as long.
+    // The first caller sends its next request 1 ms after each response. If the leader started the next slot
+    // immediately, the request would miss that slot and take nearly twice as long.
     expect(Math.max(...last(here))).toBeLessThanOrEqual(22)
     expect(Math.max(...last(there))).toBeLessThanOrEqual(24)
     expect(Math.max(...last(simulateCallers([1, 20], 1)[0]))).toBeGreaterThan(35)

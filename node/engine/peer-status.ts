@@ -16,7 +16,7 @@ interface Sources {
   readonly watching: Watching
 }
 
-/** The maximum uptime that a ping response reports. Uptime is how long the cluster has run without an outage. */
+/** Ping responses report how long the cluster has run without an outage. The reported time is capped at this value. */
 const REPORTED_UPTIME_MS_MAX = 3_600_000
 /** How long this node waits after startup for a member's first ping response before considering the member offline. */
 const PING_TIMEOUT_MS = 2_000

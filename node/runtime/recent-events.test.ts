@@ -4,7 +4,7 @@ import { EVENTS_MAX, RecentEvents } from './recent-events.ts'
 const PROBLEM = { type: 'leaderless', address: '' }
 const STARTED = { type: 'started', address: 'a', startMs: 0, endMs: 0 }
 
-/** Returns the events produced by a series of samples, one per character: `x` reports a problem and `.` is healthy. */
+/** Returns the events produced by `samples`. Each character is one sample: `x` for unhealthy and `.` for healthy. */
 function eventsAfter(samples: string) {
   const recent = new RecentEvents('a', 0)
   for (const [ms, sample] of [...samples].entries()) {

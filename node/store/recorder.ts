@@ -28,11 +28,10 @@ export interface RecorderOptions {
   /** A checkpoint also begins after this many changed rows. Default 100,000. */
   readonly checkpointRows: number
   /**
-   * A checkpoint also begins after this many log records. Default 2,000. Each changed row raises the threshold by 10
-   * records.
+   * A checkpoint also begins after this many log records. Default 2,000. This keeps log replay short when many records
+   * change the same few rows.
    *
-   * This threshold keeps startup fast when many records change the same few rows. In that case, a checkpoint costs less
-   * than replaying the log.
+   * Larger checkpoints cost more, so the threshold rises by 10 records for each changed row.
    */
   readonly checkpointRecords: number
   /**
@@ -59,8 +58,8 @@ export const RECORDER_DEFAULTS: RecorderOptions = {
 const MERGE_MS_MAX = 5
 
 /**
- * Forces a checkpoint once the unsaved writes reach this multiple of the usual threshold. A checkpoint normally waits
- * until the pending patches are merged, but under heavy load it could wait forever.
+ * A checkpoint normally waits until the pending patches are merged, which may never happen under heavy load. The
+ * checkpoint begins anyway once the amount written reaches this multiple of `checkpointBytes` or `checkpointRows`.
  */
 const LOAD_DEFERRED_MAX = 1.25
 
@@ -265,10 +264,7 @@ export class Recorder {
     }
   }
 
-  /**
-   * Whether new writes must wait for the running checkpoint to catch up. The limit on new writes rises as the
-   * checkpoint progresses.
-   */
+  /** Whether new writes must wait for the running checkpoint to catch up. */
   #mustThrottle(): boolean {
     const pass = this.#runningCheckpoint
     if (pass === null) return false

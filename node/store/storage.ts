@@ -29,9 +29,9 @@ export interface OpenStorage {
    * Whether this process is certain that it still has exclusive access to the storage. Called often, so it must be
    * cheap. Defaults to true.
    *
-   * Another process could take over the storage and vote for a new leader under this node's id. If we kept
-   * acknowledging the old leader, that leader could serve stale reads. So while this method returns false, the node
-   * does not confirm anyone's leadership.
+   * Another process could take over the storage and vote for a new leader under this node's id. If this process kept
+   * acknowledging the old leader, that leader could serve stale reads. The node therefore does not acknowledge any
+   * leader while this method returns false.
    *
    * Even after a takeover, `tables` must never show the other process's writes.
    */
@@ -52,9 +52,9 @@ export interface OpenStorage {
    * Rescues the data after the storage's files have been deleted (see `isDeleted`). This method is not called in any
    * other situation.
    *
-   * The implementation must copy a snapshot of the tables to new files with an empty log. Take the snapshot in a
-   * callback passed to `checkpoint`, which first flushes the log to the tables. Writes made after the snapshot never
-   * become durable.
+   * The implementation must copy a snapshot of the tables to new files, and create an empty log. Take the snapshot in a
+   * callback passed to `checkpoint`. That callback runs after the old log has been flushed to the tables. Writes made
+   * after the snapshot never become durable.
    *
    * Rejects with an Error if saving is currently impossible. A `locked` StoreError means that another process is using
    * the same data, so this process must shut down.
@@ -62,7 +62,7 @@ export interface OpenStorage {
   save?(checkpoint: <T>(act: () => T) => Promise<T>): Promise<void>
   /**
    * Resolves if the storage abandons its pending operations, as in a simulated crash. Omit this property if operations
-   * always finish. Report ordinary failures through the `failed` callback of `Storage.open`.
+   * always finish. To report a write failure, use the `failed` callback of `Storage.open` instead.
    */
   readonly lost?: Promise<void>
   /**
@@ -82,7 +82,10 @@ export interface StorageUsage {
   readonly diskBytes: number
   /** Preallocated file space that the write-ahead log can fill before it needs more disk space. Default 0. */
   readonly logReserveBytes?: number
-  /** The resource named in low-space warnings about a node. Defaults to "its disk", as in "its disk has 5 MiB left". */
+  /**
+   * How warnings refer to the storage when the node is low on space. Defaults to "its disk", as in "its disk has 5 MiB
+   * left".
+   */
   readonly limitedBy?: string
 }
 

@@ -32,7 +32,7 @@ export class Watch {
   readonly #source: WatchSource
   /** Called when `read` may be able to make progress. */
   readonly wake: () => void
-  /** The client has seen all changes up to this slot. Null if the slot is not known yet. */
+  /** The last slot whose changes the client has seen, or null if that slot is not known yet. */
   #slot: number | null = null
   /** The client has seen all changes up to this revision. Null if it wants only future changes. */
   #revision: number | null
@@ -59,11 +59,10 @@ export class Watch {
   readonly #work = { rows: 0 }
 
   /**
-   * `after` is the last revision that the client has seen. Pass 0 to receive all existing entries first, or null to
+   * @param after The last revision that the client has seen. Pass 0 to receive all existing entries first, or null to
    * receive only future changes.
-   *
-   * If `after` is null, the watch starts at the current revision. When `source` lags behind the store, pass the store's
-   * current revision as `unreadRevision`. Otherwise pass 0 to use the revision from `source`.
+   * @param unreadRevision The store's current revision if `source` lags behind the store, and 0 otherwise. Used only
+   * when `after` is null.
    */
   constructor(
     prefix: string,
@@ -184,8 +183,7 @@ export class Watch {
   }
 
   #readHistory({ window }: History, cursor: Cursor, bytesMax: number): Progress {
-    // The history is read by revision, so we lose track of which slot the client has reached. `#next` looks it up again
-    // when needed.
+    // Reading the history advances `#revision`, which makes `#slot` stale. `#next` recomputes the slot when needed.
     this.#slot = null
     if (cursor.revision >= window.revision) return this.#becomeIdle(cursor.revision)
     const { prefix } = this
@@ -200,8 +198,8 @@ export class Watch {
   }
 
   /**
-   * Encodes the watched changes in the decree's next `ChangeBlock`, skipping those up to revision `known`. Returns null
-   * if there is nothing to send.
+   * Reads the decree's next `ChangeBlock` and encodes the changes to watched keys, skipping changes up to revision
+   * `known`. Returns null if there is nothing to send.
    */
   #readBlock(decree: DecreeChanges, known: number): EncodedBatches | null {
     const block = decree.blocks[this.#block]
@@ -232,8 +230,8 @@ export class Watch {
     // - This watch lags, and other watches have the same prefix. Replaying every transaction for each watch would be
     //   too expensive, but they can all share one merged batch.
     if (this.#isBatchOpen || (decree.hasValues && !(isLagging && this.#source.isShared(this.prefix)))) return false
-    // We can merge only whole blocks of changes. A client that is partway through a block would receive some changes
-    // twice, so it must finish the block first.
+    // Do not merge while the client is partway through a block of changes. A merged batch covers whole blocks, so the
+    // client would receive some changes twice.
     return known <= decree.before || (decree.isWhole && known < (decree.blocks[this.#block]?.revisions[0] ?? 0))
   }
 
@@ -249,8 +247,8 @@ export class Watch {
   }
 
   /**
-   * Starts sending everything that the client has missed as a single batch, and returns the first chunk. `slot` is the
-   * last slot that the client has seen. Pass -1 if only the client's revision is known, or null to send all entries.
+   * Starts sending the changes that the client has missed, and returns the first chunk. `slot` is the last slot that
+   * the client has seen. Pass -1 if that slot is unknown, or null to send all entries.
    */
   #beginCatchUp(slot: number | null, bytesMax: number): Progress {
     const known = slot === null ? null : { slot, revision: this.#revision ?? 0 }

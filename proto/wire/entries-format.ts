@@ -18,8 +18,8 @@ const SECURED_FORMAT = 3
 /** The format required if an entry has a `created` or `owner` attribute, which older versions would drop. */
 const TRACKED_FORMAT = 4
 /**
- * The format required for stored modules, and for tokens that grant access to their programs. Older versions would drop
- * those grants.
+ * The format required for stored modules, and for tokens with permission to call stored programs. Older versions would
+ * drop that permission.
  */
 const MODULES_FORMAT = 5
 export const LATEST_FORMAT = MODULES_FORMAT

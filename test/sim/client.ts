@@ -379,10 +379,8 @@ export class Client {
   }
 
   /**
-   * Gives up on a request, but waits a while before allowing the cluster to discard the result.
-   *
-   * If we allowed that immediately, the leader might never store the result. The simulator needs the result to find out
-   * whether the request ran.
+   * Gives up on a request, but delays acknowledging it. An acknowledgement lets the cluster discard the result, and the
+   * simulator still needs that result to determine whether the request ran.
    */
   #abandon(number: number): void {
     this.#abandoned.add(number)

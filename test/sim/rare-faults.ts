@@ -51,8 +51,8 @@ export const MINORITY_ABSENT: Fault = {
     const [first] = absent
     if (first === undefined) return false
     for (const machine of absent) {
-      // Stop the node gracefully, so that it writes its rows to disk. We want the node to create tombstones when it
-      // catches up, and it creates them only for on-disk rows.
+      // Stop gracefully to flush the node's rows to disk. We want the node to create tombstones during catch-up, and
+      // only rows on disk get tombstones.
       machine.stop(100)
       machine.mayStart = false
     }

@@ -90,8 +90,8 @@ export class SegmentLogPlace implements LogPlace {
   /**
    * Replaces the log with an empty one that starts at `position`, the replay position recorded in the store's tables.
    *
-   * We create the new segment before removing the old ones, so that a crash always leaves at least one segment.
-   * Recovery needs a segment to distinguish a store that has lost its tables from a new store.
+   * We create the new segment before removing the old ones, so that a crash always leaves at least one segment. Without
+   * any segments, a store whose tables were lost would look like a new store.
    */
   beginAt(storeId: Uint8Array, position: LogPosition, done: (log: WriteAheadLog) => void): void {
     const { segment } = position

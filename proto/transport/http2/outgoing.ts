@@ -25,8 +25,8 @@ export type OutgoingCall = Pick<Stream, 'write' | 'cancel'> & { end(): void }
 /** How long the server may be silent before we ping it, in ms. */
 const PING_MS = 1_000
 /**
- * We ping on every 20th connection check (every 10 seconds), even while data is arriving. The server would disconnect a
- * client that never sends anything.
+ * The number of connection checks between keepalive pings (10 seconds in total). We send these pings even while
+ * receiving data, because the server disconnects silent clients.
  */
 const CHECKS_PER_PING = 20
 
