@@ -1,10 +1,10 @@
 import { encodeValue, type Input, isPlain, type Value } from '../value.ts'
 
 /**
- * Keeps an update from erasing fields that the schema does not define, by copying them from `stored` into `next`.
- * `known` is the part of `stored` that the schema does define.
+ * Preserves fields that the schema does not define, by copying them from the `stored` value into the updated value,
+ * `next`. `known` is the part of `stored` that the schema does define.
  *
- * For example, if `stored` is `{ a, b }` and `known` is `{ a }`, we copy only `b`. The update is free to remove `a`.
+ * For example, if `stored` is `{ a, b }` and `known` is `{ a }`, we copy only `b`.
  */
 export function withUnknownFields(stored: Value | undefined, known: Input | undefined, next: Input): Input {
   if (Array.isArray(stored) && Array.isArray(known) && Array.isArray(next)) return mergeLists(stored, known, next)

@@ -57,8 +57,8 @@ export function hold(what: string, ttlMs: number, place: LockPlace): Lock {
     if (leaving !== undefined) return leaving
     clearTimeout(renewal)
     clearTimeout(expiry)
-    // `leave` does not send its request until this function has returned. `abort` therefore notifies the application
-    // before the lock is released, as required.
+    // `abort` must notify the application before the lock is released. Calling `leave` first is safe, because its
+    // request is not sent until this function has returned.
     leaving = place.leave(place.leftMs)
     end.abort(reason)
     return leaving

@@ -61,10 +61,7 @@ export class Subscription implements FeedConsumer {
   #state: 'starting' | 'served' | 'paused' = 'starting'
   /** Whether a subscriber has asked for a batch that has not arrived yet. */
   #isAwaited = false
-  /**
-   * The number of bytes that had arrived when the backlogs were last checked. Includes the parts of an incomplete
-   * batch.
-   */
+  /** The total bytes received as of the last backlog check, including any partly received batch. */
   #checkedBytes = 0
 
   constructor(feed: Feed, pacer: Pacer, { prefix, previous }: Interest, showsFirst: boolean | undefined) {
@@ -118,8 +115,8 @@ export class Subscription implements FeedConsumer {
   }
 
   #complete(batch: WholeBatch): void {
-    // A reset replaces all the watched entries, and may come from a different cluster with unrelated revisions. So
-    // adopt the batch's revision even if it is lower than ours.
+    // After a reset, adopt the batch's revision even if it is lower than ours. We may now be connected to a different
+    // cluster, whose revisions are unrelated.
     if (batch.reset) this.after = batch.revision
     else this.progressed(batch.revision)
     const isShown = batch.changes.length > 0 || (this.#deliversEmptyFirstBatch ?? batch.reset)

@@ -31,8 +31,8 @@ export function syntaxErrorFromMatch(text: string, match: MatchResult, tokens: T
     const sentence = `expected ${describeExpected(expected)}, found ${what}`
     return new TokenError('syntax_error', advice === undefined ? sentence : `${sentence}; ${advice}`, at)
   }
-  // A misspelled keyword, as in `ptu "a" 1`, looks like a variable name, so the parser expects "=" next. The user
-  // probably did not intend an assignment, so report an unknown statement instead.
+  // A misspelled keyword, as in `ptu "a" 1`, looks like the start of an assignment or a call, so the parser expects "="
+  // or "(" next. The user probably intended neither, so report an unknown statement instead.
   const isAfterFirstWord = expected.has('"("')
   if (isAfterFirstWord && (hint === undefined || /^[\w$"]/.test(found))) {
     const word = abbreviate(written(at - 1))

@@ -66,8 +66,8 @@ export class Frame implements CallContext {
   /** Tracks which keys belong to which owner. Created on first use. */
   #ownership: Ownership | undefined = undefined
   /**
-   * The keys of `writes` in sorted order, or undefined until a scan needs them. A key may remain here after it is
-   * removed from `writes`.
+   * The written keys in sorted order, built when a scan first needs them. May include keys that have since been removed
+   * from `writes`.
    */
   #writtenKeys: OwnKeys | undefined = undefined
   /** The owners that have already passed `#checkOwnedWritable`. Created on first use. */
@@ -185,8 +185,8 @@ export class Frame implements CallContext {
   /**
    * Returns a key's value and metadata as a map. Missing metadata is left out, e.g. `expires` for a key with no TTL.
    *
-   * If the program has no read access to the key's owner, we show `HIDDEN_OWNER` in its place. Leaving the owner out
-   * would wrongly suggest that the key never expires.
+   * If the program has no read access to the key's owner, we report the owner as `HIDDEN_OWNER`. Omitting the field
+   * would make the key look permanent, when in fact it will be deleted along with its owner.
    */
   entry(key: string, at: number): Value {
     const entry = this.#entry(key, at)
@@ -444,8 +444,8 @@ export class Frame implements CallContext {
   }
 
   /**
-   * Passes a scanned key to `take`, or returns false if the key is deleted. We charge for deleted keys too, because
-   * skipping them takes time.
+   * Passes a scanned key to `take` and returns true. For a deleted key, skips `take` and returns false. We charge for
+   * deleted keys too, because skipping them takes time.
    */
   #visitKey(key: string, entry: ViewEntry | undefined, take: ScanVisitor, isOwn = true): boolean {
     this.#spendOnScan(costs.entry)
@@ -475,8 +475,8 @@ export class Frame implements CallContext {
 }
 
 /**
- * These two constants cap how many owned keys a transaction deletes before it leaves the rest to later transactions.
- * The caps apply only when a program is rerun after exceeding a limit (see `RunOptions.ownedMax`).
+ * The maximum number of keys that a transaction deletes by cascade, per owner and in total. Later transactions delete
+ * the rest. These values apply only when a program is rerun after exceeding a limit (see `RunOptions.ownedMax`).
  */
 const CASCADE_KEYS_PER_OWNER_MAX = 100
 const CASCADE_KEYS_TOTAL_MAX = 1_000

@@ -22,7 +22,7 @@ export const CLIENT_PROTOCOL_VERSION = 1
 /** Upper bound for the random id in `#placeholderSession`. `randomInt` only supports ranges below 2^48. */
 const PLACEHOLDER_ID_MAX = 2 ** 48 - 1
 
-/** The retry delay for a client with too many pending requests. It gives some of those requests time to complete. */
+/** How long a client with too many pending requests should wait before retrying. */
 const RETRY_AFTER_MS = 100
 
 /**
@@ -52,7 +52,7 @@ export class SessionStream implements AnswerStreamOwner {
   readonly #onEnded: () => void
   readonly #answers: AnswerStream
   /**
-   * A stand-in session name for reads that are sent without one. The leader needs a name because it queues requests by
+   * The session name for this stream's sessionless reads. The leader needs a name because it queues requests by
    * session. The name is random, so that streams on different nodes do not end up sharing a queue.
    */
   readonly #placeholderSession = sessionName('reads', randomInt(1, PLACEHOLDER_ID_MAX))
@@ -123,8 +123,8 @@ export class SessionStream implements AnswerStreamOwner {
   }
 
   /**
-   * Reads requests within a budget of `units` (roughly bytes), and returns the units spent. `oneAtLeast` lets the first
-   * request exceed the budget, so that a large request cannot get stuck.
+   * Reads as many requests as the budget `units` allows, and returns the amount spent. One unit is roughly one byte.
+   * `oneAtLeast` lets the first request exceed the budget, so that a large request cannot get stuck.
    */
   #read(units: number, oneAtLeast: boolean): number {
     let read = 0

@@ -25,10 +25,7 @@ export class Distances {
   readonly #placement: Placement | null
   #ticks = 0
 
-  /**
-   * `send` sends a ping to a peer. `wallClockMs` reads this node's clock. `isPlacing` enables leader placement, which
-   * moves leadership to a node near the clients.
-   */
+  /** @param isPlacing enables leader placement, which moves leadership to a node near the clients */
   constructor(id: NodeId, send: (ping: PingMessage) => void, wallClockMs: () => number, isPlacing: boolean) {
     this.#id = id
     this.clock = new ClusterClock(id, wallClockMs)

@@ -192,7 +192,10 @@ describe('work that is not charged for value size', () => {
     return Math.max(most, reads)
   }
 
-  /** Creates a leader that stores 20 values of 1,000 bytes each, and may read only five of them per event loop turn. */
+  /**
+   * Creates a leader with 20 stored values of 1,000 bytes each. The leader can read only five values per event loop
+   * turn.
+   */
   async function filled(lifetime = ''): Promise<TestLeader> {
     const leader = await createTestLeader({ headsBytesMax: 5_000, turnMsMax: 1 })
     leader.submit(`put "owner" 1 ttl 1s; for i in range(20) { put ("k" + str(i)) ${VALUE} ${lifetime}; }`)

@@ -22,14 +22,13 @@ const CLOSE_MS_MAX = 1_000
 export interface ForwardingNode extends Pick<ApiHandler, 'submit' | 'nowMs'> {
   readonly leader: { readonly address: string } | null
   /**
-   * This node's id and promised ballot, which we attach to each forwarded request. Before serving a read, the leader
-   * must check that a majority still follows it. The ballot lets the leader count this node without another round trip.
-   * See `Engine.backing`.
+   * This node's id and promised ballot, which we attach to each forwarded request. The ballot proves that this node
+   * still follows the leader, and can save the leader a round of heartbeats before a read. See `Engine.backing`.
    */
   readonly backing: Backing | null
   /**
-   * Calls `respond` once if a forwarded request's result appears in a chosen decree. This can be faster than waiting
-   * for the leader's reply. The caller must always call the returned cleanup function.
+   * Watches the chosen decrees for a forwarded request's result, which may arrive before the leader's reply. Calls
+   * `respond` with the result, at most once. The caller must always call the returned cleanup function.
    */
   watchForwarded(request: Request, respond: Respond): () => void
 }

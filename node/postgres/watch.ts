@@ -14,8 +14,8 @@ const ROWS_MAX = 1_000
 /**
  * A client's watch on a key prefix. After each complete batch of changes, the client has a consistent view of the keys.
  *
- * Reading a large batch takes several queries. If a transaction commits in between, we may miss some of its writes. So
- * before ending the batch, we also send everything that has changed since the first query.
+ * Reading a large batch takes several queries, and transactions can commit between them. To keep the view consistent,
+ * the batch ends with everything that has changed since the first query.
  */
 export type PostgresWatch = ReturnType<typeof postgresWatch>
 

@@ -18,8 +18,8 @@ import type { IdentityWrite } from './store.ts'
 // accepted, and one when it is merged into the data. To save space, we log the decree only the first time.
 
 /**
- * Encodes one write. `accepted` is the node's last accepted decree. That decree is already stored, so it is omitted if
- * it appears in the write.
+ * Encodes one write. If the write contains the node's last accepted decree (`accepted`), the encoding omits that decree
+ * to avoid storing it twice.
  */
 export function encodeWrite(write: Write | IdentityWrite, accepted: Accepted | null): LogWrite {
   switch (write.type) {
@@ -54,8 +54,8 @@ export function encodeWrite(write: Write | IdentityWrite, accepted: Accepted | n
 }
 
 /**
- * Decodes one write, or throws an Error if it is invalid. If `encodeWrite` omitted the decree, we take it from
- * `accepted`. Both functions must therefore receive the same `accepted`.
+ * Decodes one write, or throws an Error if it is invalid. `accepted` must be the same decree that was passed to
+ * `encodeWrite`, because the encoding may omit that decree.
  */
 export function decodeWrite({ write }: LogWrite, accepted: Accepted | null): Write | IdentityWrite {
   if (write === undefined) throw new Error('a write of an unknown type')

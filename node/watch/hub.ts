@@ -19,14 +19,14 @@ export interface MergeProgress {
   readonly shown: number
   /** The body of the decree in slot `complete`. Null if the node does not have it, e.g. after a snapshot. */
   readonly body: Uint8Array | null
-  /** Whether the current revision is known. The revision is read from `body`, or is 0 before the first decree. */
+  /** Whether the current revision is known. True if `body` is available, or if no decree has been merged yet. */
   readonly isKnown: boolean
 }
 
 /**
- * Notifies watches of the changes in each chosen decree, in slot order. The hub learns that a decree is chosen when the
- * node merges it. After `quietTicksMax` ticks without any watches, the hub stops tracking decrees until a watch is
- * opened.
+ * Notifies watches of the changes in each decree that the node applies to the store, in slot order.
+ *
+ * After `quietTicksMax` ticks without any watches, the hub stops tracking decrees until a watch is opened.
  */
 export class WatchHub {
   readonly options: WatchOptions
@@ -39,7 +39,7 @@ export class WatchHub {
   revision = 0
   ticks = 0
   readonly #soon: (run: () => void) => void
-  /** How far the node has merged. The hub can lag behind this while it decodes a large decree. */
+  /** The node's progress in applying decrees to the store. The hub can fall behind while decoding a large decree. */
   #merged: MergeProgress = { complete: 0, shown: 0, body: null, isKnown: false }
   /** The paused `#dispatchChanges` generator, or null if it has finished. */
   #steps: Steps | null = null
@@ -57,8 +57,8 @@ export class WatchHub {
   /** Whether the hub knows the current revision and can follow new decrees. False during catch-up from a snapshot. */
   isReady = false
   /**
-   * The highest slot whose changes may be in the store, as last reported by the node. An incoming snapshot can add even
-   * newer rows, so readers must also check the slot of each row.
+   * The highest slot that the node has reported as possibly visible in the store. The report can be out of date while a
+   * snapshot is arriving, so readers must also check the slot of each row.
    */
   shown = 0
   #quietTicks = 0
@@ -89,8 +89,8 @@ export class WatchHub {
       this.isActive = true
       this.#restart(merged)
     }
-    // The hub may still have a backlog of decrees to decode. A watch that starts from "now" must skip that backlog, so
-    // it needs the backlog's last revision.
+    // The hub may still have a backlog of decrees to decode. Find where the backlog ends, so that a watch for future
+    // changes can start after that point.
     const backlogRevision = this.recent.slot < merged.complete && merged.body !== null ? revisionOf(merged.body) : 0
     const watch = new Watch(prefix, after, this, wake, detail, backlogRevision)
     this.#watches.add(watch)

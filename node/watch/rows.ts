@@ -12,7 +12,7 @@ export interface WatchedRows {
   readonly hasMarkedOwner: boolean
 }
 
-/** Watches measure their work in rows. A large row is charged as one extra row for every `ROW_BYTES` bytes. */
+/** When a watch scans the store, each row costs one unit of work, plus one more for every `ROW_BYTES` bytes. */
 export const ROW_BYTES = 1_024
 
 /**

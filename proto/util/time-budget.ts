@@ -51,8 +51,8 @@ export class TimeBudget {
   }
 
   /**
-   * Clears `isOverdrawn` but leaves the budget spent. After a very slow step, call this instead of `renew` to leave the
-   * next event loop turn free for other work.
+   * Clears `isOverdrawn` without clearing `isSpent`. After a very slow step, call this instead of `renew`, so that the
+   * next event loop turn is free for other work.
    */
   forgiveOverdraft(): void {
     this.#spentMs = Math.min(this.#spentMs, this.#msMax)

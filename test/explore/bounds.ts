@@ -3,10 +3,10 @@ export interface Bounds {
   /** The maximum number of elections, across all nodes. Each election opens one ballot. */
   readonly ballots: number
   /**
-   * How many of the three nodes may become candidates. For example, 2 allows only A and B.
+   * How many of the three nodes may become candidates. For example, 2 allows only A and B; any other pair would be
+   * equivalent.
    *
-   * A value above `ballots` adds no coverage, because each ballot has only one candidate. It does not matter which
-   * nodes compete, since only the order of their ids counts. For example, B against C is equivalent to A against B.
+   * A value above `ballots` adds no coverage, because each ballot has only one candidate.
    */
   readonly proposers: number
   /** The highest slot for which a leader may propose a decree. */
@@ -49,8 +49,8 @@ export interface Bounds {
 /**
  * Whether the search must model the progress that followers report in their heartbeat responses.
  *
- * The leader needs these reports during a membership change. They are redundant in a search of up to two slots, because
- * a vote for slot 2 already proves that the follower has applied slot 1.
+ * The leader normally needs these reports during a membership change. The exception is a search with at most two slots,
+ * because a vote for slot 2 already proves that the follower has applied slot 1.
  */
 export function needsFollowerProgress({ change, slots }: Bounds): boolean {
   return change !== '' && slots > 2

@@ -58,8 +58,8 @@ export interface Transition {
   /** Whether the node's state is unchanged. */
   readonly isPure: boolean
   /**
-   * The ids of the newly queued messages, which the node will send once a pending disk write completes. Null unless
-   * queuing these messages was the only change to the node's state.
+   * If the only state change was to queue messages, the ids of those messages; otherwise null. The node sends queued
+   * messages once its pending disk write completes.
    */
   readonly queuedMessageIds: readonly number[] | null
 }
@@ -119,7 +119,7 @@ export class Nodes {
       local,
       text,
       canPropose: local.core.canPropose && phase.type === 'leading' && phase.chosen < this.#bounds.slots,
-      // Even a leader can start an election, by stepping down first. The leader of a one-node cluster never steps down.
+      // Even a leader can step down and start an election, unless it is the cluster's only member.
       canStand: isMemberOf(state.config, state.id) && (phase.type !== 'leading' || majority(phase.ruling) > 1),
       isLeading: phase.type === 'leading',
       isLeader: local.core.role === 'leader',
@@ -173,8 +173,8 @@ export class Nodes {
     if (known !== undefined) return known
     const message = this.#messages.at(messageId)
     const transition = this.#run(state, { type: 'deliver', message })
-    // Ignore a heartbeat response unless a read or a membership change may need it. Unlike in production, the leader
-    // does not need these responses to remain the leader.
+    // Ignore a heartbeat response unless a read or a membership change may need it. Unlike in production, missing
+    // responses do not make the leader step down.
     const isIrrelevant =
       !needsFollowerProgress(this.#bounds) &&
       message.body.type === 'heartbeatAck' &&

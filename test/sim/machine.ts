@@ -43,8 +43,8 @@ export interface MachineOptions {
   readonly retention: Partial<RetentionOptions>
   readonly history: HistoryBounds
   /**
-   * The probability that a process keeps a revision history. A value between 0 and 1 simulates a rolling upgrade, in
-   * which only some nodes keep one.
+   * The probability that a process keeps a revision history. A value such as 0.5 simulates a rolling upgrade, in which
+   * only some nodes keep a history.
    */
   readonly historyShare: number
   readonly store: RecorderOptions & SegmentLogOptions
@@ -740,8 +740,8 @@ export class Machine {
     const { body } = message
     if (body.type === 'heartbeat' && this.#heartbeats.has(message)) this.#world.witness.record('heartbeat repeated')
     if (body.type === 'heartbeat') this.#heartbeats.add(message)
-    // Key expiry is delayed after an outage, so the checker and the nodes must agree on when the cluster was up.
-    // Followers treat a heartbeat as proof that the cluster is up, and the checker must do the same.
+    // Followers treat a heartbeat as proof that the cluster is up. The simulator must use the same rule, because it
+    // checks that the nodes delay key expiry after an outage.
     if (body.type === 'heartbeat' && body.chosen > 0) {
       this.#world.truth.decrees.uptime.recordLeader(this.#world.schedule.now)
     }

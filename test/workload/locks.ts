@@ -21,8 +21,8 @@ interface Holder {
 }
 
 /**
- * Tests callers that compete for one lock. The holder renews the lock and writes to the store, and eventually releases
- * the lock or dies. A caller that loses the lock carries on unaware, like a process that resumes after a long pause.
+ * A workload in which callers compete for one lock and write to the store while holding it. A caller that loses the
+ * lock keeps trying to write, like a process that resumes after a long pause.
  *
  * The workload checks that fencing tokens never decrease from one lock holder to the next, or from one write to the
  * next.

@@ -2,9 +2,9 @@ import { positionAt } from '../../../lang/source.ts'
 import { depthChange, highlight, outlineOf } from '../../../lang/tools/highlight.ts'
 
 /**
- * Describes the innermost bracket, string, comment or module that is unclosed at the end of the text. A module counts
- * as unclosed until it contains an exported program. Returns undefined if everything is closed, or if no further input
- * could make the text valid.
+ * Describes the innermost unfinished construct at the end of the text: a bracket, a string, a comment, or a module with
+ * no exported program yet. Returns undefined if nothing is unfinished, or if no further input could make the text
+ * valid.
  */
 export function findUnclosedConstruct(text: string): string | undefined {
   const open: { readonly sign: string; readonly start: number }[] = []

@@ -50,8 +50,8 @@ export function createSource(files: readonly string[], stdin: Readable, options:
    * Opens an input file. The caller can read it either as text (`texts`) or as entries (`found`). Throws `UsageError`
    * if the file as a whole is unreadable.
    *
-   * The `onNote` callback receives a warning when a column or field may not be stored as the user intended. The
-   * `onChunk` callback receives the raw bytes as they are read.
+   * @param onNote receives warnings about columns or fields that might be misinterpreted
+   * @param onChunk receives the raw bytes as they are read
    */
   async function open(file: string, onNote: (text: string) => void, onChunk?: (chunk: Uint8Array) => void) {
     const name = file === STDIN ? 'standard input' : file

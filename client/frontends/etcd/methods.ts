@@ -71,8 +71,8 @@ export function methodsOf(place: EtcdEndpoint, hasHistory: boolean): ReadonlyMap
 /**
  * Serves a streaming RPC.
  *
- * If `leadership` is not null, the returned promise rejects when this node can no longer find a leader. You must then
- * close the RPC to stop the handler.
+ * Pass `leadership` to make the returned promise reject if this node can no longer find a leader. The rejection does
+ * not stop the handler, so the caller must also close the RPC.
  */
 export function converse(
   method: Method,
