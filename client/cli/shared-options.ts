@@ -63,8 +63,8 @@ export type Define = <G extends SharedOptions>(
 ) => Command
 
 /**
- * Returns a function that adds commands to a group such as `member`, or to the top level. The commands reject the
- * options in `refused`, and pass their exit status to `end`.
+ * Returns a function that adds subcommands to `group`. Each subcommand rejects the options listed in `refused`, and
+ * passes its exit status to the `end` callback.
  */
 export function createCommandDefiner(
   group: Command,
@@ -103,8 +103,8 @@ export function timeoutOf(given: SharedOptions): number | undefined {
 }
 
 /**
- * Parses `--timeout` for long-running commands. Ignores the timeout environment variable, which is meant for single
- * programs and would be too short.
+ * Parses `--timeout` for long-running commands. Ignores any timeout set in the environment, because that value is meant
+ * for a single transaction and would be too short.
  */
 export function explicitTimeoutOf({ timeout }: SharedOptions): number | undefined {
   return timeout === undefined ? undefined : parseTimeout(timeout, '--timeout')

@@ -7,8 +7,8 @@ import { LIMITS } from '../limits.ts'
  * A healthy stream may be stuck behind other streams on the same connection. We estimate how long their data would take
  * to arrive over a slow network, and do not count that time as silence.
  *
- * The estimate covers at most one flow-control window of data. Without this cap, a dead node could look alive forever
- * if it shared a proxy connection with a busy node.
+ * We allow for at most one flow-control window of such data. A proxy can serve several nodes over one connection, so
+ * without this limit, a busy node's traffic could make a dead node look alive forever.
  */
 export class Silence {
   #ms = 0

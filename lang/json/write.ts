@@ -84,8 +84,7 @@ class JsonWriter {
   }
 
   #string(text: string): void {
-    // Charge every string as if it needed escaping. Escape sequences lengthen the output and are slower to write than
-    // plain text.
+    // Compute the cost for the worst case, in which the string needs escaping.
     this.#meter?.add(weights.jsonPart + text.length * weights.escaped)
     this.#call?.checkBytes(this.#bytes + text.length)
     const json = JSON.stringify(text)

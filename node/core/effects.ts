@@ -5,8 +5,8 @@ import type { Accepted, Ballot, Config, Decree, Marks, NodeId, SyncMark } from '
 export type Event =
   | { readonly type: 'message'; readonly message: Message }
   /**
-   * One unit of time has passed. Tombstones written after slot `collectMax` (if set) must be kept, so that a
-   * reconnecting watcher can learn what was deleted.
+   * One unit of time has passed. If set, `collectMax` is the highest slot whose tombstones may be dropped. A
+   * reconnecting watcher needs the newer tombstones to learn what was deleted.
    */
   | { readonly type: 'tick'; readonly collectMax?: number }
   /**
@@ -15,8 +15,8 @@ export type Event =
    */
   | { readonly type: 'propose'; readonly body: Uint8Array; readonly count: number; readonly votesToAll?: boolean }
   /**
-   * Requests a heartbeat round to confirm the leadership for pending reads. Has no effect if such a round is already
-   * scheduled.
+   * Requests a heartbeat round to confirm that this node is still the leader, so that it can answer pending reads. Has
+   * no effect if such a round is already scheduled.
    */
   | { readonly type: 'confirm' }
   /** The write batch identified by `token` is durable, as are all earlier batches. Tokens must be reported in order. */
@@ -50,15 +50,16 @@ export type Write =
    * Applies the decree chosen for `slot`, including any configuration change, and adds it to the recent decrees.
    * Decrees can be applied out of order, so for each key the write from the highest slot wins.
    *
-   * If an incoming snapshot already covers `slot` (see `SyncMark.upTo`), the store ignores the decree's puts in the key
-   * range received so far. Otherwise, a put could resurrect a deleted key whose tombstone was omitted from the
-   * snapshot. Puts beyond that range are harmless, because a later chunk will correct them.
+   * The node may be receiving a snapshot that already reflects this decree (see `SyncMark.upTo`). In that case, the
+   * store skips the decree's puts in the key range received so far. A snapshot may omit tombstones, so those puts could
+   * resurrect deleted keys.
    */
   | { readonly type: 'merge'; readonly slot: number; readonly decree: Decree }
   /** Records which slots this node has applied. Tombstones from slots up to `floor` may now be dropped. */
   | ({ readonly type: 'marks' } & Marks)
   /**
-   * Applies a snapshot chunk and records the transfer's progress. The chunk holds rows written after slot `after`.
+   * Applies a snapshot chunk and records the transfer's progress. The chunk contains rows whose slots are greater than
+   * `after`.
    *
    * For a full snapshot, `whole` is the range that the chunk covers. Within this range, the store first deletes any
    * rows that the sender no longer has; see `WholeRange`.
@@ -71,20 +72,20 @@ export type Write =
       readonly whole: WholeRange | null
     }
   /**
-   * Allows the store to discard the chosen decrees up to slot `through`. The slot in which this node last accepted a
-   * decree is exempt.
+   * Allows the store to discard the chosen decrees in slots <= `through`. The store still keeps the decree that this
+   * node last accepted.
    */
   | { readonly type: 'forget'; readonly through: number }
   /** Records that this node permanently belongs to the cluster. `config` is the latest configuration it knows. */
   | { readonly type: 'formed'; readonly config: Config }
 
 /**
- * The range of rows covered by one chunk of a full snapshot. The range runs from the cursor `behind` (exclusive) to the
- * cursor `through` (inclusive). An empty `through` means the end of the store.
+ * The range of rows covered by one chunk of a full snapshot. `behind` is the start cursor (exclusive), and `through` is
+ * the end cursor (inclusive). An empty `through` means the end of the store.
  *
- * A snapshot may have no tombstones for old deletions, so the receiver has to infer what was deleted. The sender has
- * seen every write up to slot `upTo`. If the chunk omits a row written at or before that slot, the row must have been
- * deleted. The receiver replaces the row with a tombstone, so that it can propagate the deletion to other nodes.
+ * A snapshot may omit old tombstones, so the receiver has to infer deletions. The sender has seen every write in slots
+ * <= `upTo`. If the receiver has a row from those slots and the chunk omits it, the row must have been deleted. The
+ * receiver replaces the row with a tombstone, so that the deletion can reach other nodes.
  */
 export interface WholeRange {
   readonly behind: string
@@ -130,8 +131,8 @@ export type Notice =
   /** This follower has learned that a majority voted for the decree in `slot`, and has merged the decree. */
   | { readonly type: 'learned'; readonly slot: number }
   /**
-   * A heartbeat round is starting. Once acknowledged, it confirms the leadership for every read that arrived before
-   * this notice.
+   * A heartbeat round is starting, to confirm that this node is still the leader. The confirmation will be valid for
+   * every read that arrived before this notice.
    */
   | { readonly type: 'round'; readonly round: number }
   /**

@@ -80,8 +80,8 @@ export class Formation {
   }
 
   /**
-   * The addresses of the peers that this node is waiting for. Before pledging, it waits to hear from every peer. After
-   * pledging, it waits for every peer to make the same pledge.
+   * The addresses of the peers that this node is waiting for. The node first waits to hear from every peer. It then
+   * pledges to form a cluster with them, and waits for every peer to make the same pledge.
    */
   get awaited(): readonly string[] {
     if (this.#pledge === null) return this.#addresses.filter((address) => !this.#known.has(address))

@@ -21,9 +21,9 @@ interface ClockSample {
 }
 
 /**
- * The clock that a leader uses. It normally follows the local wall clock, but switches to the majority's time if the
- * two differ by more than a second. With three members, the majority's time is the median of their clocks. In general,
- * it is the latest time reached by a majority of the members.
+ * The clock that a leader uses. It normally follows the local wall clock, which is checked against the "majority's
+ * time": the highest timestamp that a majority of the members' clocks have reached. With three members, that is the
+ * median. If the local clock is off by more than a second, the majority's time is used instead.
  *
  * The clocks are compared periodically. Between comparisons, cluster time follows the monotonic clock, so a wall clock
  * jump is detected before it can affect a decree.
@@ -69,7 +69,7 @@ export class ClusterClock {
         ? []
         : [heard.baseMs === null ? 0 : heard.baseMs - ownMs]
     })
-    // Find the latest time that a majority of the clocks has reached. The result is an offset from this node's clock.
+    // Find the highest timestamp that a majority of the clocks have reached, as an offset from this node's clock.
     const most = [0, ...others].sort((a, b) => b - a)[majority(config) - 1]
     if (most === undefined) {
       this.#baseMs = null

@@ -34,7 +34,7 @@ export interface EngineHost {
   serve(request: ChunkRequestNotice, isUrgent: boolean, done: (piece: ChunkRead) => void): void
   /**
    * Reads a chunk of the on-disk data, so that members can compare their copies. Calls `done` asynchronously with the
-   * chunk, which reflects all slots through `upTo`. If a row is unreadable, calls `Comparison.onDamagedChunk` instead.
+   * chunk, which reflects all slots <= `piece.upTo`. If a row is unreadable, calls `Comparison.onDamagedChunk` instead.
    */
   storedChunk(
     request: { readonly cursor: string; readonly slotMin: number },
@@ -50,11 +50,11 @@ export interface EngineHost {
   /** Calls `run` after approximately `ms` milliseconds. */
   later(ms: number, run: () => void): void
   /**
-   * Asks the host to deliver any skipped ticks and resume ticking. A host may skip ticks while the node is idle (see
-   * `Engine.restTicks`), so the engine calls this when work arrives.
+   * Asks the host to deliver any ticks that it skipped while the node was idle, and to resume ticking. See
+   * `Engine.restTicks`.
    *
-   * The engine does not call this for peer messages. The host must deliver the skipped ticks before it calls
-   * `Engine.receive`.
+   * The engine calls `wake` when work arrives. Peer messages are the exception: the host must deliver the skipped ticks
+   * without being asked, before it calls `Engine.receive`.
    */
   wake?(): void
   /** Monotonic time in ms. Request deadlines use this clock. */

@@ -1,21 +1,21 @@
 import { Lru, type Program, withoutLiterals } from '../../lang/index.ts'
 
 /**
- * Cumulative execution statistics for one program shape on this node. Programs have the same shape if they differ only
- * in their literals. The totals start when the node begins tracking the shape.
+ * Cumulative execution statistics for one program shape, since this node began tracking it. Programs have the same
+ * shape if they differ only in their literals.
  */
 export interface ProgramLoad {
   /**
-   * The program's name if it has one, and otherwise its source. The source is put on one line, has its literals
-   * replaced with `?`, and is truncated if it is long.
+   * The program's name or, if it has none, its source on one line with `?` in place of literals. Long source text is
+   * truncated.
    */
   readonly text: string
   readonly runs: number
   /** The total cost of all runs, in the language's cost units. */
   readonly cost: number
   /**
-   * Changes whenever the counters restart from zero. That happens when an idle program is evicted from the statistics
-   * and later runs again.
+   * Identifies this set of counters. If a program is evicted from the statistics and later runs again, its counters
+   * restart from zero with a new id.
    */
   readonly id: number
 }

@@ -35,8 +35,8 @@ export interface NodeOptions extends Omit<EngineOptions, 'id' | 'restored' | 'vi
   /** Whether the node may start at a different address than the one recorded in its store. Default false. */
   readonly mayMove?: boolean
   /**
-   * Called when the node cannot continue. The code that started the node must then shut the node down. `isRemoved` is
-   * true if the cause is the node's removal from the cluster.
+   * Called when the node cannot continue. The handler is responsible for shutting it down. `isRemoved` is true if the
+   * node was removed from the cluster.
    */
   readonly onFatal: (why: string, error?: unknown, isRemoved?: boolean) => void
   /** Describes the process for the node's status. Omit it for nodes that share a process. */

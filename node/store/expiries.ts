@@ -30,7 +30,8 @@ const NOTHING = new Uint8Array()
  * keys sort first, by time. Owned keys follow, grouped by owner. The index lives in the `expiries` table, and changes
  * stay in memory until the next checkpoint.
  *
- * An interrupted checkpoint can leave stale rows behind, so a row is ignored unless it still matches its entry.
+ * An interrupted checkpoint can leave stale rows in the index. A row is therefore ignored unless it matches the key's
+ * current expiry time or owner.
  */
 export class Expiries {
   readonly #tables: Pick<Tables, 'scan' | 'get'>
@@ -161,8 +162,8 @@ export class Expiries {
   }
 
   /**
-   * The write that adds the `PRESENT` marker, if the index is in use. Commit it together with the `isUsed` flag.
-   * Otherwise a crash could leave the flag without the marker, and the next startup would needlessly rebuild the index.
+   * The write that adds the `PRESENT` marker, if the index is in use. Commit it atomically with the `isUsed` flag. If
+   * only the flag survived a crash, the node would needlessly rebuild the index at startup.
    */
   get mark(): readonly RowChange[] {
     return this.isUsed ? [{ table: 'expiries', key: PRESENT, value: NOTHING }] : []

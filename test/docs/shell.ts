@@ -42,8 +42,8 @@ const RUN_ELSEWHERE = [
   /--(tls-ca|ca) /,
   // The benchmark tools start separate clusters, and run only with `npm run test:all`.
   ...(IS_SHORT ? [/^npm run (bench|perseus|wan)\b/] : []),
-  // Short test runs skip the simulator and the explorer. `.ci/run` runs both directly, and test/sim/sim.test.ts covers
-  // trace output.
+  // Skip the simulator and the explorer in the short version of this test. CI runs both separately, and
+  // test/sim/sim.test.ts covers trace output.
   ...(IS_SHORT ? [/^npm run (--silent )?(sim|explore)\b/] : []),
 ]
 

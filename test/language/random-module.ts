@@ -50,8 +50,8 @@ export function randomModule(choices: Choices, styled: boolean, size: number, ex
 }
 
 /**
- * Builds `if false { helper(…); }`, so that the helper counts as used. An invalid literal in an unused helper would be
- * reported by the naive interpreter but not by the production interpreter.
+ * Builds `if false { helper(…); }`, so that the helper counts as used. The two interpreters could otherwise disagree,
+ * because only the naive interpreter reports invalid literals in unused helpers.
  */
 function callThatNeverRuns({ name, parameters }: Declaration): Statement {
   const never = { type: 'constant', value: false, at: 0 } as const

@@ -45,8 +45,7 @@ export async function* backUpRegularly(
   let latestMs = backupTimes(directory).find((ms) => !isInFuture(ms, Date.now())) ?? Number.NEGATIVE_INFINITY
   let lastError = ''
   for (;;) {
-    // Cap the wait at one interval. If the clock was set back, the next backup could otherwise be delayed for much
-    // longer.
+    // Never wait longer than one interval, even if the clock has been set back.
     await pause(Math.min(everyMs, Math.max(0, latestMs + everyMs - Date.now())))
     const beganMs = Date.now()
     try {

@@ -130,8 +130,8 @@ export async function copyEntries(
   const backup = { head: state, trailer: { entries: state.entries, sha256: hash.digest('hex') }, read }
   const targetAheadMs = (await to.timeAheadMs?.()) ?? 0
   await restoreBackup(backup, to.write, onProgress, targetAheadMs)
-  // Expiry times are corrected for each cluster's clock offset. The offset can shrink between the copy and its
-  // verification, so the verification must tolerate some drift.
+  // A cluster's time can be ahead of real time, so expiry times are adjusted by the difference. That difference
+  // gradually shrinks, so `verifyCopy` may compute different expiry times and needs a tolerance.
   return { ...state, driftMsMax: Math.max(sourceAheadMs, targetAheadMs) }
 }
 
@@ -160,7 +160,7 @@ export async function verifyCopy(
     if (isCopied(a, b, from, copied)) continue
     const nowMs = Date.now()
     const hasExpired = [a, b].some((entry) => entry !== undefined && entry.expiresMs > 0 && entry.expiresMs <= nowMs)
-    // An owned key may be missing from one store simply because its owner has expired, so that is not an error.
+    // A key with an owner is deleted when the owner expires. Such a key may legitimately be missing from one store.
     const hasGone = (a === undefined || b === undefined) && (a ?? b)?.owner !== ''
     // If the target's entry is newer than the snapshot, an application must have written it after the copy.
     const isNew = b !== undefined && b.revision > copied.revision

@@ -3,7 +3,10 @@ import { replaceRejectedToken, token } from './token.ts'
 
 export interface FetchApiOptions {
   readonly method?: 'GET' | 'PUT' | 'POST' | 'DELETE'
-  /** The request body, already serialized as JSON so that it can contain integers too large for a JavaScript number. */
+  /**
+   * The request body as JSON text. The caller serializes the body, because it may contain integers too large for a
+   * JavaScript number.
+   */
   readonly body?: string
   readonly headers?: Readonly<Record<string, string>>
   readonly signal?: AbortSignal

@@ -21,9 +21,7 @@ export class Flow {
   /** On a slow path, the time at which the previous chunk finishes transmitting. */
   #freeAtMs = 0
   #sinkIsFull = false
-  /**
-   * The source socket's state: `no` while it is sending, `end` once it has finished, and `close` once it has closed.
-   */
+  /** Whether the source socket has emitted `end` or `close`. If it has emitted both, the value is `close`. */
   #sourceEnded: 'no' | 'end' | 'close' = 'no'
   #isFinished = false
   #timer: NodeJS.Timeout | undefined

@@ -37,8 +37,8 @@ export class EtcdClient {
   #token = ''
 
   /**
-   * The client retries a failed request for up to `patienceMs`. Until it has received its first response, it tries each
-   * etcd member only once.
+   * The client retries a failed request for up to `patienceMs`. However, if etcd has never responded, the client fails
+   * after trying each member once.
    */
   constructor(url: EtcdUrl, patienceMs: number) {
     this.#url = url
