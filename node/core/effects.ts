@@ -72,8 +72,8 @@ export type Write =
       readonly whole: WholeRange | null
     }
   /**
-   * Allows the store to discard the chosen decrees in slots <= `through`. The store still keeps the decree that this
-   * node last accepted.
+   * Allows the store to discard the chosen decrees in slots <= `through`, except for the decree in this node's most
+   * recently accepted slot.
    */
   | { readonly type: 'forget'; readonly through: number }
   /** Records that this node permanently belongs to the cluster. `config` is the latest configuration it knows. */
