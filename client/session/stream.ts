@@ -166,8 +166,8 @@ export class Stream {
       this.#waiting = waiting.splice(1)
       this.#soleRequest = waiting[0]?.request.number
     }
-    // The liveness check allows extra time for large uploads. Only programs can be large, so ignore `bytes` for all
-    // other requests.
+    // Report the size of each program, so that the liveness check allows enough time for the upload. Other kinds of
+    // request are always small.
     for (const { request, bytes } of waiting) this.#liveness?.sent(request.kind?.$case === 'program' ? bytes : 0)
     const passOn = performance.now() < this.#forwardUntilMs
     splitIntoFrames(waiting).forEach((frame, index) => {

@@ -95,8 +95,8 @@ export class ConflictQueues {
   readonly #tails = new Map<string, Promise<void>>()
 
   /**
-   * Joins the named queue. The returned `come` promise resolves when it is your turn. Call `end` when you are done, or
-   * earlier to give up your turn. Calling `end` twice is harmless.
+   * Joins the named queue, and returns `{ come, end }`. `come` is a promise that resolves when it is your turn. Call
+   * `end` when you are done, or to leave the queue early. Calling `end` twice is harmless.
    */
   take(name: string) {
     const come = this.#tails.get(name) ?? Promise.resolve()

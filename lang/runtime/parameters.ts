@@ -19,8 +19,8 @@ export function checkParameters(given: ReadonlyMap<string, Value>, facts: Facts)
   let checked = given
   for (const [name, value] of given) {
     bytes += valueBytes(value, limits.parametersBytesMax - bytes)
-    // Check the size first, because `canonicalValue` may make a deep copy. A small value with many references to one
-    // list could expand enormously.
+    // Check the encoded size first, because `canonicalValue` may make a deep copy. Copying a value that references the
+    // same list many times could exhaust memory.
     if (bytes > limits.parametersBytesMax) throw tooLarge(bytes, name)
     const canonical = canonicalValue(value, name, 0)
     if (!Object.is(canonical, value)) checked = new Map(checked).set(name, canonical)

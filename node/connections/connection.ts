@@ -13,8 +13,8 @@ const SILENT_MS_MAX = 60_000
 /**
  * How many streams a client may reset before we ask it to reconnect.
  *
- * Node.js closes a connection that exceeds 33 resets per second after an initial burst of 1,000. Our limits are half as
- * high, because we cannot count resets that arrive after the response.
+ * Node.js closes a connection that exceeds 33 resets per second after an initial burst of 1,000. We halve both numbers
+ * as a safety margin, because we cannot detect resets that arrive after we have responded.
  */
 const RESETS_MAX = 500
 const RESETS_PER_MS = 0.016

@@ -21,9 +21,8 @@ export function updateCollectable(step: Step, phase: Leading): number {
   for (const [id, follower] of phase.followers) {
     const since = awaySince(state, options, id, follower)
     if (since !== null) state.absentSince.set(id, since)
-    // Older versions assume that tombstones are never dropped, and would miss deletions when catching up. So keep all
-    // tombstones until we know that every member has been upgraded. Once dropping has begun, there is no need to check
-    // again.
+    // Do not start dropping tombstones until every member is known to support this feature. A member running an older
+    // release would miss deletions when catching up.
     if (state.collectable === 0 && !state.collectors.has(id)) {
       collectable = 0
       continue
@@ -49,7 +48,7 @@ export function tickCollecting(step: Step): void {
 /** Describes a member that is holding back tombstone removal, because it may still need the tombstones to catch up. */
 export interface CollectingDelay {
   readonly member: NodeId
-  /** Why the member needs tombstones. `outdated` means that it runs an old release that relies on every tombstone. */
+  /** Why the member needs tombstones. `outdated` means that its software is too old to support tombstone removal. */
   readonly why: 'away' | 'behind' | 'outdated'
   /** Number of slots that the member is missing; null if it has not reported its progress yet. */
   readonly slots: number | null

@@ -88,9 +88,9 @@ function catchUpBeforeLeading(step: Step, phase: Leading): void {
   if (phase.union === null && best !== undefined && best[1].complete >= last) {
     return startSync(step, best[0])
   }
-  // None of the nodes that elected us has all the slots up to `last`, so sync from each node in turn. Together they
+  // None of the nodes that elected us has all the slots up to `last`, so sync from each of them in turn. Together they
   // cover every slot:
-  // - One of these nodes accepted slot `last + 1`, so it must already have merged slot `last`.
+  // - One of these nodes accepted a decree for slot `last + 1`, which requires having merged slot `last`.
   // - Every earlier slot was merged by a majority, and any majority includes one of these nodes.
   phase.union ??= [...phase.promises.keys()].filter((id) => id !== state.id)
   const source = phase.union[0]
@@ -218,11 +218,12 @@ export function onMissing(step: Step, from: NodeId, message: Body<'missing'>): v
 }
 
 /**
- * Handles a `refused` message (rule C). A node sends one for either of two reasons:
+ * Handles a `refused` message (rule C). There are two cases:
  *
- * - The node has promised a higher ballot. We abandon our ballot.
- * - The node has accepted a later slot than ours. We ignore the refusal, because the majority that elected us reported
- *   no such slot and can still vote for our decrees. A new election could end in the same refusal, causing a livelock.
+ * - The sender has promised a higher ballot. We abandon our ballot.
+ * - The sender has accepted a decree for a later slot than the one we are trying to fill. We ignore the refusal,
+ *   because the majority that elected us reported no such decree and can still vote for our proposals. A new election
+ *   could end in the same refusal, causing a livelock.
  */
 export function onRefused(step: Step, message: Body<'refused'>): void {
   const { state, options } = step

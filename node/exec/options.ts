@@ -9,12 +9,12 @@ export interface ExecutorOptions {
   readonly costMax: number | undefined
   /**
    * Replaces `costMax` for etcd requests. etcd deletes a whole range or lease atomically, so one request can be very
-   * expensive. The default of 1,500,000 is enough to delete `etcdWritesMax` keys with 3 KB values.
+   * expensive. The default of 1,500,000 is enough to delete 30,000 entries of 3 KB each.
    */
   readonly etcdCostMax: number
   /**
-   * Maximum number of keys that a program from the etcd port may write. Encoding or decoding a decree blocks the event
-   * loop, and this limit keeps that pause well below the heartbeat timeout. Default 30,000.
+   * Maximum number of keys that one etcd request may write. Encoding or decoding a decree blocks the event loop, and
+   * this limit keeps that pause well below the heartbeat timeout. Default 30,000.
    */
   readonly etcdWritesMax: number
   /**
@@ -58,9 +58,8 @@ export interface ExecutorOptions {
    */
   readonly turnMsMax: number
   /**
-   * Maximum number of bytes that metadata lookups may read per event loop turn (see `Heads`). The store reads a key's
-   * whole value even if only the metadata is needed, e.g. for expiry. `costMax` does not cover that work. Default 8
-   * MiB.
+   * Maximum number of bytes that metadata lookups may read per event loop turn (see `Heads`). Default 8 MiB. Looking up
+   * a key's metadata also loads its whole value, and that work does not count toward `costMax`.
    */
   readonly headsBytesMax: number
   /**
@@ -98,13 +97,13 @@ export interface ExecutorOptions {
    */
   readonly oneShotIdleMs: number
   /**
-   * Maximum number of idle sessions removed per batch. The limit keeps cleanup from delaying transactions. Under load,
-   * it rises to twice the number of transactions in the batch. Default 100.
+   * Maximum number of idle sessions removed per batch, so that cleanup does not delay transactions. Default 100. A
+   * large batch may exceed this limit and remove up to two sessions per transaction.
    */
   readonly dropsMax: number
   /**
-   * Maximum number of expired keys deleted per batch. To keep up under load, the limit rises to twice the number of
-   * transactions in the batch. Deletion also stops after `turnMsMax` ms. Default 1,000.
+   * Maximum number of expired keys deleted per batch. Default 1,000. A large batch may exceed this limit and delete up
+   * to two keys per transaction. In either case, deletion stops after `turnMsMax` ms.
    */
   readonly expiredMax: number
   /**

@@ -38,8 +38,8 @@ export const FORWARD_PROTOCOL_VERSION = 1
  */
 export function encodeForwarded(id: number, request: Request, nowMs: number, backing: Backing | null): Uint8Array {
   const { acked, number, deadlineMs, kind } = request
-  // A lane is a pseudo-session for reads that have no session. We send it in a separate field, because a leader running
-  // an older version would mistake it for a real session.
+  // Sessionless reads are queued under a placeholder session id, called a lane. Send the lane in a separate field,
+  // because a leader running an older version would mistake it for a real session.
   const isLane = isOfKind('reads', request.session)
   const session = isLane ? '' : request.session
   const lane = isLane ? Number(sessionId(request.session)) : 0

@@ -28,8 +28,8 @@ export const NOTHING_SPENT: Spent = {
 }
 
 /**
- * Charges one action to the run's budget. `answered` is the highest slot whose results a client may have seen. Returns
- * `spent` itself if nothing changes.
+ * Charges one action to the run's budget. Returns an updated copy of `spent`, or the original if nothing changes.
+ * `answered` is the highest slot whose results a client may have seen.
  */
 export function spend(spent: Spent, kind: Kind, node: number, answered: number, bounds: Bounds): Spent {
   const { ballots, crashes, reads, syncs, collects, candidateBits } = spent

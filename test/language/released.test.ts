@@ -78,11 +78,11 @@ const parseCurrent = parserFor(grammar)
 const currentTrees = new Map<string, Tree | null>()
 
 /**
- * Asserts that the current grammar parses `text` to the same tree as the release did.
+ * Asserts that the current grammar and an earlier release's grammar parse `text` to the same tree.
  *
  * Skips the check and returns false in two cases:
- * - The release could not parse the text.
- * - The release parsed `expires(x)` as a function call. There was no such function, so the program never worked.
+ * - The old grammar rejects the text.
+ * - The old grammar parses `expires(x)` as a function call. There was no such function, so the program never worked.
  */
 function keepsItsTree({ read }: Release, text: string): boolean {
   const tree = read(text)

@@ -47,7 +47,7 @@ export class EtcdWatch implements FeedConsumer {
   #feedId = 0
   /**
    * The lowest revision that a progress notification may report. Reported revisions must never decrease, because the
-   * client resumes from the last one.
+   * client uses them to resume the watch.
    */
   #reportedRevision: number
   /** Resolves the promise returned by `begin`. Null once the client has received the result of its create request. */
@@ -91,9 +91,10 @@ export class EtcdWatch implements FeedConsumer {
   }
 
   /**
-   * Whether a progress notification may report `revision`. If so, records `revision` as reported.
+   * Checks whether a progress notification may report `revision`, and if so, records the revision as reported.
    *
-   * All events up to that revision must already be queued for the client, and reported revisions must never decrease.
+   * Returns false if any events up to `revision` have yet to be queued, or if a higher revision has already been
+   * reported.
    */
   isAt(revision: number): boolean {
     this.#context.feed.credit(this.#feedId)
@@ -163,8 +164,7 @@ export class EtcdWatch implements FeedConsumer {
    * Whether a batch may be missing events that the client needs.
    *
    * A merged batch keeps only the last change to each key, so it may be incomplete. However, nothing is missing if all
-   * of its changes belong to the next revision that the client expects. This exception lets a watch start at the oldest
-   * readable revision, as in etcd.
+   * of its changes belong to the next revision that the client expects.
    */
   #lacksEvents({ reset, merged, revision }: WatchBatch, changes: readonly KeyChange[]): boolean {
     if (reset && this.after > 0) return true

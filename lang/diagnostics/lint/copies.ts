@@ -18,8 +18,8 @@ export function lostChanges(body: Block, { scope, variables, suspect }: Context)
     const { name, steps, at } = change.assignment
     if (reported.has(name)) continue
     const uses = flow.uses.get(name) ?? []
-    // Programs often increment a counter (`n = 0; … n += 1`) one last time without using the result. That is harmless,
-    // so warn only if the counter is never read at all.
+    // The final increment of a counter (`n = 0; … n += 1`) often goes unused. That is harmless, so warn only if the
+    // counter is never read at all.
     if (steps.length === 0 && uses.length > 0 && sourceOf(change)?.type === 'literal') continue
     const observes = ({ from, to }: Use) => from < at && at <= to
     if (!uses.some(observes)) {
@@ -64,8 +64,8 @@ function sourceOf({ origin }: Change): Expression | undefined {
 }
 
 /**
- * Whether the author probably meant to update a stored value, as in `u = get k; u.n += 1`. Plain assignments (`u.n =
- * 1`) do not count, because they often just build a return value.
+ * Whether the author probably meant to update a stored value, as in `u = get k; u.n += 1`. Plain assignments such as
+ * `u.n = 1` do not count, because they often just build a return value.
  */
 function isUpdateOfStoredField(change: Change): boolean {
   const { name, steps, operator, value } = change.assignment

@@ -109,7 +109,7 @@ function constantComparison({ left, operator, right, at }: Comparison, { scope, 
   suspect(at, (literals) => {
     const [a, b] = [kindOf(left, literals, scope), kindOf(right, literals, scope)]
     if (a === undefined || b === undefined || a === b) return undefined
-    // Null equals the empty string in programs that are not part of a module, so the result is not constant.
+    // Outside modules, the language treats `null == ""` as true, so comparing null with a string is legitimate.
     if (scope === undefined && [a, b].every((kind) => kind === 'null' || kind === 'string')) return undefined
     const advice = b === 'null' ? (ABSENCE_TESTS.get(left.type) ?? '') : ''
     return `this is always ${operator === '!='}: ${withArticle(a)} never equals ${withArticle(b)}${advice}`

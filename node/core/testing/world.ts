@@ -90,7 +90,8 @@ export class World {
   }
 
   /**
-   * Crashes the node. The first `keeping` pending writes reach the disk but are never acknowledged. The rest are lost.
+   * Crashes the node. `keeping` specifies how many of the oldest pending writes still reach the disk, without being
+   * acknowledged. The remaining writes are lost.
    */
   crash(node: Node, keeping: number): void {
     for (const { writes } of node.underWay.slice(0, keeping)) node.disk.apply(writes)

@@ -30,9 +30,8 @@ export interface Group {
   /** Programs that definitely wrote nothing. */
   readonly readers: readonly Entry[]
   /**
-   * The range of revisions between the previous group and this one. If `writers` is empty, the range also includes this
-   * group's revision. These revisions have no known writer, so a program with an unknown outcome may have committed at
-   * any of them.
+   * The inclusive range of revisions since the previous group that have no known writer. A program with an unknown
+   * outcome may have committed at any of these revisions.
    */
   readonly firstFree: number
   readonly lastFree: number
