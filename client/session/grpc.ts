@@ -158,8 +158,8 @@ const PERMANENT_HTTP_ERRORS: ReadonlyMap<number | undefined, ErrorCode> = new Ma
 ])
 
 /**
- * Like `statusToEnding`, for a stream that a proxy rejected with an HTTP error. Whatever the HTTP status, the proxy may
- * already have forwarded some requests, so they may have taken effect.
+ * Like `statusToEnding`, for a stream that a proxy ended with an HTTP error. Whatever the HTTP status, some requests
+ * may already have reached the server and taken effect.
  */
 function httpStatusToEnding(address: string, cause: Status, wasSent: boolean): Ending {
   const code = PERMANENT_HTTP_ERRORS.get(cause.httpStatus)

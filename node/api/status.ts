@@ -178,9 +178,7 @@ export interface NodeStatus {
   readonly members: readonly Member[]
   /** Increases with each membership change; 0 while the cluster is being formed. */
   readonly membersVersion: number
-  /**
-   * Whether a slot has been chosen under the current membership. Once this is true, removed members can be shut down.
-   */
+  /** Whether a decree has been chosen under the current membership. If so, removed members can be shut down. */
   readonly areMembersSettled: boolean
   /** The membership change in progress, or null if there is none. */
   readonly change: ChangeStatus | null

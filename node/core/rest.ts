@@ -14,8 +14,8 @@ const OVERDUE_TICKS = 2
 export function restTicks(state: Readonly<State>, options: CoreOptions, rules: Rules): number {
   const { phase, tick } = state
   if (state.sync !== null || state.marks.complete < state.knownChosen) return 1
-  // Do not sleep during a write, because a slow disk can stall the whole process. A stall is normally ignored, but a
-  // stall during sleep counts as elapsed time, so healthy peers could appear to have timed out.
+  // Do not sleep during a write, because a slow disk can stall the whole process. The host would mistake the stall for
+  // sleep and deliver the missed ticks instead of dropping them. Healthy peers could then appear to have timed out.
   if (state.durableToken < state.token) return 1
   if (phase.type === 'leading') {
     const heartbeatAt = tick - (tick % options.heartbeatTicks) + options.heartbeatTicks
@@ -24,8 +24,8 @@ export function restTicks(state: Readonly<State>, options: CoreOptions, rules: R
     return Math.max(1, Math.min(heartbeatAt, rotateAt) - tick)
   }
   if (phase.type !== 'follower') return 1
-  // Wake up as soon as the next heartbeat is overdue. A process stall counts towards the election timeout only while we
-  // are asleep, so sleeping longer would risk a needless election.
+  // Wake up as soon as the next heartbeat is overdue. The host cannot detect a process stall while sleeping, so a
+  // longer sleep could make us mistake our own stall for a leader failure.
   const overdueAt = state.leaderHeardAt + options.heartbeatTicks + OVERDUE_TICKS
   return state.electionAt > overdueAt + 1 ? Math.max(1, overdueAt - tick) : 1
 }

@@ -17,9 +17,9 @@ export interface Rules {
    */
   isMerged(marks: Marks, slot: number): boolean
   /**
-   * Whether `accepted` is known to be the chosen decree (rules A3, A4 and F). The caller must know that the slot was
-   * decided no later than ballot `chosenIn`. That ballot and all higher ones can only propose the chosen decree, but a
-   * lower ballot may have proposed something else.
+   * Whether `accepted` is known to be the chosen decree (rules A3, A4 and F). The slot must have been decided in ballot
+   * `chosenIn` or a lower one. From `chosenIn` onwards, every ballot proposes the chosen decree, but earlier ballots
+   * may have proposed a different decree.
    */
   isChosenOne(accepted: Accepted, chosenIn: Ballot): boolean
   /** Whether a vote counts for this node's accepted decree. Both the ballot and the slot must match (rule D). */
@@ -35,8 +35,8 @@ export interface Rules {
    */
   writesBeforeMissing(): boolean
   /**
-   * Whether an acceptor must refuse a `prepare` message (rule B). The ballot must be higher than the promised one,
-   * unless the same candidate is repeating its request.
+   * Whether an acceptor must refuse a `prepare` message (rule B). It refuses if `ballot` is below the promised ballot,
+   * or if it has already promised the same ballot to a different candidate.
    */
   refusesPrepare(promised: Ballot, ballot: Ballot, isOwner: boolean): boolean
   /**
@@ -76,8 +76,8 @@ export interface Rules {
   /** Whether one decree may both add and remove a member. Always false: replacing a member takes two decrees. */
   replacesAtOnce(): boolean
   /**
-   * Whether a removed member may shut down. Until the new configuration has chosen a slot, an election may still need
-   * that member's promise.
+   * Whether a removed member may shut down. The member may still be needed to elect a leader until a decree has been
+   * chosen under the new configuration.
    */
   mayDismiss(config: Config, settledVersion: number): boolean
 }

@@ -161,7 +161,7 @@ export class Comparison {
 
   #serve(to: NodeId, { nonce, after, cursor: behind }: Request, slotMin: number, { marks }: State): void {
     // The peer wants rows that are current as of `slotMin`. If we have not reached that slot yet, send whatever is on
-    // disk.
+    // disk. The peer can see from `upTo` that the rows are older.
     const request = { cursor: behind, slotMin: slotMin <= marks.complete ? slotMin : 0 }
     this.#host.storedChunk(request, ({ chunk, cursor, upTo }) => {
       this.#host.send(to, { type: 'syncChunk', nonce, after, cursor, upTo, floor: marks.floor, chunk })

@@ -10,9 +10,9 @@ interface Waiting {
 }
 
 /**
- * Tracks the requests that this node has forwarded to the leader. If the nodes are far apart, this node may learn that
- * a request's decree is chosen before the leader's response arrives. The decree contains the request's result, so this
- * node can then answer the client directly.
+ * Tracks the requests that this node has forwarded to the leader. If the nodes are far apart, this node may apply a
+ * request's decree before the leader's response arrives. The decree contains the request's result, so this node can
+ * then answer the client directly.
  */
 export class ForwardedRequests {
   readonly #view: ReadView
@@ -32,8 +32,8 @@ export class ForwardedRequests {
    * Returns an idempotent function that cancels the wait. Call it when the result is no longer needed.
    */
   expect(request: Request, respond: Respond): () => void {
-    // Track only requests from explicitly opened sessions, because their ids are unique. The id of a standalone call
-    // can be reused, so looking it up could return another call's result.
+    // Track a request only if its session was opened explicitly, because such sessions have unique ids. The id of a
+    // standalone call can be reused, so a lookup could return another call's result.
     if (request.kind.type !== 'program' || !isOfKind('client', request.session)) return () => undefined
     const waiting = { request: withScopedSession(request), respond }
     this.#waiting.add(waiting)

@@ -46,9 +46,8 @@ const RETRY_DELAY_MS = 100
 /** The connection is dropped if the server takes longer than this to respond. */
 const QUERY_TIMEOUT_MS = 10_000
 /**
- * The safety margin for advancing the revision counter after the data moves to a new database server. We need a margin
- * because other Decree processes may have seen higher revisions than we have. The unit is database transactions, each
- * of which reserves a block of revisions.
+ * How many extra blocks of revisions to skip after the data moves to a new database server. This safety margin is
+ * needed because other Decree processes may have seen higher revisions than we have.
  */
 const COUNTER_MARGIN = 100_000
 /** The timeout in ms for the extra connection that `#isShared` opens to test a connection pooler. */

@@ -17,11 +17,10 @@ export interface DurableStoreOptions extends RecorderOptions {
   /** Whether `close` writes a checkpoint, so that there is no log to replay at the next startup. Default true. */
   readonly checkpointsOnClose: boolean
   /**
-   * Set this callback to let the store recover if someone deletes its files. The callback is first called with null,
-   * when the deletion is detected. It is then called with an error after each failed recovery attempt.
+   * Setting this callback enables recovery from deleted data files. Deleted files remain readable while they are open,
+   * so the store copies their contents to new files. The store then stops with a RewrittenError and must be reopened.
    *
-   * Deleted files remain readable while they are open, so the store recovers by copying its data to new files. After a
-   * successful copy, the store stops with a RewrittenError and must be reopened.
+   * The callback receives null when the deletion is detected, and an error after each failed recovery attempt.
    */
   readonly onDeleted: (failure: unknown) => void
   /** The delay between attempts to recover deleted files (see `onDeleted`), in ms. Default 10 s. */
@@ -236,8 +235,8 @@ export class DurableStore {
    * Returns whether the store should keep running after a failed write.
    *
    * A failure is normally fatal. However, if someone has deleted our open files, we must copy the tables to new files
-   * before exiting, or the data would be lost. In that case, we retry failed table writes. Log failures are ignored,
-   * because the copy does not need the log.
+   * before exiting, or the data would be lost. In that case, we retry failed writes to the tables. We ignore failed
+   * writes to the log, because the copy does not need the log.
    */
   #tolerateFailure(thrown: unknown, again: RetryWrite): boolean {
     if (this.#detectDeletion()) void this.#saveUntilDone()

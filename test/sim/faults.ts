@@ -71,9 +71,8 @@ function bothWays(a: Machine, b: Machine): [string, string][] {
 /**
  * Crashes the leader while a member is catching up after a long downtime.
  *
- * The member must then catch up from the surviving followers, and we make that as hard as possible. The survivors are
- * cut off before the crash, so they miss decrees that the member has voted for. The survivors have also dropped old
- * tombstones that the member still needs.
+ * The member must then catch up from the surviving followers under the worst conditions: they have missed the latest
+ * decrees, and they have dropped old tombstones that the member still needs.
  */
 export const LEADER_CRASH_DURING_CATCH_UP: Fault = {
   name: 'leader lost to a returned member',
@@ -87,8 +86,8 @@ export const LEADER_CRASH_DURING_CATCH_UP: Fault = {
       const leader = machines.find(({ leads, isPaused }) => leads && !isPaused)
       if (leader === undefined) return
       const running = machines.filter((machine) => machine.isRunning && machine !== leader && machine !== returned)
-      // `lost` is the largest possible minority, including the leader. Before crashing these nodes, disconnect them
-      // from every node except the one that is catching up. The leader then needs that node's vote to reach a majority.
+      // We will crash the leader and as many followers as the cluster can tolerate. First, disconnect the other
+      // followers, so that the leader cannot reach a majority without the member that is catching up.
       const lost = [leader, ...running.splice(0, Math.ceil((running.length + 2) / 2) - 2)]
       for (const late of running) {
         late.pause()

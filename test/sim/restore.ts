@@ -64,8 +64,8 @@ export function restoreInSim(world: World, backup: SimBackup, random: Random, be
         return again(0)
       }
       if (response.type === 'failed' && response.code !== 'overloaded') {
-        // A rejection is harmless if the restore has already finished. The cluster's record of a restore eventually
-        // expires, and late retries are then rejected.
+        // The cluster eventually forgets a finished restore and then rejects late retries. Such a rejection is
+        // harmless.
         if (world.truth.decrees.restore?.isFinished === true) {
           if (restored === 0) begun()
           restored = backup.entries.size
@@ -113,7 +113,7 @@ export class RestoreTruth {
 
   /**
    * Checks a chosen decree against the backup, and returns the restored keys. The restore's last decree may also
-   * contain other writes, because programs can run as soon as the restore finishes.
+   * contain ordinary writes, because programs can run as soon as the restore finishes.
    */
   add(slot: number, { entries }: Patch): ReadonlySet<string> {
     const keys = new Set<string>()

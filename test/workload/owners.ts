@@ -5,9 +5,8 @@ import type { ObservedResult, Workload, WorkloadCall } from './workload.ts'
 /** How many of the newest owners the workload chooses from. */
 const RECENT = 3
 /**
- * The number of keys per owner. We want enough keys that deleting an owner can take several decrees (see
- * `ExecutorOptions.ownedMax`). But the transaction that creates the keys must still fit in the simulator's smallest
- * batch.
+ * The number of keys per owner. It is large enough that deleting an owner can take several decrees (see
+ * `ExecutorOptions.ownedMax`), but small enough to create all the keys within the simulator's smallest batch.
  */
 const KEYS_PER_OWNER = 4
 
@@ -23,9 +22,8 @@ interface Group {
 }
 
 /**
- * Tests keys that own other keys. Programs renew the owners, delete them or let them expire. An owner and its keys form
- * a group that must disappear atomically: once a call sees that one key was deleted, later calls must not find any key
- * in the group.
+ * Tests key ownership. When an owner key expires or is deleted, the keys attached to it must disappear atomically with
+ * it. Once a call sees that one key in such a group was deleted, later calls must not find any key in the group.
  */
 export function ownersWorkload(): Workload {
   const recent: Group[] = []

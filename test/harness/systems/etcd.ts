@@ -71,7 +71,7 @@ export async function startEtcd(version: string): Promise<WatchableSystem> {
     addresses: [await stopOnError(nodes, () => nodes.leader())],
     died: nodes.died,
     processes: () => nodes.addresses.map((address) => runningPid(nodes.pid(address))),
-    // Connect the watchers to the leader. With 100 watchers, throughput is 50% higher than if they use a follower.
+    // Connect the watchers to the leader rather than a follower. With 100 watchers, doing so raises throughput by 50%.
     watchersAddresses: async () => [await nodes.leader()],
     progress: async () => {
       const { raftIndex, raftTerm } = await statusOf(await nodes.leader())

@@ -155,8 +155,8 @@ function problemOf({ key, value }: BackupEntry): string | undefined {
 }
 
 /**
- * Converts an etcd lease to a Decree entry. The lease's remaining time counts from `nowMs`. A lease that no longer
- * exists in etcd becomes an expired entry.
+ * Converts an etcd lease to a Decree entry that expires `TTL` seconds after `nowMs`. A lease that no longer exists in
+ * etcd becomes an expired entry.
  */
 function leaseEntry({ ID, TTL, grantedTTL }: LeaseTimeToLiveResponse, nowMs: number): BackupEntry {
   return {
