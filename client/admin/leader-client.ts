@@ -156,10 +156,9 @@ export class LeaderClient {
         const [refusal] = servers.flatMap((server) =>
           !server.reached && server.isUnauthenticated ? [`${server.address}: ${server.why}`] : [],
         )
-        // A leader that rejects our token looks unreachable. Report that case as `not_allowed`.
-        //
-        // When authentication is turned on, the leader is the first node to enforce it. The followers may therefore
-        // still respond and report a healthy cluster (`standstill` is null).
+        // A leader that rejects our token looks unreachable, but the correct error is `not_allowed`. This can happen
+        // even while the followers report a healthy cluster (`standstill` is null), because the leader starts enforcing
+        // authentication before they do.
         const isLocked = standstill === 'no-access' || standstill === null
         const lock = isLocked ? refusal : undefined
         const code = lock === undefined ? 'unreachable' : 'not_allowed'
@@ -194,8 +193,9 @@ export class LeaderClient {
 }
 
 /**
- * Converts a rejection to a `Failure`, and returns any other response unchanged. Set `outcome` to `unknown` if an
- * earlier attempt may have taken effect. For permanent rejections, `outcome` is ignored.
+ * Converts a rejection to a `Failure`, and returns any other response unchanged.
+ *
+ * @param outcome the outcome to report for a temporary rejection; `unknown` if an earlier attempt may have taken effect
  */
 export function checkAdminResponse<R extends Response>(response: R, outcome: Outcome = 'none'): R | Failure {
   const { why, temporary } = response

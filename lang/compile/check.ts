@@ -64,9 +64,9 @@ export interface Facts {
   /** Maps each parameter that the program uses to the token index of its first use. */
   readonly parameters: ReadonlyMap<string, number>
   readonly parameterNames: ReadonlySet<string>
-  /** Maps each parameter that is used as a key to the token of its first such use. */
+  /** The parameters that are used as keys. Each maps to the token index where it first appears as a key. */
   readonly keyParameters: ReadonlyMap<string, number>
-  /** Maps each parameter that is used as a scan prefix to the token of its first such use. */
+  /** The parameters that are used as scan prefixes. Each maps to the token index where it first appears as a prefix. */
   readonly prefixParameters: ReadonlyMap<string, number>
   /** The indexes of the literals that are used as the key in a `get`. */
   readonly literalReads: readonly number[]
@@ -77,10 +77,7 @@ export interface Facts {
   readonly prefixLiterals: readonly LiteralPlace[]
   /** Every literal or parameter used as a key or prefix, with the kind of access. Includes branches that never run. */
   readonly keyUses: readonly KeyUse[]
-  /**
-   * The kinds of access (read, scan or write) that the program makes to keys computed at run time. Includes branches
-   * that never run.
-   */
+  /** How the program accesses dynamically computed keys: read, scan or write. Includes branches that never run. */
   readonly computedKeys: ReadonlySet<KeyUse['right']>
   /**
    * The keys of map literals, one list per map. The check for duplicate keys runs later, in `bind`, because static
@@ -90,8 +87,8 @@ export interface Facts {
   /** Whether there is a statement that writes, even in a branch that never runs. */
   readonly canWrite: boolean
   /**
-   * Whether the program contains a `delete scan`. Such a program must track concatenations with null at run time (see
-   * `NullJoins`). Otherwise `delete scan ("user/" + id)` would delete every user if `id` were null.
+   * Whether the program contains a `delete scan`, which needs a run-time safety check (see `NullJoins`). Without the
+   * check, `delete scan ("user/" + id)` would delete every user if `id` were null.
    *
    * Always false in a module, where `"user/" + null` is already an error.
    */

@@ -256,8 +256,8 @@ function clausesOf({ from, to, after, isReverse, limit }: Scan): readonly (reado
  * keyword.
  */
 function capturesNextClause(operand: Expression, next: string): boolean {
-  // A variable named `expires` can be mistaken for the `expires` operator: `from expires to x` would be read as `from
-  // (expires to) x`. There is no ambiguity if the next word is `after`, `limit` or `ttl`.
+  // A variable named `expires` can be mistaken for the `expires` operator. For example, `from expires to x` would be
+  // parsed as `from (expires to) x`.
   if (operand.type === 'variable') return operand.name === 'expires' && !clauseWords.has(next)
   return operand.type === 'scan' && (operand.limit === null || capturesNextClause(operand.limit, next))
 }

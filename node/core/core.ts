@@ -44,7 +44,7 @@ export class Core {
 
   /**
    * @param seed seeds the randomized timeouts; each member should use a different seed
-   * @param rules the protocol's safety rules; only tests that expect a failure override the default
+   * @param rules the protocol's safety rules; overridden only by tests that deliberately break a rule
    */
   constructor(id: NodeId, restored: DurableState, options: Partial<CoreOptions> = {}, seed = 1, rules = RULES) {
     this.#options = { ...DEFAULT_OPTIONS, ...options }
@@ -108,8 +108,8 @@ export class Core {
   }
 
   /**
-   * The member that the leader must wait for before it can drop tombstones. Null if there is none, or if this node is
-   * not the leader.
+   * The member that is holding back tombstone removal the most. Null if there is none, or if this node is not the
+   * leader.
    */
   get collectingDelay(): CollectingDelay | null {
     return collectingDelay(this.#state, this.#options)
@@ -194,8 +194,8 @@ function receive(step: Step, { cluster, from, to, body }: Message): void {
   if (cluster !== state.config.cluster) return
   if (to !== state.id) {
     // The message is for a node that used to have our address, so the sender's member list is out of date. If the
-    // sender has been removed from the cluster, send it the current configuration, because it may have no other way to
-    // find out.
+    // sender is no longer a member, reply with the current configuration. A removed node may have no other way to learn
+    // of its removal.
     const needsConfig = body.type === 'preVote' || body.type === 'config'
     if (needsConfig && !membersAndLearner(state.config).some(({ id }) => id === from)) sendConfig(step, from)
     return

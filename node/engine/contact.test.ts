@@ -10,10 +10,7 @@ const CONFIG: Config = {
 const MARKS = { complete: 10, from: 11, applied: 10, floor: 0 }
 const LEADER = { counter: 1, node: 'b' }
 
-/**
- * A test node that is up to date through slot 10. If the node cannot serve watchers, `tick` returns the reason.
- * Otherwise it returns null.
- */
+/** A test node that starts with all slots up to 10 applied. */
 class Node {
   readonly #core = new Core('a', {
     config: CONFIG,

@@ -20,8 +20,8 @@ export interface LaggingMember {
 }
 
 /**
- * Returns null if the whole cluster supports a feature level. Otherwise returns either a member that may be too old, or
- * the name of a storage backend that does not support the level.
+ * Checks whether the whole cluster supports the given feature level (see features.ts). Returns null if so. Otherwise
+ * returns a member whose software may be too old, or the name of a storage backend that does not support the level.
  */
 export type MemberBelow = (level: number) => LaggingMember | string | null
 
@@ -37,7 +37,7 @@ export interface ExecutorHost {
    * during an outage, so the executor allows a grace period before it expires keys again.
    */
   servedMs(): number
-  /** Finds a member that might be too old for a feature level. Called before a new feature is allowed. */
+  /** Checks that the whole cluster supports a new feature before the executor allows clients to use the feature. */
   readonly memberBelow: MemberBelow
   /**
    * Whether the caller presented a member's admin secret. That secret is kept in the member's data directory and grants
@@ -47,8 +47,8 @@ export interface ExecutorHost {
   /**
    * Whether the leader can skip the heartbeat round for a read that a follower forwarded. Default: false.
    *
-   * The round confirms that a majority still supports the leader. It is unnecessary if `backing` proves the follower's
-   * support, and the two nodes together form a majority.
+   * The round confirms that a majority still supports the leader. It is unnecessary if the follower has not promised a
+   * higher ballot than the leader's, and the two nodes form a majority.
    */
   isBackedBy?(backing: Backing): boolean
   /**

@@ -2,9 +2,8 @@ import type { Connection } from './connection.ts'
 import type { Connector } from './connector.ts'
 
 /**
- * Manages a database connection that is opened on demand and reopened when it becomes unusable. Instances are not
- * shared: each component that queries the database creates its own. Pass `connection` to start with an existing
- * connection.
+ * Manages a database connection that is opened on demand and reopened when it becomes unusable. Do not share the
+ * returned object between components.
  */
 export function lazyConnection(connector: Connector, mayWrite: boolean, connection: Connection | null = null) {
   let held = connection
@@ -20,8 +19,8 @@ export function lazyConnection(connector: Connector, mayWrite: boolean, connecti
      * Returns a usable connection. Call this before each transaction. Throws the same errors as `Connector.connect`.
      */
     get: async (): Promise<Connection> => {
-      // Never reuse a connection to a read-only server, because that server may be about to be replaced. By
-      // reconnecting every time, we reach its replacement as soon as the address is switched over.
+      // Never reuse a connection to a read-only server, because a failover may be in progress. By reconnecting every
+      // time, we reach the new primary as soon as the database address points to it.
       if (held?.isUsable && held.acceptsWrites) return held
       void close()
       held = await connector.connect(mayWrite)

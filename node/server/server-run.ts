@@ -248,8 +248,8 @@ export class ServerRun {
   }
 
   /**
-   * Restarts the node in-process after its data files were deleted. The store has already recreated the files, but
-   * needs to be reopened. `timeMs` is when the deletion was noticed.
+   * Restarts the node in-process, as the last step in recovering from the deletion of its data files. `timeMs` is when
+   * the deletion was noticed.
    */
   async #restart(timeMs: number): Promise<void> {
     this.#deletedFiles = { timeMs, saved: true, why: '' }

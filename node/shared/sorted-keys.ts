@@ -14,15 +14,15 @@ export function isInternalKey(key: string): boolean {
 }
 
 /**
- * Returns the lower bound for a scan that resumes just after `key`. The bound is never a real key, because no key
- * contains U+0000 after its first character. An empty `key` means "start at the beginning", and is returned unchanged.
+ * Returns the lower bound for a scan that resumes just after `key`. The bound is `key` followed by U+0000, so it never
+ * equals a real key. An empty `key` means "start at the beginning", and is returned unchanged.
  */
 export function successorKey(key: string): string {
   return key === '' ? '' : `${key}\0`
 }
 
 /**
- * Returns the exclusive upper bound for keys that begin with `prefix`, by incrementing its last byte. This cannot
+ * Returns the exclusive upper bound for keys that begin with `prefix`. Incrementing the prefix's last byte cannot
  * overflow, because UTF-8 never contains the byte 0xff.
  */
 export function prefixUpperBound(prefix: Uint8Array): Buffer {

@@ -24,12 +24,14 @@ export interface OpenBackend {
    */
   readonly pairs: Iterable<Pair> | AsyncIterable<Pair>
   /**
-   * Writes the pairs atomically, even if the node or the machine crashes. Resolves when they are durable: a crash or
-   * power loss must not undo them. Calls never overlap. A typical call has a few pairs of a few KiB; the maximum is 500
-   * pairs and 20 MiB. No key occurs twice.
+   * Writes the pairs. The write must be atomic, even if the node or the machine crashes. Resolves when the pairs are
+   * durable, meaning that they will survive a crash or power loss.
    *
-   * If the promise rejects, the node shuts down, and the pairs may or may not have been written. The promise must not
-   * stay pending for long, because until it settles the node acknowledges nothing and cannot stop.
+   * Calls never overlap, and the keys in a call are distinct. A typical call writes a few small pairs; the maximum is
+   * 500 pairs and 20 MiB.
+   *
+   * If the promise rejects, the node shuts down, and the pairs may or may not have been written. The promise must
+   * settle promptly, because the node cannot acknowledge anything or shut down while a write is pending.
    */
   write(pairs: readonly Pair[]): Promise<void>
   /** Closes the backend. The node calls this only after its last write has finished. */

@@ -134,8 +134,8 @@ export function writeQueue(
     },
     isOver: (): boolean => isOver,
     /**
-     * Stops the queue. Returns a final write that deletes obsolete log records, or null if a write is in progress or
-     * the queue has already stopped.
+     * Stops the queue. Returns one last batch, which the caller can write in order to delete obsolete log records.
+     * Returns null if a write is in progress or the queue has already stopped.
      */
     end: (): QueuedWrite | null => {
       const isIdle = !isWriting && !isOver

@@ -96,8 +96,7 @@ export async function callProgram(
     if (text === undefined) throw error
     return callProgram(session, name, new Map(args).set(parameter, { value: text }), options).catch(
       (second: unknown) => {
-        // If the parameter does not accept a string either, report the first error, which describes what the user
-        // typed.
+        // If both the JSON value and the string were rejected as the wrong type, report the original error.
         throw mistypedParameter(second) === parameter ? error : second
       },
     )

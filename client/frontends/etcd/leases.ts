@@ -34,8 +34,8 @@ const READ_LEASE_WITH_KEYS = leaseQuery('owned($lease)')
 const READ_LEASE_PAGE = leaseQuery('owned($lease, $after, $limit)')
 
 /**
- * The page size for listing leases. A page must fit within the ordinary program limits, because the leader may run
- * an older release that applies those limits to etcd requests too.
+ * The page size for listing leases. Pages are small enough for older Decree releases, which apply stricter limits to
+ * etcd requests.
  */
 const LEASES_PER_PAGE = 2_000
 const KEYS_PER_PAGE = 16_384
@@ -46,8 +46,8 @@ export const leases = {
   async leaseGrant(call, { ID, TTL }) {
     const seconds = TTL < SECONDS_MIN ? SECONDS_MIN : TTL
     if (seconds > SECONDS_MAX) throw leaseTooLong()
-    // Generated ids have only 49 bits, so they fit in a JavaScript or JSON number. Note that not all clients treat
-    // lease ids as opaque: CoreDNS uses the low 32 bits as a DNS record's TTL.
+    // Generated ids have only 49 bits, so they fit in a JavaScript or JSON number. Changing their format can affect
+    // clients: CoreDNS uses the low 32 bits as a DNS record's TTL.
     const id = ID === 0n ? BigInt(randomBytes(6).readUIntBE(0, 6)) + (1n << 48n) : ID
     const answer = await run(call, GRANT, { lease: leaseKey(id), seconds }, LEASE_ACCESS)
     if (answer.$case === 'aborted') throw leaseExists()

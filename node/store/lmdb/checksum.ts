@@ -63,8 +63,8 @@ export function verifyOrThrow(place: string, table: Table, key: Uint8Array, seal
 }
 
 /**
- * A row whose value is fetched and verified only on first access. A scan skips rows that have a newer version in
- * memory. If we verified those obsolete rows too, a damaged one would needlessly fail the scan.
+ * A row whose value is fetched and verified lazily. This lets a scan skip an obsolete row without failing, even if that
+ * row is damaged.
  */
 export class ChecksummedRow implements Row {
   readonly key: Uint8Array

@@ -52,8 +52,8 @@ export async function setAside(directory: string): Promise<string | null> {
   const aside = join(place, DAMAGED_DIRECTORY)
   const lock = await lockDirectory(place)
   try {
-    // The data file is moved last. If `aside` contains a data file, the previous call finished and we can delete its
-    // files. Otherwise keep the files, because we may be resuming an interrupted call.
+    // Clear `aside` only if the previous call finished, because otherwise we are resuming that call. The data file is
+    // moved last, so its presence in `aside` proves that the call finished.
     if (existsSync(join(aside, DATA_FILE))) rmSync(aside, { recursive: true })
     mkdirSync(aside, { recursive: true, mode: OWNER_ONLY })
     syncDirectory(place)

@@ -9,8 +9,8 @@ export type Rerun =
   | {
       readonly type: 'other'
       /**
-       * The keys for which the replay read a different value than the history reports. Null if the difference cannot be
-       * narrowed down to specific keys.
+       * The keys whose values differ between the replay and the original run. Null if the difference cannot be narrowed
+       * down to specific keys.
        */
       readonly keys: readonly string[] | null
       /** Describes how the replay differed, such as "fails: …". The text becomes part of a longer message. */

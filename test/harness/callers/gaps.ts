@@ -12,7 +12,7 @@ export interface Outages {
   readonly partialMs: number
   /** Like `recoveryMs`, but ignores the node that suffered the fault. */
   readonly disturbanceMs: number
-  /** The time from the start of the period to the end of the last outage on any node. */
+  /** The time until all nodes have fully recovered, measured from the start of the period. */
   readonly recoveryMs: number
 }
 
