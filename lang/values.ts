@@ -75,8 +75,8 @@ export type Spend = (units: number) => void
 /**
  * Whether two values are equal. Ints and floats are compared by their exact numeric values.
  *
- * Programs can treat an absent key as an empty string, so null equals `""`, even inside lists and maps. `isStrict`
- * turns this off.
+ * Unless `isStrict` is set, null equals `""`, even inside lists and maps. Reading an absent key returns null, so this
+ * rule lets programs treat a missing value as an empty string.
  *
  * Throws a TokenError at token index `at` if the values are nested too deeply.
  */

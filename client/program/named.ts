@@ -18,8 +18,8 @@ export interface ModuleOptions {
 /**
  * Returns the program text to send for a call. Throws `invalid_argument` if the program name is invalid.
  *
- * A stored program is invoked with the text `call NAME`, so that older servers report an error. If we used a new
- * protocol field instead, they would silently ignore it.
+ * A stored program is invoked with the text `call NAME` rather than with a new protocol field. A server that predates
+ * stored programs rejects this text, whereas it would silently ignore an unknown field.
  */
 export function callText(program: string | ModuleProgram): string {
   if (typeof program !== 'string') {

@@ -81,8 +81,8 @@ export class Attempt implements Transaction {
   }
 
   /**
-   * Sets the key to the result of `compute`. `compute` receives the key's current value if this transaction has already
-   * read the key, and null otherwise.
+   * Sets the key to the result of the `compute` callback. The callback receives the key's current value if this
+   * transaction has already read the key, and null otherwise.
    */
   putComputed(key: string, compute: (replaced: Value) => Promise<Input>, options?: TtlOption): Promise<void> {
     const replaced = this.#readCache.has(key) ? this.#get(key) : Promise.resolve(null)
@@ -156,8 +156,8 @@ export class Attempt implements Transaction {
     const earlier = { own: new Map(written && [[key, written]]), deleteCount: this.#writes.deleteCount }
     if (written !== undefined && !mayHaveLostOwner(key, earlier)) return decodeValue(written.value)
     const stored = await this.#readCached(key).catch((error: unknown) => {
-      // A client with a write-only token should still see its own writes. So if this transaction wrote the key, ignore
-      // a permission error. We needed the stored entry only to check its owner.
+      // Ignore a permission error if this transaction wrote the key, so that a client with a write-only token can still
+      // read its own writes.
       if (written === undefined || DecreeError.from(error).code !== 'not_allowed') throw error
       return { key, value: NULL_VALUE, revision: 0n }
     })
@@ -230,8 +230,8 @@ export class Attempt implements Transaction {
     const isDeleted = (key: string): boolean => {
       const owner = this.#owners.get(key)
       const index = owner === undefined ? undefined : this.#writes.deleteIndex(owner)
-      // The key is gone if its owner was deleted before this read began, unless the transaction recreated the key in
-      // between.
+      // The key is gone if its owner was deleted before this read began, unless the transaction recreated the key
+      // between the deletion and the read.
       return index !== undefined && index >= (earlier.own.get(key)?.deletesBefore ?? 0) && index < earlier.deleteCount
     }
     return new Set(candidates.map(({ key }) => key).filter(isDeleted))
@@ -250,8 +250,8 @@ export class Attempt implements Transaction {
 }
 
 /**
- * Whether this transaction may have deleted the key indirectly, by deleting its owner. False if the transaction set the
- * key's TTL or deleted the key itself, because both operations detach a key from its owner.
+ * Whether this transaction may have deleted the key indirectly, by deleting its owner. False if the transaction has
+ * detached the key from its owner, either by setting a TTL or by deleting the key directly.
  */
 function mayHaveLostOwner(key: string, { own, deleteCount }: EarlierWrites): boolean {
   const write = own.get(key)

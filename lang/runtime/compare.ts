@@ -7,7 +7,7 @@ import { isNumber } from './arithmetic.ts'
 /**
  * Compares two values. Returns a negative number, zero or a positive number if `left` is less than, equal to or greater
  * than `right`. Numeric comparison is exact, even between an int and a float. Strings are compared by code point, and
- * byte strings byte by byte. Throws a TokenError at `at` for other types and for mismatched types.
+ * byte strings byte by byte. Throws a TokenError for any other combination of types.
  */
 export function compareValues(left: Value, right: Value, at: number, spend: Spend): number {
   if (isNumber(left) && isNumber(right)) return left < right ? -1 : left > right ? 1 : 0
@@ -21,7 +21,8 @@ export function compareValues(left: Value, right: Value, at: number, spend: Spen
 }
 
 /**
- * Compares two strings by code point. Reports the cost in bytes to `weigh`, which may throw to stop the program.
+ * Compares two strings by code point. The `weigh` callback receives the cost in bytes, and may throw to stop the
+ * program.
  *
  * We compare a short prefix first, so that the cost stays low when long strings differ near the start. If the prefixes
  * match, we charge for the full comparison before we run it.

@@ -69,8 +69,8 @@ export interface RunResult {
   /** The new state of each written key. Omits deletes of keys that did not exist before the transaction. */
   readonly writes: ReadonlyMap<string, Written>
   /**
-   * The owner keys whose deletion is unfinished, because they own too many keys for one transaction. The caller must
-   * delete the remaining keys. See `RunOptions.ownedMax`.
+   * The deleted owners that had too many attached keys to delete in one transaction. The caller must delete the keys
+   * that are still attached. See `RunOptions.ownedMax`.
    */
   readonly deferred?: ReadonlySet<string>
   /**
@@ -88,7 +88,7 @@ export interface Guard {
   /** Whether the program may put and delete this key. */
   mayWrite(key: string): boolean
   /**
-   * Whether `key` is a shared owner, such as an etcd lease. Default: false.
+   * Whether `key` is a shared owner, such as an etcd lease. If this method is omitted, there are no shared owners.
    *
    * Attaching a key to an owner normally requires write access to the owner. A shared owner follows different rules:
    * - Listing the attached keys requires read access to every attached key.
@@ -116,17 +116,17 @@ export interface RunOptions {
   /** The maximum number of entries per scan. Default: `limits.scanEntriesMax`. */
   readonly scanEntriesMax?: number
   /**
-   * Limits the program's writes so that they fit into one decree. Set this if you raise `costMax`.
+   * Limits the program's writes so that they fit into one decree. Set this option if you raise `costMax`, because a
+   * higher cost limit allows more writes.
    * - `keysMax` is the maximum number of keys written.
    * - `entryBytes` is the encoding overhead per write. It counts towards `limits.patchBytesMax`.
    */
   readonly writeLimit?: { readonly keysMax: number; readonly entryBytes: number }
   /**
-   * Deleting a key also deletes the keys that it owns. This option limits how many owned keys one transaction can
-   * delete, and may be Infinity.
+   * The maximum number of keys that one transaction can delete indirectly, by deleting their owners.
    *
-   * If the option is set and a deletion is too large for one transaction, we rerun the program and delete only some of
-   * the owned keys. The caller must delete the rest (see `RunResult.deferred`).
+   * Setting this option, even to Infinity, also allows partial deletion. If deleting all the owned keys would exceed
+   * any limit, the transaction deletes only some of them. The caller must delete the rest (see `RunResult.deferred`).
    */
   readonly ownedMax?: number
   /** The result of `now()`, in milliseconds since 1970. Default: 0. */

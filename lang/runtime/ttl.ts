@@ -14,8 +14,8 @@ import { typeName } from '../values.ts'
 export type Lifetime = number | { readonly owner: string; readonly at: number } | 'keep' | null
 
 /**
- * Whether a TTL expression is the word `keep`. Normally, `ttl keep` preserves the key's current expiry. However,
- * programs that predate the keyword may have a variable named `keep`, and the compiler gives that variable precedence.
+ * Whether a TTL expression is the word `keep`. `ttl keep` preserves the key's current expiry, unless the program
+ * defines a variable named `keep`. In that case, the compiler uses the variable, for backward compatibility.
  */
 export function isKeep(ttl: Expression): boolean {
   return ttl.type === 'variable' && ttl.name === 'keep'

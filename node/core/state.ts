@@ -46,8 +46,8 @@ export interface State {
   /** The highest slot known to be chosen. */
   knownChosen: number
   /**
-   * The newest configuration version under which a decree is known to have been chosen. A removed member must keep
-   * running until this value reaches `config.version`, because an election may still need that member's promise.
+   * The version of the newest configuration that has chosen a decree, as far as this node knows. A removed member must
+   * keep running until this value reaches `config.version`, because an election may still need that member's promise.
    */
   settledVersion: number
   /** Tick at which a follower becomes a candidate. */
@@ -60,14 +60,14 @@ export interface State {
    */
   failedElections: number
   /**
-   * Until this tick, we reject a pre-vote if we would make a better leader than the candidate. Without the deadline, a
-   * node that cannot win could block elections forever. The value is 0 until the first such rejection.
+   * The tick at which this node stops rejecting pre-votes from candidates that rank below it, or 0 if it has not
+   * rejected any. Without this deadline, a node that ranks highest but cannot win would block elections forever.
    */
   deferUntil: number
 
   /**
-   * Tombstones up to this slot may be dropped, because all members except long-absent ones have the deletions on disk.
-   * The value never decreases while the node runs.
+   * Tombstones up to this slot may be dropped, because every member has written those deletions to disk. Members that
+   * have been absent for a long time are not counted. The value never decreases while the node runs.
    */
   collectable: number
   /** The leader must keep the tombstones of all slots above this one, because watches may still need them. */
@@ -77,8 +77,8 @@ export interface State {
   /** The tick at which each absent member went silent. This node records absences only while it is the leader. */
   absentSince: Map<NodeId, number>
   /**
-   * The peers that we synced from may have dropped tombstones up to this slot. Until we reach this slot, we must sync
-   * from a full snapshot, because an incremental sync could miss deletions.
+   * The highest slot for which a peer has reported dropping tombstones. Until this node catches up to that slot, it
+   * must sync from a full snapshot, because an incremental sync could miss deletions.
    */
   highestPeerFloor: number
 
@@ -143,9 +143,9 @@ export interface Leading {
   /** The configuration whose members vote on the slot in flight, or on the next slot if the leader is idle. */
   ruling: Config
   /**
-   * The heartbeat round during which the `ruling` configuration took effect. Before changing the membership again, the
-   * leader checks which members are alive. Only responses to later rounds count, because older responses may be from
-   * members that have since failed.
+   * The heartbeat round during which the `ruling` configuration took effect. For the next membership change, a member
+   * counts as alive only if it has answered a round after this one. An older response could be from a member that has
+   * since failed.
    */
   rulingSince: number
   /** A requested configuration change that the next decree should include, or null if there is none. */
@@ -238,8 +238,8 @@ export interface Sync {
   readonly nonce: number
   readonly source: NodeId
   /**
-   * Whether to fetch all of the source's slots, even if they are not contiguous. A new leader sets this flag when it
-   * must collect its missing slots from several nodes.
+   * Whether to fetch all the slots that the peer holds, even if they are not contiguous. A new leader sets this flag
+   * when it must collect its missing slots from several peers.
    */
   readonly everything: boolean
   /**
@@ -295,7 +295,7 @@ export function createState(id: NodeId, restored: DurableState, options: CoreOpt
     lacksDecreeSince: 0,
   }
   state.electionAt = randomInt(state, options.suspectTicksMin, options.suspectTicksMax)
-  // Start from a random nonce, so that a late response to a request from before a restart cannot match a new request.
+  // Start from a random nonce. Otherwise, after a restart, a late response to an old request could match a new request.
   state.nonce = randomInt(state, 0, 2 ** 31 - 1) * 2 ** 20
   return state
 }

@@ -33,8 +33,8 @@ export function runWithoutWrites(result: Result): Execution {
 }
 
 /**
- * Runs a program against `view`. If the program commits, the result's revision is `view.revision`, plus one if anything
- * was written. Lists and maps are returned in encoded form, both in the result and in the writes.
+ * Runs a program against `view`. A commit has the revision `view.revision + 1`, or `view.revision` if the program wrote
+ * nothing. Lists and maps are returned in encoded form, both in the result and in the writes.
  *
  * Program errors are returned as results. Only `StoreError` and `Interrupted` are thrown.
  */

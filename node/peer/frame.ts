@@ -66,8 +66,8 @@ export function trafficOf(message: PeerMessage): Traffic {
  */
 export function encodeFrame(message: PeerMessage, hello?: PeerHello): Uint8Array {
   const messages = [encodePeerMessage(message)]
-  // For speed, frames normally share one buffer. A custom network may modify or transfer the buffer, so each of its
-  // frames needs a separate one. `hello` is set only for custom networks.
+  // For speed, frames normally share one buffer. With a custom network, each frame needs its own buffer, because the
+  // network may modify or transfer buffers. `hello` is set only for custom networks.
   const encode = hello === undefined ? encodeToSharedBuffer : encodedBy
   const frame = encode((writer) => PeerFrame.encode({ hello, messages }, writer))
   if (frame.length > LIMITS.peerMessageBytesMax) {

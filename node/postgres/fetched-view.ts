@@ -62,8 +62,8 @@ export class FetchedView implements ReadView {
   readonly isSecured = false
   readonly isTracked = false
   /**
-   * Always true, so that the executor allows modules. This is safe because storing the first module locks out any
-   * servers that do not support modules (see `Statements.useModulesFormat`).
+   * Always true, so that the executor skips checking whether every server supports modules. The check is unnecessary,
+   * because storing the first module locks older servers out of the database (see `Statements.useModulesFormat`).
    */
   readonly hasModules = true
   readonly held = NOTHING_HELD

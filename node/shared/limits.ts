@@ -56,7 +56,7 @@ export const LIMITS = {
    */
   peerBufferBytesMax: 16 * MiB,
   /**
-   * How many revisions a restore skips as a safety margin. This is about a day's worth for a very busy cluster.
+   * How many revisions a restore skips as a safety margin. A very busy cluster uses about this many revisions in a day.
    *
    * A restored cluster must not reuse the original cluster's revisions. The original may have kept running after the
    * backup, so we can only estimate its last revision. Watches also use the large gap to detect a restore.

@@ -45,8 +45,8 @@ export class MergedBatches {
   }
 
   /**
-   * Returns a reader for a batch that holds the last change to each key under `prefix` since `from`. Reuses another
-   * watch's batch if possible.
+   * Returns a reader for the merged changes under `prefix`, starting at the position `from`. Reuses another watch's
+   * batch if possible.
    */
   open(prefix: string, from: Position): MergedReader {
     const latest = this.#latest.get(prefix)
@@ -87,8 +87,8 @@ export class MergedBatches {
   }
 
   /**
-   * Adds older changes to the batch, working back toward `to`, and then enforces the memory limit. Returns false if
-   * those changes are no longer available or the batch has been evicted.
+   * Extends the batch with older changes, and then enforces the memory limit. Returns false if those changes are no
+   * longer available or the batch has been evicted.
    */
   #extend(batch: MergedBatch, to: Position, work: { rows: number }): boolean {
     if (!this.#all.has(batch)) return false

@@ -106,8 +106,8 @@ export class Watches implements WatchService {
   }
 
   /**
-   * Advances one tick. If the node cannot serve watches, pass the reason. Clients see it, so it must be a full
-   * sentence.
+   * Advances one tick. `unavailableReason` is null unless the node cannot serve watches. The reason is shown to
+   * clients, so it must be a full sentence.
    */
   tick(unavailableReason: string | null): void {
     this.#ticks += 1

@@ -17,9 +17,8 @@ const OBSERVE_MS = 1_500
 const RESUME_MS_MAX = 20_000
 
 /**
- * Measures how long commits stall when a node is cut off from its peers and the clients, and again when it is
- * reconnected. The scenario is modelled on the Perseus benchmark. Call this under load, with no other faults.
- * `commitsMs` holds the times of all commits.
+ * Measures the downtime caused by isolating a node, and then by reconnecting it. The scenario is modelled on the
+ * Perseus benchmark. Call this under load, with no other faults. `commitsMs` holds the times of all commits.
  */
 export async function measureDowntimes(
   nodes: Nodes,

@@ -10,8 +10,9 @@ export function expand(text: string): string {
 }
 
 /**
- * Parses the value at the start of `text`. Returns the value and the remaining text. The placeholder `@n` stands for
- * the int `revisions[n] ?? n`. Throws an Error on invalid input.
+ * Parses the value at the start of `text`. Returns the value and the remaining text. Throws an Error on invalid input.
+ *
+ * A revision placeholder such as `@1` is replaced with `revisions[1]`, or with 1 if that element is missing.
  */
 export function readValue(text: string, revisions: readonly number[] = []): readonly [value: Value, rest: string] {
   const reader = new Reader(text, revisions)

@@ -21,10 +21,7 @@ interface EditorProps {
   readonly onChange: (text: string) => void
   /** Editor-specific extensions. Passing a different object reconfigures the editor. */
   readonly features: Extension
-  /**
-   * The diagnostics to display. Pass a new array to update them. If this is undefined, the editor keeps its existing
-   * diagnostics and shifts them as the text is edited.
-   */
+  /** The diagnostics to display. Pass a new array to replace the current diagnostics, or undefined to keep them. */
   readonly marks: readonly Diagnostic[] | undefined
 }
 

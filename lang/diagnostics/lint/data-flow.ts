@@ -6,8 +6,8 @@ import type { ModuleScope } from './rule.ts'
 export interface Change {
   readonly assignment: Assignment
   /**
-   * The statement that initialized the value, such as the `x = []` before `x = append(x, 1)`. Statements that might not
-   * have run are ignored. Undefined if there is no such statement, e.g. for a parameter.
+   * The statement that initialized the value, such as the `x = []` before `x = append(x, 1)`. Undefined if no
+   * initialization is guaranteed to run before `assignment`, e.g. for a parameter.
    */
   readonly origin: Assignment | For | undefined
   /**
@@ -35,7 +35,10 @@ export class DataFlow {
   /** The reads of each variable, excluding reads that only serve to update the same variable, as in `x = x + 1`. */
   readonly uses = new Map<string, Use[]>()
   readonly #scope: ModuleScope | undefined
-  /** A stack of the enclosing blocks. Each maps a variable to the statement that last overwrote it in that block. */
+  /**
+   * A stack with one map per enclosing block. The map records which statement in the block last overwrote each
+   * variable.
+   */
   readonly #blocks: Map<string, Assignment | For>[] = []
   /**
    * A stack of the enclosing loops. A read at the top of a loop can see an assignment at the bottom, from the previous

@@ -26,8 +26,8 @@ export interface TestLeader {
    * Simulates one round of consensus, in which the pending batch is chosen and merged into the store. `inFlight` is
    * called after the batch is proposed and before it is chosen.
    *
-   * If there is no batch, the round only confirms that this node is still the leader, so that waiting reads can
-   * complete.
+   * If there is no batch, the round only confirms that this node is still the leader. Read requests wait for that
+   * confirmation.
    */
   decree(inFlight?: () => void): Promise<void>
   /** Finishes the parser's next job. */
@@ -38,8 +38,8 @@ export interface TestLeader {
 }
 
 /**
- * Creates a test leader. Its time budget uses a fake clock that advances by 1 ms on every reading, so `turnMsMax`
- * limits the work per event loop turn deterministically. By default there is no limit.
+ * Creates a test leader. To keep tests deterministic, the `turnMsMax` limit is measured with a fake clock that advances
+ * by 1 ms each time it is read. By default there is no limit.
  */
 export async function createTestLeader(options: Partial<ExecutorOptions> = {}): Promise<TestLeader> {
   const store = await openMemoryStore()

@@ -7,8 +7,8 @@ import type { Append, Element, List, Read } from './lists.ts'
 export interface Order {
   readonly list: List
   /**
-   * The append that wrote each element of the longest read. The array holds undefined for a duplicate element, and for
-   * an element that no successful operation wrote.
+   * For each element of the longest observed list, the `Append` that wrote it. Undefined if the element is a duplicate
+   * or was not written by a successful operation.
    */
   readonly appends: readonly (Append | undefined)[]
   /** The reads that are prefixes of the longest read. In a valid history, this includes every read. */
