@@ -29,8 +29,8 @@ export interface ClusterOptions {
    */
   readonly directory?: string
   /**
-   * An alternative to `directory`. Called once per node with its address, such as `node-1:50051`, and returns the
-   * node's storage.
+   * Returns custom storage to use instead of `directory`. This function is called once per node with the node's
+   * address, such as `node-1:50051`.
    */
   readonly storage?: (address: string) => Storage
   /** The network between the nodes. Default: in memory. */
@@ -112,8 +112,9 @@ function placeIn({ storage, directory }: ClusterOptions, address: string): DataL
 }
 
 /**
- * Opens an embedded store in this process. It has the same API as `connect`, but runs a single node and uses no
- * network. The data is kept in memory or stored durably in a directory. Closing the database closes the store.
+ * Opens an embedded database in this process. The database has the same API as a connection to a cluster, but runs a
+ * single node and uses no network. The data is kept in memory or stored durably in a directory. Closing the database
+ * stops the node.
  *
  * Throws the same `DecreeError` codes as `startCluster`.
  */

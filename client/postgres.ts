@@ -26,9 +26,9 @@ export interface PostgresOptions extends NoteWarningsOption {
 const ADDRESS = 'postgres:5432'
 
 /**
- * Opens a store in a PostgreSQL database. The store has the same API as the result of `connect`, but needs no cluster.
- * `url` has the form `postgres://user:password@host:port/database`. Programs run in this process, each as one
- * PostgreSQL transaction. The tables are created on first use.
+ * Opens a store in a PostgreSQL database. The store has the same API as a connection to a Decree cluster. `url` has the
+ * form `postgres://user:password@host:port/database`. Programs run in this process, each as one PostgreSQL transaction.
+ * The tables are created on first use.
  *
  * An open store keeps the process alive, so either call `close` or declare the store with `await using`.
  *

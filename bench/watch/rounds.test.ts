@@ -7,7 +7,8 @@ test('a write counts as delivered with the first batch at or after its revision'
     { revision: 4, fromMs: 11, toMs: 22 },
     { revision: 6, fromMs: 12, toMs: 15 },
   ]
-  // Each batch is a pair of numbers: its last revision and its arrival time. So writes 4 and 6 both arrive at 20 ms.
+  // Each pair of numbers is a batch's last revision and arrival time. The second batch, (6, 20), delivers revisions 4
+  // and 6 at 20 ms.
   const arrivals = Float64Array.of(3, 13, 6, 20, 7, 99)
   expect(latenciesOf(writes, arrivals)).toEqual({
     sinceSent: { p50Ms: 8, p99Ms: 9 },

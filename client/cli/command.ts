@@ -269,8 +269,8 @@ function unknownCommandMessage(word: string, { commands }: Command): string {
 /**
  * Lets users separate server addresses with spaces, by rewriting `--server-ip a:1 b:2` as `--server-ip a:1,b:2`.
  *
- * Each extra address must contain a dot or a colon, so a misspelled command is not mistaken for an address. Keys such
- * as `user:1` do look like addresses, so we stop rewriting after a command such as `get`.
+ * An extra argument counts as an address if it contains a dot or a colon. Arguments that follow a command such as `get`
+ * are left unchanged, because a key like `user:1` would be mistaken for an address.
  */
 function joinServers(args: readonly string[]): readonly string[] {
   const joined: string[] = []

@@ -39,8 +39,8 @@ export class Pacer {
   }
 
   /**
-   * Records that a batch has arrived. Megabytes can arrive in one turn of the event loop. With a fixed delivery budget
-   * per turn, even a fast reader would fall behind. So we reset the budget after every `RENEWAL_BYTES` received.
+   * Records that a batch has arrived. The delivery budget is reset each time `RENEWAL_BYTES` bytes have arrived, so
+   * that a fast application can keep up with a large burst of changes.
    */
   arrived(bytes: number, nowMs: number): void {
     if (this.#turn === null) return

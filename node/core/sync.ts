@@ -19,8 +19,8 @@ export function tickSync(step: Step): void {
     if (state.tick - state.sync.progressAt < SYNC_TIMEOUT_FACTOR * options.suspectTicksMax) return
     const { source, everything } = state.sync
     state.sync = null
-    // The source has stopped responding, so try the next one. Skip this on a new leader, where `catchUpBeforeLeading`
-    // picks the sources.
+    // The source has stopped responding, so try the next one. If this node is a new leader, leave the retry to
+    // `catchUpBeforeLeading`.
     if (!everything && state.phase.type !== 'leading') startSync(step, nextSource(step, source))
     return
   }
@@ -149,9 +149,8 @@ function restartWithWholeSnapshot(step: Step, source: NodeId): void {
  */
 function onUnionChunk(step: Step, from: NodeId, { chunk, cursor }: Body<'syncChunk'>): void {
   const { state } = step
-  // Abandon any half-finished snapshot transfer, because resuming it would be unsafe. This chunk may come from a
-  // lagging node and bring back a deleted key. If the transfer had already passed that key, the key would never be
-  // removed.
+  // If an earlier sync was interrupted, discard its saved position. `chunk` may come from a lagging node and bring back
+  // a deleted key. A sync that resumed from the saved position could skip that key and never delete it again.
   state.syncMark = null
   step.persist({ type: 'chunk', after: state.marks.complete, chunk, sync: null, whole: null })
   if (cursor !== '') return sendSyncRequest(step, from, cursor, true)
@@ -179,8 +178,8 @@ function onSnapshotChunk(step: Step, from: NodeId, message: Body<'syncChunk'>, s
   const whole = startCursor === null ? null : { behind: startCursor, through: cursor, upTo: message.upTo }
   step.persist({ type: 'chunk', after: state.marks.complete, chunk, sync: state.syncMark, whole })
   if (!isLast) return sendSyncRequest(step, from, cursor, false)
-  // Keys can be deleted while the snapshot is being copied. The next sync normally fetches their tombstones, but a
-  // source may already have dropped some. In that case start over, or we could keep a deleted key forever.
+  // Keys can be deleted while the snapshot is being copied, and we rely on the next sync to fetch their tombstones. If
+  // a source may already have dropped those tombstones, start over to avoid keeping a deleted key forever.
   if (startCursor !== null && !rules.mayEnd(upTo, floor)) return restartWithWholeSnapshot(step, from)
   state.sync = null
   const hasHelped = upTo > rules.completeThrough(state.marks)

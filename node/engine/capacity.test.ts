@@ -69,8 +69,7 @@ describe('the space available for data', () => {
     const full = { usedBytes: 100 * MiB, freeBytes: 40 * MiB }
     expect(measureOnce(full).ownShortage).toMatch(/ 40 MiB left, .*; delete data, or free up space there$/)
     expect(measureOnce({ ...full, usedBytes: 10 * MiB, reusableBytes: 90 * MiB }).warning).toBeNull()
-    // The node reserves a quarter of this 100 MiB file. The 20 MiB of free pages do not cover that reserve, so the node
-    // is still full.
+    // The node counts as full until more than a quarter of its data file is free. Here, only 20 of 100 MiB are free.
     expect(measureOnce({ ...full, usedBytes: 80 * MiB, reusableBytes: 20 * MiB }).ownShortage).toContain('60 MiB left')
   })
 

@@ -14,12 +14,14 @@ const CLOCK_JUMP_MS_MAX = 2_000
 const JUMP_DETECTION_MS = 2_000
 
 /**
- * Tracks the cluster's time, which comes from the members' clocks, and the cluster's uptime.
+ * Tracks the cluster's time and uptime. The time comes from the members' clocks. The uptime is how long the cluster has
+ * been accepting writes, in ms on the monotonic clock.
  *
  * Clients cannot renew their keys during an outage, so the leader suspends key expiry for a grace period afterwards.
- * For that it needs the uptime: how long the cluster has been accepting writes, in ms on the monotonic clock.
+ * The uptime determines when the grace period is over.
  *
- * Any node may become the leader, so every node tracks the uptime. A newly started node learns it from its peers.
+ * Any node may become the leader, so every node tracks the uptime. A newly started node learns the uptime from its
+ * peers.
  */
 export class ClusterTime {
   readonly #clock: Distances['clock']
@@ -47,10 +49,7 @@ export class ClusterTime {
     return this.#clock.read(nowMs) ?? (isNew ? this.#clock.readInitial(nowMs) : null)
   }
 
-  /**
-   * How far this machine's clock is ahead of the cluster's time, in ms. A difference of up to a second is reported as
-   * 0.
-   */
+  /** This machine's time minus the cluster's time, in ms. Returns 0 if they differ by at most one second. */
   get aheadMs(): number {
     return this.#clock.aheadMs
   }

@@ -25,9 +25,8 @@ export function tryAnswerFromRecord(
       answerFromRecord(term, known.result, known.layer, respond, context)
       return true
     }
-    // The next two cases reject the request based on our view of the session. That view could be wrong if we have been
-    // deposed or if a pending batch is lost. So we queue the rejection like a read, to be sent once our view is
-    // confirmed.
+    // The next two cases reject the request based on session state that could be stale or uncommitted. The rejection
+    // therefore waits in the read queue until our leadership is confirmed and the state is committed.
     case 'settled':
       term.reads.add(respond, SETTLED, term.layers.unsettled)
       return true

@@ -102,8 +102,8 @@ export class PostgresEngine implements ApiHandler, AdminHandler, Gatekeeper {
   static async open(options: EngineOptions): Promise<PostgresEngine> {
     const connector = await Connector.at(options)
     const connection = await connector.open()
-    // Sample the database's running transactions twice before accepting writes. A client may start a watch from a
-    // write's revision, and `Horizons.knownAt` then needs two samples that predate the write.
+    // Take two initial samples of the database's running transactions. `Horizons.knownAt` uses the second-to-last
+    // sample before a write, and that sample must exist even for the first write.
     for (let count = 0; count < 2; count += 1) await sampleHorizon(connection, connector.horizons)
     return new PostgresEngine(options, connector, connection, await readTokens(connection))
   }
@@ -209,8 +209,8 @@ export class PostgresEngine implements ApiHandler, AdminHandler, Gatekeeper {
   }
 
   /**
-   * A placeholder, since this engine has no leader. It must not be null, or callers would assume that the engine's
-   * access tokens may be stale.
+   * A placeholder, since this engine has no leader. Callers would take null to mean that the engine is cut off from a
+   * cluster and may have missed changes to the access tokens.
    */
   get leader(): object {
     return this.#connector
@@ -282,9 +282,9 @@ export class PostgresEngine implements ApiHandler, AdminHandler, Gatekeeper {
   /**
    * Keeps a new watch from missing a write that the client sends right after starting the watch.
    *
-   * The client runs an empty program to get the watch's starting revision. If the write overtook that program, the
-   * watch would start too late. So if a write begins while the program is pending, we report the revision that was
-   * current when the program was submitted.
+   * The client gets the watch's starting revision by running an empty program, and the write could overtake that
+   * program. In that case, this wrapper lowers the revision in the response to the one that was current when the
+   * program was submitted.
    */
   #withSubmissionRevision(respond: Respond): Respond {
     const begun = this.#writes.begun()

@@ -51,8 +51,8 @@ export class Sessions extends MergedTable<Session> {
   }
 
   /**
-   * Yields each session's id and last modification time, starting after the id `after`. Pass an empty string to start
-   * at the beginning. A deleted session that is still on disk has an undefined time.
+   * Yields the id and last modification time of each session whose id is greater than `after`. Pass an empty string to
+   * get all sessions. For a deleted session that is still on disk, the time is `undefined`.
    */
   times(after: string): Iterable<Keyed<number | undefined>> {
     return this.scanParts(successorKey(after), ({ timeMs }) => timeMs, timeOf)

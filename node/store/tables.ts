@@ -70,7 +70,10 @@ export interface Snapshot {
    * Finish iterating within one turn of the event loop.
    */
   rows(table: Table, after: Uint8Array): Iterable<Row>
-  /** Releases the snapshot, so that the space of replaced rows can be reused. Call once, with no read in progress. */
+  /**
+   * Releases the snapshot, so that the space occupied by old row versions can be reused. Call this method once, after
+   * all reads have finished.
+   */
   release(): void
 }
 
@@ -137,7 +140,10 @@ export type Pausable<T> = Generator<undefined, T>
 /** Rows that can be read in key order. */
 export type Rows = Pick<Snapshot, 'rows'>
 
-/** Yields all rows with keys greater than `after`, in key order. They come in chunks, so that the caller can pause. */
+/**
+ * Yields all rows with keys greater than `after`, in key order. The rows are yielded in chunks, so that the caller can
+ * pause between chunks.
+ */
 export function* walk(snapshot: Rows, table: Table, after: Uint8Array): Generator<readonly Row[]> {
   let next: Uint8Array | null = after
   while (next !== null) {

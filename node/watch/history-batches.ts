@@ -33,9 +33,10 @@ interface OpenBatch extends Batch {
 const ABSENT: PatchEntry = { revision: 0, version: 0, value: null }
 
 /**
- * Reads the transactions after the reader's cursor, and returns one batch for each transaction that changed a key under
- * `prefix`. Stops after producing about `bytesMax` bytes or examining `rowsMax` rows, so the last batch may be
- * incomplete. Adds the cost of the read, measured in rows, to `work.rows`.
+ * Reads the history, starting at `cursor`. Returns one batch for each transaction that changed a key under `prefix`.
+ *
+ * Reading stops after about `bytesMax` bytes or `rowsMax` rows, even in the middle of a transaction. The cost of the
+ * read is added to `work.rows`.
  */
 export function readHistory(
   window: HistoryWindow,

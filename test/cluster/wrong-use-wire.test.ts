@@ -192,8 +192,8 @@ describe('three nodes that receive malformed traffic', () => {
   })
 
   /**
-   * The number of senders that a node sees in these tests: one that identifies itself in a hello message, and one that
-   * is anonymous. A node logs each error once per sender.
+   * A node logs each error once per sender. These tests use two senders: one identifies itself in a hello message, and
+   * the other is anonymous.
    */
   const SENDERS = 2
 

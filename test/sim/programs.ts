@@ -9,10 +9,10 @@ import {
 import type { Programs } from '../../node/exec/index.ts'
 import { parseNamedCall } from '../../node/exec/named-call.ts'
 
-// Compilation is deterministic, so we save time by sharing compiled programs across all simulated nodes and runs. To
-// exercise cache misses anyway, each node pretends to have a small cache of its own (see `NodePrograms`).
+// Compilation is deterministic, so we save time by sharing compiled programs across all simulated nodes and runs.
+// `NodePrograms` simulates each node's cache misses.
 
-/** The result of preparing each program text with a cold cache: a compiled program, or a job for the parser thread. */
+/** Memoizes `ProgramCache.prepare`, keyed by program text. */
 const PREPARED = new Map<string, Program | ParseJob>()
 const OUTCOMES = new Map<string, ParseOutcome>()
 const FINISHED = new Map<string, Program>()

@@ -95,8 +95,8 @@ class Run {
     this.#workloads = WORKLOADS.filter(() => this.#random.chance(0.5)).map((make) => make())
     if (this.#workloads.length === 0) this.#workloads = [this.#random.pick(WORKLOADS)()]
     if (bounds.ownedMax === 1 && random.stream('owner deletion').chance(0.3)) {
-      // Deleting a key and all the keys that it owns can take several decrees. We want calls to arrive in the middle of
-      // such a deletion, so draw half of all calls from the `owners` workload.
+      // Deleting a key and all the keys that it owns can take several decrees. Draw half of all calls from the `owners`
+      // workload, so that some calls arrive in the middle of such a deletion.
       this.#workloads = [...this.#workloads.slice(0, 1), ownersWorkload()]
     }
     this.#clients = Array.from(
@@ -305,8 +305,8 @@ class Run {
   }
 
   /**
-   * Returns members that can stay down without costing the cluster its majority. Returns none before the cluster has
-   * formed, or during a membership change.
+   * Returns a list of members that the cluster can lose while still keeping a majority. The list is empty before the
+   * cluster has formed and during a membership change.
    */
   #spareMachines(): readonly Machine[] {
     const { truth, machines } = this.#world

@@ -197,8 +197,7 @@ function unknownEncoding(encoding: string): HttpError {
 
 /**
  * Options shared by both validators. The `int64` format is not checked, because it is only a hint for tools that
- * generate API clients. The schemas themselves are not validated either, because that would take half of the HTTP
- * server's startup time.
+ * generate API clients. To speed up startup, we also skip validating the schemas themselves.
  */
 const AJV_OPTIONS = { strict: false, formats: { int64: true }, meta: false, validateSchema: false } as const
 

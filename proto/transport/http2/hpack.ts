@@ -87,8 +87,8 @@ for (const [byte, digit] of [...CODE_BITS].entries()) BYTES_BY_BITS[Number.parse
 function decodeHuffman(coded: Buffer): Buffer {
   const bytes: number[] = []
   /**
-   * The state of the Huffman code being read. `bits` counts the bits read so far. Once the code is complete,
-   * `BYTES_BY_BITS[bits][rank]` is the decoded byte.
+   * `bits` is the number of bits read so far for the current Huffman code. Once the code is complete, `rank` is its
+   * index among the codes of the same length.
    */
   let [bits, rank] = [0, 0]
   for (const byte of coded) {

@@ -58,16 +58,11 @@ function nearest(appends: readonly (Append | undefined)[]): (Append | undefined)
 const nodeOf = (append: Append): number => append.operation.index
 
 /**
- * Adds the dependencies for unseen appends, meaning those that no read observed. An unseen append must come after all
- * observed appends, and after every other operation that read the whole list. The order among the unseen appends is
- * unknown.
+ * Adds the dependencies for unseen appends. An append is unseen if it does not appear in the result of any read. It
+ * must therefore come after all observed appends, and after every other operation that read the whole list.
  *
- * An edge from every reader to every unseen append would take quadratic space. Instead, the appends are numbered, and
- * two chains of helper nodes lead to them, one in ascending order and one in descending order. Most readers need just
- * one edge, to the start of the ascending chain.
- *
- * A reader that made one of the appends must not depend on itself. For example, if it made append 3, it enters the
- * ascending chain at append 4 and the descending chain at append 2.
+ * An edge from every reader to every unseen append would take quadratic space, so readers are linked to the appends
+ * through shared helper nodes.
  */
 class UnseenAppends {
   readonly #graph: GraphBuilder
@@ -94,10 +89,7 @@ class UnseenAppends {
     }
   }
 
-  /**
-   * Adds edges that order the operation `node` before every append that no read observed. The operation's own appends
-   * are excluded.
-   */
+  /** Records that the operation `node` precedes all unseen appends made by other operations. */
   follow(node: number, kind: number): void {
     const place = this.#places.get(node)
     if (place === undefined) return this.#link(node, this.#onwards[0], kind)
@@ -106,8 +98,8 @@ class UnseenAppends {
   }
 
   /**
-   * Creates a helper node with an edge to `node`. Edges out of helper nodes are labelled write-write (`WW`), because
-   * cycle detection never filters out that kind of edge.
+   * Creates a helper node with an edge to `node`. The edge is labelled write-write (`WW`), because that is the only
+   * kind of edge that every cycle search follows.
    */
   #helper(node: number): number {
     const helper = this.#graph.helper()
@@ -142,8 +134,7 @@ function addRealTimeEdges(
     if (operation.completed !== Number.POSITIVE_INFINITY) events[operation.completed] = operation
   }
   let moment: number | undefined
-  // Operations that end one after another can share a timeline node (`moment`). If another operation begins in between,
-  // we need a new node. Otherwise, we would impose an order on overlapping operations.
+  // Consecutive completions share a timeline node (`moment`), as long as no operation begins between them.
   let canReuseMoment = false
   for (const [line, operation] of events.entries()) {
     if (operation === undefined) continue

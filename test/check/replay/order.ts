@@ -28,10 +28,11 @@ export function floorsOf(operations: readonly Operation[]): readonly Floor[] {
 }
 
 /**
- * Returns the highest revision that each operation could have seen, or infinity if there is no bound. If A finished
- * before B began, A cannot have seen a higher revision than B.
+ * Returns the highest revision that each operation could have seen, or infinity if there is no bound. If operation A
+ * finished before operation B began, A cannot have seen a higher revision than B did.
  *
- * `writers` are the operations that committed a write. A write that committed at revision n saw revision n - 1.
+ * `writers` are the operations that committed a write. A writer that committed at revision n must have seen revision n
+ * - 1.
  */
 export function ceilingsOf(operations: readonly Operation[], writers: ReadonlySet<Operation>): readonly number[] {
   let ceiling = Number.POSITIVE_INFINITY
