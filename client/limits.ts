@@ -47,8 +47,8 @@ export const LIMITS = {
   reconnectFirstMs: 100,
   reconnectLastMs: 500,
   /**
-   * How long the client waits for a response, in addition to the server's fastest recent response time. The client then
-   * considers the server unresponsive and sends a copy of the request to another server.
+   * How late a response can be before the client considers the server unresponsive and sends a copy of the request to
+   * another server. The full timeout is this value plus the server's fastest recent response time.
    */
   silenceMs: 100,
   /**
@@ -145,8 +145,8 @@ export const LIMITS = {
    */
   changeWaitMs: 10,
   /**
-   * If a `change` callback returns a value above this size, the remaining calls go into a separate batch. The server
-   * may reject the value as too large, which would fail every call in the same batch.
+   * If a `change` callback returns a value larger than this, the remaining calls go into a separate batch. That way,
+   * they do not fail if the server rejects the large value.
    */
   changeBytesShared: 16 * KiB,
   /**

@@ -4,11 +4,11 @@ import { LIMITS } from '../limits.ts'
 /**
  * Measures how long a stream has been silent.
  *
- * A healthy stream may be stuck behind other streams on the same connection. We estimate how long their data would take
+ * A healthy stream can be delayed by other traffic on the same connection. We estimate how long that traffic would take
  * to arrive over a slow network, and do not count that time as silence.
  *
- * We allow for at most one flow-control window of such data. A proxy can serve several nodes over one connection, so
- * without this limit, a busy node's traffic could make a dead node look alive forever.
+ * The estimate covers at most one flow-control window of traffic. A proxy can serve several nodes over one connection,
+ * so without this limit, a busy node could make a dead node look alive forever.
  */
 export class Silence {
   #ms = 0

@@ -77,7 +77,10 @@ export interface Facts {
   readonly prefixLiterals: readonly LiteralPlace[]
   /** Every literal or parameter used as a key or prefix, with the kind of access. Includes branches that never run. */
   readonly keyUses: readonly KeyUse[]
-  /** How the program accesses dynamically computed keys: read, scan or write. Includes branches that never run. */
+  /**
+   * How the program accesses dynamically computed keys: read, scan or write. An access counts even if it is in a branch
+   * that never runs.
+   */
   readonly computedKeys: ReadonlySet<KeyUse['right']>
   /**
    * The keys of map literals, one list per map. The check for duplicate keys runs later, in `bind`, because static

@@ -117,7 +117,7 @@ type Committed = Extract<Result, { type: 'committed' }>
 type Aborted = Extract<Result, { type: 'aborted' }>
 
 /**
- * A placeholder request number. Protobuf does not encode zero values, so we can add the real number to the encoded
- * response later.
+ * A placeholder request number. Protobuf omits fields whose value is zero, so the response is encoded without a number.
+ * The real number is added later.
  */
 const NO_NUMBER = 0

@@ -48,7 +48,10 @@ export function tickCollecting(step: Step): void {
 /** Describes a member that is holding back tombstone removal, because it may still need the tombstones to catch up. */
 export interface CollectingDelay {
   readonly member: NodeId
-  /** Why the member needs tombstones. `outdated` means that its software is too old to support tombstone removal. */
+  /**
+   * The reason for the delay: the member is unreachable (`away`), is lagging (`behind`), or runs a release that does
+   * not support tombstone removal (`outdated`).
+   */
   readonly why: 'away' | 'behind' | 'outdated'
   /** Number of slots that the member is missing; null if it has not reported its progress yet. */
   readonly slots: number | null

@@ -17,9 +17,9 @@ export interface Rules {
    */
   isMerged(marks: Marks, slot: number): boolean
   /**
-   * Whether `accepted` is known to be the chosen decree (rules A3, A4 and F). The slot must have been decided in ballot
-   * `chosenIn` or a lower one. From `chosenIn` onwards, every ballot proposes the chosen decree, but earlier ballots
-   * may have proposed a different decree.
+   * Whether `accepted` is known to be the chosen decree (rules A3, A4 and F), given that the slot was decided in ballot
+   * `chosenIn` or earlier. From `chosenIn` onwards, every ballot proposes the chosen decree, but earlier ballots may
+   * have proposed a different decree.
    */
   isChosenOne(accepted: Accepted, chosenIn: Ballot): boolean
   /** Whether a vote counts for this node's accepted decree. Both the ballot and the slot must match (rule D). */
@@ -68,9 +68,9 @@ export interface Rules {
    */
   isQuorum(config: Config, has: (id: NodeId) => boolean): boolean
   /**
-   * Whether a node has durably merged enough decrees to allow a membership change in `slot`. A majority of the new
-   * configuration must pass this check. Otherwise, a series of changes could replace the nodes that store an old decree
-   * with nodes that never received it.
+   * Whether a node has durably merged every decree up to `slot - 2`. Before the membership can change in `slot`, a
+   * majority of the new configuration must pass this check. Otherwise, a series of membership changes could remove all
+   * the nodes that store an old decree.
    */
   hasEnough(complete: number, slot: number): boolean
   /** Whether one decree may both add and remove a member. Always false: replacing a member takes two decrees. */

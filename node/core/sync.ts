@@ -149,8 +149,8 @@ function restartWithWholeSnapshot(step: Step, source: NodeId): void {
  */
 function onUnionChunk(step: Step, from: NodeId, { chunk, cursor }: Body<'syncChunk'>): void {
   const { state } = step
-  // If an earlier sync was interrupted, discard its saved position. `chunk` may come from a lagging node and bring back
-  // a deleted key. A sync that resumed from the saved position could skip that key and never delete it again.
+  // Discard the saved position of any interrupted sync. If `chunk` comes from a lagging node, it may bring back a
+  // deleted key. Resuming from the saved position could skip that key and leave it in the store forever.
   state.syncMark = null
   step.persist({ type: 'chunk', after: state.marks.complete, chunk, sync: null, whole: null })
   if (cursor !== '') return sendSyncRequest(step, from, cursor, true)
@@ -178,8 +178,8 @@ function onSnapshotChunk(step: Step, from: NodeId, message: Body<'syncChunk'>, s
   const whole = startCursor === null ? null : { behind: startCursor, through: cursor, upTo: message.upTo }
   step.persist({ type: 'chunk', after: state.marks.complete, chunk, sync: state.syncMark, whole })
   if (!isLast) return sendSyncRequest(step, from, cursor, false)
-  // Keys can be deleted while the snapshot is being copied, and we rely on the next sync to fetch their tombstones. If
-  // a source may already have dropped those tombstones, start over to avoid keeping a deleted key forever.
+  // Keys can be deleted while the snapshot is being copied, and we rely on the next sync to fetch their tombstones.
+  // Start over unless those tombstones are known to be available. Otherwise, we could keep a deleted key forever.
   if (startCursor !== null && !rules.mayEnd(upTo, floor)) return restartWithWholeSnapshot(step, from)
   state.sync = null
   const hasHelped = upTo > rules.completeThrough(state.marks)

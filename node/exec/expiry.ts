@@ -5,8 +5,8 @@ import type { ExecutorOptions } from './options.ts'
 import { isRestoreInProgress, type Restore } from './restore-record.ts'
 
 /**
- * The minimum and maximum number of sessions to examine per `findIdle` call. Extra sessions (see `EXAMINED_PER_OPENED`)
- * are counted separately. Examining 500 sessions takes about 0.3 ms.
+ * The minimum and maximum number of sessions to examine per `findIdle` call, not counting the extra work described at
+ * `EXAMINED_PER_OPENED`. Examining 500 sessions takes about 0.3 ms.
  */
 const EXAMINED_MIN = 10
 const EXAMINED_MAX = 500

@@ -44,7 +44,7 @@ export class PastState {
   }
 
   /**
-   * Compensates for recent changes to the store, so that this view still shows the state at `revision`. Processes at
+   * Undoes the store's recent changes in this view, so that the view still shows the state at `revision`. Processes at
    * most `changesMax` changes, and returns true if none remain. The history must be up to date with the store
    * (`HistoryWindow.isCurrent`).
    */

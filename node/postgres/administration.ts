@@ -56,8 +56,8 @@ export function modulesTask(request: ModuleRequest, caller: Caller | undefined, 
  */
 export function restoreTask(piece: RestoreChunk | null, respond: Respond): Task {
   return {
-    // Always prefetch the backup's access tokens. Otherwise, reading them would restart the task after it has already
-    // modified the batch.
+    // Always prefetch the backup's access tokens, which the task reads after modifying the batch. Reading a key that
+    // has not been fetched restarts the task, and a restart is unsafe at that point.
     keys: [...(piece === null ? [] : keysIn(piece)), RESTORED_ACCESS_KEY],
     restores: true,
     change: (term) => {

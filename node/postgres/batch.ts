@@ -103,8 +103,8 @@ const PAGE_GROWTH = 4
 /** How long one batch may spend executing programs. Any remaining requests are deferred to the next batch. */
 const RUN_MS_MAX = 30
 /**
- * The default options, except that `headsBytesMax` is unlimited. Our rows are already in memory, so there is no need to
- * limit how many bytes we read per turn of the event loop.
+ * The default options, but without the `headsBytesMax` limit. That limit keeps slow reads from blocking the event loop.
+ * Here, reads are fast because the rows are already in memory.
  */
 const EXECUTOR_OPTIONS = { ...DEFAULT_EXECUTOR_OPTIONS, headsBytesMax: Number.POSITIVE_INFINITY }
 

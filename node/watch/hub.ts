@@ -19,7 +19,10 @@ export interface MergeProgress {
   readonly shown: number
   /** The body of the decree in slot `complete`. Null if the node does not have it, e.g. after a snapshot. */
   readonly body: Uint8Array | null
-  /** Whether the current revision is known. True if `body` is available, or if no decree has been merged yet. */
+  /**
+   * Whether the store's current revision is known. The revision is read from `body`, so this flag is true if `body` is
+   * available. The flag is also true before the first decree is merged.
+   */
   readonly isKnown: boolean
 }
 
@@ -39,7 +42,7 @@ export class WatchHub {
   revision = 0
   ticks = 0
   readonly #soon: (run: () => void) => void
-  /** The node's progress in applying decrees to the store. The hub can fall behind while decoding a large decree. */
+  /** The node's progress in applying decrees to the store. The node may be ahead of the hub. */
   #merged: MergeProgress = { complete: 0, shown: 0, body: null, isKnown: false }
   /** The paused `#dispatchChanges` generator, or null if it has finished. */
   #steps: Steps | null = null
@@ -57,8 +60,8 @@ export class WatchHub {
   /** Whether the hub knows the current revision and can follow new decrees. False during catch-up from a snapshot. */
   isReady = false
   /**
-   * The highest slot that the node has reported as possibly visible in the store. The report can be out of date while a
-   * snapshot is arriving, so readers must also check the slot of each row.
+   * The highest slot whose changes may be visible in the store. While the node is receiving a snapshot, this value can
+   * be too low, so callers must also check the slot of each row.
    */
   shown = 0
   #quietTicks = 0

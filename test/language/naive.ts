@@ -132,8 +132,9 @@ class Run {
   readonly #store: NaiveStore
   readonly #world: BuiltinContext
   /**
-   * Counts how often the program creates or uses a string that was concatenated with null. `delete scan` must reject
-   * such strings. For example, `"user/" + null` evaluates to `"user/"`, a prefix that matches every user.
+   * Incremented whenever the program creates or uses a string that was concatenated with null. `delete scan` uses this
+   * counter to detect and reject such strings. For example, `"user/" + null` evaluates to `"user/"`, a prefix that
+   * matches every user.
    */
   #nullsAdded = 0
   /** For each variable, whether its value came from an expression such as `"user/" + null`. */

@@ -22,8 +22,8 @@ export interface DiskUser {
   /** Called when bytes are written to the log. Returns a callback, which the disk calls once the write is durable. */
   wrote(bytes: Uint8Array): () => void
   /**
-   * If the data files are deleted while the process is running, the process recreates them. This method is called when
-   * that work begins. It returns a callback, which the disk calls once the new files are written.
+   * Called when the process starts recreating data files that were deleted while it was running. Returns a callback,
+   * which the disk calls once the new files are written.
    */
   saving(): () => void
 }

@@ -6,8 +6,8 @@ import type { KeyChange } from '../../proto/gen/decree/v1/store.ts'
 import { Failure } from './failure.ts'
 
 /**
- * A set of changes that watchers must receive atomically. A step is normally one transaction. If a decree keeps only
- * the last write to each key, the entire decree is a single step.
+ * A set of changes that watchers must receive atomically. A step is normally one transaction. If a decree records only
+ * the combined effect of its transactions, the entire decree is a single step.
  */
 interface Step {
   readonly revision: number

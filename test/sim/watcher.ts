@@ -297,7 +297,6 @@ export class Watcher {
     } else if (last?.merged === true && parts.length > 1) witness.record('slow watch got latest states')
     if (parts.length > 1 && last?.merged === false && !last.reset)
       witness.record('transaction sent to a watch in parts')
-    // Detect the case in which a lagging watch catches up to an intermediate revision rather than the latest one.
     const hasFixedRevision =
       parts.length > 1 && parts.every(({ merged, revision }) => merged && revision === last?.revision)
     const { watches } = this.#world.truth

@@ -205,8 +205,8 @@ function hasMember({ members }: Config, node: NodeId): boolean {
 /**
  * Whether the snapshot chunk contains a tombstone with the same key and slot as a live row in `view`.
  *
- * A node creates such a tombstone when one of its rows is missing from a full snapshot that it receives. The node does
- * not know when the row was deleted, so the tombstone reuses the row's slot.
+ * When a node receives a full snapshot, it creates a tombstone for each local row that is missing from the snapshot.
+ * The node does not know when the row was deleted, so the tombstone reuses the row's slot.
  */
 function hidesLiveRow(chunk: Uint8Array, view: ReadView): boolean {
   const { entries, sessions } = decodeChunk(chunk)

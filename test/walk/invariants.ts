@@ -146,8 +146,8 @@ export class Invariants {
         }
         return
       case 'heartbeatAck':
-        // A node may acknowledge a heartbeat without promising the heartbeat's ballot, as long as it has not durably
-        // promised a higher one.
+        // A node must not acknowledge a heartbeat after durably promising a higher ballot. It does not need to have
+        // promised the heartbeat's own ballot.
         if (compareBallots(disk.promised, body.ballot) > 0) fail(`${from} confirmed a ballot below its promise`)
         return
       default:

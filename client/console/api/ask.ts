@@ -4,8 +4,8 @@ import { replaceRejectedToken, token } from './token.ts'
 export interface FetchApiOptions {
   readonly method?: 'GET' | 'PUT' | 'POST' | 'DELETE'
   /**
-   * The request body as JSON text. The caller serializes the body, because it may contain integers too large for a
-   * JavaScript number.
+   * The request body as JSON text. We take text rather than an object, because the body may contain integers too large
+   * for a JavaScript number.
    */
   readonly body?: string
   readonly headers?: Readonly<Record<string, string>>

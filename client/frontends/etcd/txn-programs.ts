@@ -8,8 +8,8 @@ import { LEASE_KEY_PREFIX } from './keys.ts'
 // operation that ran: the number of matching keys, followed by a list of `[key, entry]` pairs.
 
 /**
- * The programs' abort codes. If a read at a specific revision fails, the program aborts with the index of that
- * operation instead of a code.
+ * The abort codes used by the programs in this file. A failed read of a past revision has no code: the program aborts
+ * with the index of the read operation instead.
  */
 export const ABORTS = { key: 'key', lease: 'lease', rights: 'rights', large: 'large' } as const
 
@@ -21,7 +21,8 @@ const SCAN = 'scan (s[0]) from (s[1]) to (s[2])'
  * does not exist.
  *
  * If the stored value is a number or a map, comparing it raises a type error. The caller then retries with the
- * `$comparesAnyType` flag. The flag is off by default because it makes the program fail on large values.
+ * `$comparesAnyType` flag, which converts the value to text first. The flag is off by default because the conversion
+ * fails on large values.
  */
 const PROPERTY = `
   if c.property == "revision" { v = e.revision ?? 0; }
@@ -76,11 +77,11 @@ for condition in $conditions {
 const INLINE = 'found += [[k, entry(k)]];'
 
 /**
- * Like `INLINE`, but returns the value in the response's `reads` field. Used when adding the value to `found` would
- * exceed the nesting limit.
+ * Like `INLINE`, but returns the value in the response's `reads` field. Used for values that are too deeply nested to
+ * return inline.
  *
- * Values written by this transaction still go into `found`, because `reads` reflects the state before the transaction.
- * They cannot exceed the limit, since etcd clients never write nested values.
+ * Values written by this transaction are still returned inline, because `reads` reflects the state before the
+ * transaction. This is safe because etcd clients never write nested values.
  */
 const BY_READS = 'e = entry(k); if !contains(replaced, k) { get k; e.value = null; } found += [[k, e]];'
 

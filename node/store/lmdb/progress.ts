@@ -1,8 +1,8 @@
 // These types are in a separate file so that Decree's published type declarations do not import the lmdb package.
 
 /**
- * Called with a null `failure` when compaction starts, and again with the error if compaction fails. `reusableBytes` is
- * the disk space to be reclaimed.
+ * Called when compaction starts, and again if it fails. `failure` is null in the first call. `reusableBytes` is the
+ * disk space to be reclaimed.
  *
  * Compaction copies the data file, which can take several seconds. A failed copy leaves the original file unchanged.
  */

@@ -83,8 +83,8 @@ function groupsOf(byRevision: ReadonlyMap<number, readonly Entry[]>): readonly G
       if (!entry.program.canWrite) readers.push(entry)
       else if (!isCertain(entry)) uncertain.push(entry)
       else if (writesOf(entry, viewFromReads(entry)).size > 0) writers.push(entry)
-      // The program may still have deleted a key that it never read. Such a key does not exist in `viewFromReads`, so
-      // `writesOf` would not report the deletion.
+      // We found no writes, but we cannot be certain that there were none. The check above misses deletions of keys
+      // that the program never read.
       else uncertain.push(entry)
     }
     const group = { revision, writers, uncertain, readers, firstFree, lastFree: revision - Math.min(writers.length, 1) }
