@@ -7,8 +7,9 @@ import { LIMITS } from '../limits.ts'
 export interface NoteWarningsOption {
   /**
    * Whether to report probable mistakes in programs ("notes") as process warnings. Each note is reported once. Results
-   * include their notes regardless of this option. Defaults to true for a connection, and to the connection's setting
-   * for a call.
+   * include their notes regardless of this option.
+   *
+   * Defaults to true. An individual call can override the connection's setting.
    */
   readonly noteWarnings?: boolean | undefined
 }

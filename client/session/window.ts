@@ -74,8 +74,8 @@ export class Window {
   }
 
   /**
-   * Whether an overload would probably make the call miss its deadline, based on an estimate of the response time. The
-   * estimate is capped at half of the call's timeout, so that calls with short timeouts can still be sent.
+   * Whether an overload would probably make the call miss its deadline. We cap the estimated response time at half of
+   * the call's timeout. Without the cap, a call with a short timeout would be considered late from the start.
    */
   #isLate(call: SessionCall): boolean {
     return (

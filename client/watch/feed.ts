@@ -202,10 +202,10 @@ export function openFeed(connection: Pick<Connection, 'routes' | 'renewed'>, eve
   }
 
   /**
-   * Advances a watch to the latest revision reported by the server. Does nothing if that report arrived before the end
-   * of the watch's latest batch, because advancing could then skip changes.
+   * Advances a watch to the revision in the server's latest progress report. To avoid skipping changes, we use the
+   * report only if the watch has been idle since the report arrived.
    *
-   * This function runs on demand, since updating every watch on every response would be slow.
+   * This function runs on demand, because updating every watch on every response would be slow.
    */
   const credit = ({ consumer, idleSince }: ActiveWatch): void => {
     if (progress.response >= idleSince) consumer.progressed(progress.revision)

@@ -475,8 +475,8 @@ export class Frame implements CallContext {
 }
 
 /**
- * The maximum number of keys that a transaction deletes by cascade, per owner and in total. Later transactions delete
- * the rest. These values apply only when a program is rerun after exceeding a limit (see `RunOptions.ownedMax`).
+ * Deleting an owner also deletes the keys that it owns. If deleting them all would exceed a limit, the program is rerun
+ * with the caps below, and later transactions delete the remaining keys (see `RunOptions.ownedMax`).
  */
 const CASCADE_KEYS_PER_OWNER_MAX = 100
 const CASCADE_KEYS_TOTAL_MAX = 1_000

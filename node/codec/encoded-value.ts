@@ -19,7 +19,9 @@ class EncodedValue extends Encoded {
   readonly #source: Buffer
   readonly #start: number
   readonly #end: number
-  /** The greatest depth at which the value is known to fit within the nesting limit. */
+  /**
+   * This value can be nested at least this many levels deep inside another value without exceeding the nesting limit.
+   */
   #depth: number
   readonly #onOpen: ((bytes: number) => void) | undefined
   #decodedBytes: number | undefined

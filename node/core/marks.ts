@@ -9,8 +9,8 @@ export function covers(marks: Marks, slot: number): boolean {
 export function withMerged(marks: Marks, slot: number): Marks {
   if (covers(marks, slot)) return marks
   if (slot === marks.complete + 1) return withComplete(marks, slot)
-  // The slot arrived out of order. We track only the highest contiguous range of such slots, `marks.from` to
-  // `marks.applied`. Forgetting a lower slot is safe, because the node will apply its decree again later.
+  // The slot arrived out of order. We track only the highest contiguous range of out-of-order slots (`marks.from` to
+  // `marks.applied`). It is safe to forget the others, because the node will merge them again later.
   if (slot === marks.applied + 1) return { ...marks, applied: slot }
   if (slot > marks.applied) return { ...marks, from: slot, applied: slot }
   if (slot === marks.from - 1) return { ...marks, from: slot }

@@ -2,8 +2,8 @@
  * Estimates how long a request will wait for its response: the queue length times the average interval between
  * responses.
  *
- * That formula would overestimate the wait during a sudden burst, because the extra requests are batched and add little
- * time. We therefore use the previous measurement period's peak queue length if the current queue is longer.
+ * A sudden burst of requests adds little waiting time, because the requests are batched. To avoid overestimating, we
+ * cap the queue length at its peak from the previous measurement period.
  */
 export class WaitEstimator {
   /** The average interval between responses in the previous measurement period, or 0 before the first measurement. */

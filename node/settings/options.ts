@@ -89,8 +89,8 @@ type CamelCase<Name extends string> = Name extends `${infer Word}-${infer Rest}`
   : Name
 
 /**
- * `--exit-with-stdin` lets a parent process stop the server. A server that runs inside the application does not need
- * this setting, so `SettingOptions` omits it.
+ * The setting that `SettingOptions` omits. It lets a parent process stop the server, so it does not apply to a server
+ * that runs inside the application.
  */
 const COMMAND_ONLY_SETTING = 'exit-with-stdin' satisfies SettingName
 

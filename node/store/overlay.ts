@@ -35,7 +35,7 @@ export class Overlay<T extends { readonly slot: number }> {
     }
     const frozen = this.#frozen?.rows.get(key)
     this.#changed.set(key, value, frozen === undefined ? isStored : !this.#isDead(frozen))
-    // If this write deletes or recreates the key, hide the outdated frozen row. Otherwise, the key would appear in both
+    // If this write deletes or recreates the key, hide the outdated frozen row, so that the key does not appear in both
     // `living()` and `dead()`.
     if (frozen !== undefined && this.#isDead(frozen) !== isDead) this.#frozen?.hide(key)
   }
@@ -107,7 +107,10 @@ export interface Frozen<T> {
 
 class Generation<T> {
   readonly rows = new Map<string, T>()
-  /** The keys in `rows` that also have a live row on disk. A checkpoint in progress is treated as already written. */
+  /**
+   * The keys in `rows` that have a live row on disk. If a checkpoint is running, this set reflects what the disk will
+   * contain when the checkpoint finishes.
+   */
   readonly stored = new Set<string>()
   deletedOnDisk = 0
   readonly #isDead: (value: T) => boolean

@@ -49,12 +49,11 @@ export interface OpenStorage {
    */
   isDeleted?(): boolean
   /**
-   * Rescues the data after the storage's files have been deleted (see `isDeleted`). This method is not called in any
-   * other situation.
+   * Rescues the data. Called only after the storage's files have been deleted (see `isDeleted`).
    *
-   * The implementation must copy a snapshot of the tables to new files, and create an empty log. Take the snapshot in a
-   * callback passed to `checkpoint`. That callback runs after the old log has been flushed to the tables. Writes made
-   * after the snapshot never become durable.
+   * The implementation must call `checkpoint(act)`, which flushes the log to the tables and then runs `act`. Take a
+   * snapshot of the tables inside `act`. Then copy the snapshot to new files and create an empty log. Writes made after
+   * the snapshot are not saved.
    *
    * Rejects with an Error if saving is currently impossible. A `locked` StoreError means that another process is using
    * the same data, so this process must shut down.

@@ -107,9 +107,8 @@ describeStores('a store', (subject) => {
       const [empty, store] = [await openMemoryStore(), await openMemoryStore()]
       await subject.store.write([first, marks(1)])
       await store.write([first, marks(1)])
-      // First, `subject` receives an empty snapshot and deletes its key and session. Then `store` receives a snapshot
-      // from `subject`. `store` must apply the deletions even though they are tagged with slot 1, which it has already
-      // merged.
+      // An empty snapshot makes `subject` delete key `a` and session `s1`. These deletions are tagged with slot 1. They
+      // must still propagate to `store`, even though `store` has already merged that slot.
       await subject.store.write([(await readChunkAsWrite(empty, 0, { upTo: 4 })).write])
       const { write } = await readChunkAsWrite(subject.store, 0, { upTo: 4 })
       await store.write([{ ...write, after: 1 }])

@@ -23,8 +23,8 @@ const READ_UNITS = 1_024
 /** Typical encoded size of a watch id. A shared batch carries one id for each watch that receives it. */
 const ID_BYTES = 2
 /**
- * When several watches need the same batch, it is sent once with a list of watch ids. The first constant limits the
- * length of that list. The second limits the total number of ids in a group of batches.
+ * When several watches need the same batches, each batch is sent once with a list of watch ids. These constants limit
+ * the number of ids per batch, and the total across those batches.
  */
 const SHARING_WATCHES_MAX = 1_000
 const SHARED_IDS_MAX = 100_000
@@ -144,8 +144,8 @@ export class WatchStream<W extends StreamedWatch = Watch> {
     for (const open of this.#ready) {
       const last = parts.at(-1)
       const isFull = spent >= units || bytes >= bytesMax
-      // Stop when the response is full, unless this watch might need the same batches as the previous watch. In that
-      // case, the response would grow only by the watch's id.
+      // Stop when the response is full. Make an exception if this watch might share the previous watch's batches,
+      // because sharing takes very little space.
       if (isFull && (last === undefined || !mayShare(last, open))) break
       const batches = this.#read(open)
       spent += READ_UNITS + open.watch.effort * ROWS_UNITS

@@ -86,8 +86,8 @@ export const LEADER_CRASH_DURING_CATCH_UP: Fault = {
       const leader = machines.find(({ leads, isPaused }) => leads && !isPaused)
       if (leader === undefined) return
       const running = machines.filter((machine) => machine.isRunning && machine !== leader && machine !== returned)
-      // We will crash the leader and as many followers as the cluster can tolerate. First, disconnect the other
-      // followers, so that the leader cannot reach a majority without the member that is catching up.
+      // Choose the nodes to crash: the largest possible minority, including the leader. Then disconnect followers until
+      // the leader's majority depends on the member that is catching up.
       const lost = [leader, ...running.splice(0, Math.ceil((running.length + 2) / 2) - 2)]
       for (const late of running) {
         late.pause()

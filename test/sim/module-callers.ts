@@ -194,8 +194,8 @@ function moduleOf(version: string, canWrite: boolean, nesting = 0): StoredModule
 if fails { return int("${SECRET}"); }
 ${canWrite ? `put ("${CALL_PREFIX}" + id) "${version} " + who;` : ''}
 return ${'('.repeat(nesting)}"${version}"${')'.repeat(nesting)}; }`
-  // The module must fit into one batch, and some simulations use tiny batches. To save space, use the version name as a
-  // placeholder for `source`, which is never compiled.
+  // The module must fit into one batch, and some simulations use tiny batches. The `source` field is never compiled, so
+  // we save space by filling it with a short placeholder.
   const programs = [{ name: 'run', canWrite, text }]
   return { name: 'app', hash: '', deployedMs: 0, programs, source: version, description: version }
 }

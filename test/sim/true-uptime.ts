@@ -6,8 +6,8 @@ import { Failure } from './failure.ts'
  */
 const OUTAGE_MS = 3_000
 /**
- * How much earlier than expected a node may resume expiring keys after an outage, in ms. This tolerance is needed
- * because a stale heartbeat can make the node start its grace period before the outage is really over.
+ * We allow the grace period after an outage to end this many ms early. A delayed heartbeat can make a node start the
+ * grace period before the outage is really over.
  */
 const TOLERANCE_MS = 1_300
 /** The highest clock rate of any node. */

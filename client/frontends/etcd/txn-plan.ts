@@ -117,8 +117,8 @@ export function encodeStep({ operation, keys, branch }: Step, returnMode: Return
         lease: lease === 0n ? null : leaseKey(lease),
         keepsValue: ignoreValue,
         keepsLease: ignoreLease,
-        // In `none` mode, abort if the transaction later deletes this key. That mode fetches values after the commit,
-        // when the deleted value would no longer be available.
+        // In `none` mode, we fetch values after the commit, so this key must still exist then. This flag makes the
+        // program abort if a later operation deletes the key.
         mustRemain: returnMode === 'none' && hasDeletes,
       }
     }

@@ -91,9 +91,9 @@ function runWrite(
 ): Promise<ProgramResult> {
   const { headers } = request
   const { checked, plain } = WRITES[name]
-  // Always send the precondition parameters if the request has an idempotency key, as other Decree versions do. The
-  // client may retry on a node that runs another version, and the cluster recognizes a retry only if the parameters are
-  // identical.
+  // A request with an idempotency key may be retried on a node that runs another Decree version. The cluster recognizes
+  // the retry only if the parameters are identical, so every version must include the precondition parameters in such a
+  // request.
   const isPlain = (headers['if-match'] ?? headers['if-none-match'] ?? headers['idempotency-key']) === undefined
   const program = isPlain
     ? { name, text: plain, parameters }

@@ -74,8 +74,8 @@ export async function executeOnce(
       'Another request has used this Idempotency-Key within the last ten minutes. Each request needs a new one.'
     throw new HttpError('key_reused', 422, detail)
   }
-  // Include the request's digest in the id. Our claim on the idempotency key expires slightly before the stored result
-  // does, and a different request that reuses the key in that interval must not receive our result.
+  // The idempotency key becomes reusable slightly before the stored result expires. Include the request's digest in the
+  // id, so that a different request with the same key cannot receive our result.
   return execute(program, `${id}.${request}`)
 }
 
@@ -119,8 +119,7 @@ export function retryingExecutor({ session, credentials }: PooledSession, { time
     // Whether an earlier attempt may have run the program. If so, even a compile error leaves the outcome unknown:
     // during an upgrade, one leader may run a program that the next leader cannot compile.
     //
-    // For modules, the flag starts out true. They are validated before use, so a compile error suggests such a change
-    // of leader, and this HTTP request may itself be a retry.
+    // A module has already compiled successfully once, so we assume that an earlier HTTP request may have run it.
     let mayHaveRun = isModule(program.text)
     for (;;) {
       const leftMs = untilMs - performance.now()
