@@ -247,8 +247,8 @@ async function enqueue(
     if (result.status === 'committed') place.revision = result.revision
   }
 
-  // For a plain lock, joining the queue counts as the first renewal. In an election, the first renewal cannot be
-  // skipped, because the renewal program also announces the leader.
+  // A new queue entry normally counts as just renewed. An election candidate must still call `renew`, because that call
+  // also announces the leader.
   if (candidacy === undefined) renewed(takenAtMs, ahead, result)
   return place
 }

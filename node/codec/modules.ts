@@ -7,8 +7,10 @@ import { MODULE_KEY_PREFIX } from '../../proto/wire/entries-format.ts'
 
 export const SUMMARY_PREFIX = `${MODULE_KEY_PREFIX}/`
 /**
- * The key prefix for full modules. It must sort after `SUMMARY_PREFIX`, so that a restore writes the summaries first.
- * If a partial restore is undone, we need the summaries to find the modules to delete.
+ * The key prefix for a module's full contents.
+ *
+ * The cleanup after an incomplete restore finds modules through their summaries, so the summaries must be restored
+ * first. This prefix must therefore sort after `SUMMARY_PREFIX`.
  */
 export const FULL_MODULE_PREFIX = `${MODULE_KEY_PREFIX}:`
 

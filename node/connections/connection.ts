@@ -11,10 +11,10 @@ import { LIMITS } from '../shared/limits.ts'
 const SILENT_MS_MAX = 60_000
 
 /**
- * How many streams a client may reset before we ask it to reconnect.
+ * The burst size and sustained rate of stream resets that we allow before asking a client to reconnect.
  *
- * Node.js closes a connection that exceeds 33 resets per second after an initial burst of 1,000. We halve both numbers
- * as a safety margin, because we cannot detect resets that arrive after we have responded.
+ * Node.js closes a connection that exceeds a burst of 1,000 resets plus 33 per second. Our limits are half as high,
+ * because our count misses resets that arrive after we have responded.
  */
 const RESETS_MAX = 500
 const RESETS_PER_MS = 0.016

@@ -29,7 +29,7 @@ export function learnConfigFromDecree(step: Step, { header }: Decree): void {
   learnConfig(step, header.next ?? header.config)
 }
 
-/** Records that we have all changes up to and including `slot`. Tombstones up to slot `floor` may be missing. */
+/** Records that our data is up to date through `slot`. Tombstones up to slot `floor` may already have been dropped. */
 export function completeUpTo(step: Step, slot: number, floor = 0): void {
   const marks = withComplete(step.state.marks, slot)
   setMarks(step, floor > marks.floor ? { ...marks, floor } : marks)

@@ -24,8 +24,8 @@ export function restTicks(state: Readonly<State>, options: CoreOptions, rules: R
     return Math.max(1, Math.min(heartbeatAt, rotateAt) - tick)
   }
   if (phase.type !== 'follower') return 1
-  // Wake up as soon as the next heartbeat is overdue. The host cannot detect a process stall while sleeping, so a
-  // longer sleep could make us mistake our own stall for a leader failure.
+  // Wake up as soon as the next heartbeat is overdue. If our process stalls during a sleep, the lost time counts toward
+  // the election timeout. A longer sleep could therefore make us suspect a healthy leader.
   const overdueAt = state.leaderHeardAt + options.heartbeatTicks + OVERDUE_TICKS
   return state.electionAt > overdueAt + 1 ? Math.max(1, overdueAt - tick) : 1
 }

@@ -21,9 +21,9 @@ interface ClockSample {
 }
 
 /**
- * The clock that a leader uses. It normally follows the local wall clock, which is checked against the "majority's
- * time": the highest timestamp that a majority of the members' clocks have reached. With three members, that is the
- * median. If the local clock is off by more than a second, the majority's time is used instead.
+ * The clock that a leader uses. It normally follows the local wall clock. If the local clock is more than a second away
+ * from the median of the members' clocks, the median is used instead. (More precisely, we use the latest time that a
+ * majority of the clocks have reached.)
  *
  * The clocks are compared periodically. Between comparisons, cluster time follows the monotonic clock, so a wall clock
  * jump is detected before it can affect a decree.

@@ -8,8 +8,8 @@ const LEADERLESS_MS_MAX = 1_000
  */
 const CLOCK_JUMP_MS_MAX = 2_000
 /**
- * How long a peer may take to notice a clock jump. Until then, the peer reports an outdated cluster uptime, so we
- * ignore its reports.
+ * How long we ignore the cluster uptime reported by peers after a clock jump. A jump resets the uptime, but peers may
+ * take this long to notice.
  */
 const JUMP_DETECTION_MS = 2_000
 

@@ -49,15 +49,15 @@ export function classifyMismatch({ own, deleted, other }: Slots, merged: Merged)
 export type RecheckVerdict = 'difference' | 'restorable' | 'damaged' | 'pending'
 
 /**
- * Rechecks a row for which `classifyMismatch` returned `unclear`. `bound` is an upper bound on the slots that had been
- * chosen at the time of the first check.
+ * Rechecks a row for which `classifyMismatch` returned `unclear`. No slot above `bound` had been chosen at the time of
+ * the first check.
  *
- * If only one node has the row, that node may have been about to delete it. The mismatch is real if the row is still
- * unchanged after the node has caught up to `bound`.
+ * If the row exists on only one node, that node may simply be behind. The mismatch is real if the row is unchanged
+ * after the node has caught up to `bound`.
  *
  * If our row is unreadable, we can restore it from the peer once both nodes have caught up to `bound`. The peer's copy
- * must be no newer than `bound`. The repair cannot undo a later write, because merging that write would have replaced
- * the unreadable row.
+ * must be no newer than `bound`. Restoring cannot overwrite newer data: if we had merged a newer write, our row would
+ * be readable again.
  */
 export function recheckMismatch(before: Slots, now: Slots, merged: Merged, bound: number): RecheckVerdict {
   if (before.own !== now.own) return 'pending'

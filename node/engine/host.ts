@@ -50,11 +50,11 @@ export interface EngineHost {
   /** Calls `run` after approximately `ms` milliseconds. */
   later(ms: number, run: () => void): void
   /**
-   * Asks the host to deliver any ticks that it skipped while the node was idle, and to resume ticking. See
-   * `Engine.restTicks`.
+   * Called when work arrives. The host must deliver any ticks that it deferred while the node was idle, and resume
+   * ticking. See `Engine.restTicks`.
    *
-   * The engine calls `wake` when work arrives. Peer messages are the exception: the host must deliver the skipped ticks
-   * without being asked, before it calls `Engine.receive`.
+   * Peer messages do not trigger `wake`, so the host must also deliver the deferred ticks before calling
+   * `Engine.receive`.
    */
   wake?(): void
   /** Monotonic time in ms. Request deadlines use this clock. */

@@ -181,12 +181,11 @@ function read(
   const { backing } = work.request
   layers.beginRead()
   const { result } = runWork(term, work, call, guard, context)
-  // A read normally waits for all pending writes. Waiting improves batching, because clients that are answered together
-  // send their next requests together.
+  // A read normally waits for all pending writes. This improves batching: readers and writers get their responses
+  // together, so they send their next requests together.
   //
-  // If storage is slow, the read waits only for the writes that it depends on (`layers.seen`). A new leader must not
-  // take this shortcut until any decree inherited from an earlier leader is chosen (`established`). Otherwise the read
-  // could miss that decree.
+  // If storage is slow, the read waits only for the writes that it depends on (`layers.seen`). This shortcut is unsafe
+  // until the leader is established, because the read could miss a decree inherited from an earlier leader.
   const awaited = established && context.isStorageSlow() ? layers.seen : layers.unsettled
   const response = awaited === null ? asOf(layers.chosenRevision, result) : result
   const isCertain = established && awaited === null && backing !== undefined && context.isBackedBy(backing)

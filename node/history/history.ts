@@ -30,10 +30,7 @@ export interface RowsRead {
 
 /** Number of rows read per step, which is about a millisecond of work. */
 const ROWS_PER_STEP = 1_000
-/**
- * The number of changes that can be undone in about the time it takes to read one row. Changes are undone to
- * reconstruct a past state.
- */
+/** We reconstruct a past state by undoing changes. Undoing this many changes takes about as long as reading one row. */
 const CHANGES_PER_ROW = 4
 /**
  * Rough cost estimates for the scheduler. Each step of a read costs `STEP_UNITS`, except the last, which costs

@@ -64,8 +64,8 @@ export class Ticker {
   rest(): void {
     if (this.#isTicking) return
     const ticks = this.#target.restTicks()
-    // Do not start deferring while a tick is overdue. The event loop may have stalled, and ticks missed during a stall
-    // must be dropped rather than deferred.
+    // An overdue tick may mean that the event loop has stalled. Do not start deferring ticks in that case, or we would
+    // later deliver the ticks missed during the stall instead of dropping them.
     this.#restFor(ticks > 1 && this.#restTicks === 1 && this.#dueTicks() > 0 ? 1 : ticks)
   }
 

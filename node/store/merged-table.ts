@@ -52,8 +52,8 @@ export class MergedTable<T extends { readonly slot: number }> {
   living: number
   #floor: number
   /**
-   * All changes up to this slot are in the tables on disk. Tombstones from later slots must stay on disk, because crash
-   * recovery replays those slots and could otherwise bring back a deleted row.
+   * All changes up to this slot are in the tables on disk. Crash recovery replays the later slots, so we must keep
+   * their tombstones. Without a tombstone, a replayed write could bring back a deleted row.
    */
   storedThrough: number
   /** The value that `storedThrough` will have once the running checkpoint completes. */
@@ -228,8 +228,8 @@ export class MergedTable<T extends { readonly slot: number }> {
    * Deletes the local rows that are missing from another node's full snapshot. `rows` is the snapshot's content for the
    * given key range.
    *
-   * A row also counts as missing if the snapshot contains a tombstone for it. The tombstone's age does not matter,
-   * because the sender may have already dropped a newer one.
+   * A tombstone in the snapshot counts as a missing row, even if the tombstone is older than our row. The sender may
+   * have deleted the key again and already dropped the newer tombstone.
    */
   dropAbsent({ behind: after, through, upTo }: KeyRange, rows: readonly Keyed<T>[]): void {
     const slots = new Map(rows.flatMap(([key, row]) => (this.#kind.isDead(row) ? [] : [[key, row.slot]])))
@@ -266,8 +266,8 @@ export class MergedTable<T extends { readonly slot: number }> {
 
   *#changesOf(rows: Frozen<T>['inOrder'], floor: number): FrozenRows['changes'] {
     const { table, encode, isDead } = this.#kind
-    // Tombstones up to slot `floor` are obsolete. `this.#floor` may be higher by now, but it is not safe to use,
-    // because its new value could be lost in a crash.
+    // Use the tombstone floor from the start of the checkpoint. Any later increase in `this.#floor` could be lost in a
+    // crash.
     const sweepable = Math.min(floor, this.storedThrough)
     for (const { key, value, isStored } of rows) {
       const isLiving = !isDead(value)

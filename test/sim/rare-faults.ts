@@ -51,8 +51,7 @@ export const MINORITY_ABSENT: Fault = {
     const [first] = absent
     if (first === undefined) return false
     for (const machine of absent) {
-      // Stop gracefully to flush the node's rows to disk. We want the node to create tombstones during catch-up, and
-      // only rows on disk get tombstones.
+      // Stop gracefully to flush the node's rows to disk, so that deleting them during catch-up creates tombstones.
       machine.stop(100)
       machine.mayStart = false
     }

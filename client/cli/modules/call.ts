@@ -96,7 +96,7 @@ export async function callProgram(
     if (text === undefined) throw error
     return callProgram(session, name, new Map(args).set(parameter, { value: text }), options).catch(
       (second: unknown) => {
-        // If both the JSON value and the string were rejected as the wrong type, report the original error.
+        // If the retry also fails with a type error for this parameter, report the original error.
         throw mistypedParameter(second) === parameter ? error : second
       },
     )

@@ -150,8 +150,8 @@ export function redisWriter(options: WriterOptions) {
   }
 
   /**
-   * When the connection drops, schedules an empty health check to force an immediate reconnect. Otherwise reads would
-   * be blocked until the next write, because a disconnected node cannot be sure that it still owns the store.
+   * When the connection drops, schedules a no-op to force an immediate reconnect. Otherwise reads would be blocked
+   * until the next write, because a disconnected node cannot be sure that it still owns the store.
    */
   const watch = (watched: Connection): void => {
     void watched.lost.then(() => scheduleCheck(async () => undefined))

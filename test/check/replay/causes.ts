@@ -5,8 +5,8 @@ import type { Mismatch, Sequence } from './sequence.ts'
 /** The possible causes of a mismatch between a replayed result and the reported result. */
 export interface Causes {
   /**
-   * Maps each key that may have the wrong value to the replay positions where inserting a write could correct the
-   * value. The most likely position comes first. Null if the cause cannot be narrowed down to specific keys.
+   * For each suspect key, the replay positions where a write may be missing. The most likely position comes first. Null
+   * if the cause cannot be narrowed down to specific keys.
    */
   readonly places: ReadonlyMap<string, readonly number[]> | null
   /** The programs with unknown outcomes that were inserted into the replay and may have caused the mismatch. */
@@ -40,8 +40,8 @@ class CauseTracer {
   }
 
   trace({ at, entry, keys, groupWrites }: Mismatch): Causes {
-    // Every program inserted just before the mismatch is a suspect, regardless of its keys. Such a program may have
-    // taken a revision that belongs to a committed program.
+    // Suspect every program that we inserted into the replay just before the mismatch, regardless of its keys. We may
+    // have assigned it a revision number that belongs to another program.
     for (const placed of this.#sequence.placed[at] ?? []) this.#placed.add(placed)
     const looked = keys ?? entry.reach.keys
     const rival = this.#sequence.writers[at]
@@ -103,8 +103,7 @@ class CauseTracer {
     }
     const places = this.#places.get(key) ?? new Set()
     this.#places.set(key, places)
-    // A write is most likely to be missing after the key's last use, because the value still looked correct then. So
-    // list the `recent` positions first.
+    // The key's value looked correct when it was last used, so try the positions after that point (`recent`) first.
     for (const at of [...recent.reverse(), ...earlier]) places.add(at)
   }
 }

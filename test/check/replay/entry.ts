@@ -30,8 +30,8 @@ export interface Group {
   /** Programs that definitely wrote nothing. */
   readonly readers: readonly Entry[]
   /**
-   * The inclusive range of revisions since the previous group that have no known writer. A program with an unknown
-   * outcome may have committed at any of these revisions.
+   * The revisions from `firstFree` to `lastFree`, inclusive, come after the previous group and have no known writer. A
+   * program with an unknown outcome may have committed at any of these revisions.
    */
   readonly firstFree: number
   readonly lastFree: number

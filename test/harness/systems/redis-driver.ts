@@ -69,8 +69,8 @@ async function open(
 
   return {
     /**
-     * Each caller uses its own keys. Verifying the results for shared keys would require the order of transactions,
-     * which Redis does not report.
+     * Each caller uses its own keys. To verify the results for shared keys, we would need to know the transaction
+     * order, which Redis does not report.
      */
     ownKeys: true,
 
