@@ -90,8 +90,9 @@ export const costs = {
   /**
    * The cost of reading a key with `get`, `exists`, `version`, `revision` or `expires`.
    *
-   * If the key is a literal or a parameter, a `get` is charged even if it is never reached, because the key is still
-   * reported in the result's `reads` field. This rule does not apply in modules, or when the caller turns `reads` off.
+   * A `get` whose key is a literal or a parameter is charged even if the program never executes it, because the key is
+   * still reported in the result's `reads` field. In modules, or when the caller disables `reads`, an unexecuted `get`
+   * is free.
    */
   get: 25,
   /**

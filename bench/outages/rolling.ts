@@ -10,7 +10,9 @@ import { statusOf } from '../../test/support/status.ts'
 import { waitFor } from '../../test/support/wait.ts'
 import { distributionCells, ms } from './report.ts'
 
-/** During the restarts, `CALLERS` concurrent callers load the cluster to `SHARE_OF_PEAK` times its peak throughput. */
+/**
+ * The load during the restarts: the number of concurrent callers, and their call rate as a fraction of peak throughput.
+ */
 const CALLERS = 16
 const SHARE_OF_PEAK = 0.5
 /** The longest acceptable latency of a call during a rolling restart, in ms. */

@@ -40,9 +40,8 @@ export function createCallMonitor(
     const now = performance.now()
     for (const stream of routes.all) stream.checkActivity(now)
     let waiting: SessionCall | undefined
-    // Waking an idle process for this check is as expensive as making a call, so sleep as long as possible. We can
-    // safely sleep for `silenceMs`, because any new call must wait at least that long before its server counts as
-    // silent.
+    // Waking an idle process is expensive, so sleep as long as possible. Sleeping for `silenceMs` is safe even if a new
+    // call starts in the meantime, because it takes at least that long to declare the call's server silent.
     let nextMs = now + LIMITS.silenceMs
     for (const call of calls) {
       if (now >= call.deadlineMs) {
@@ -95,8 +94,8 @@ export function createCallMonitor(
     begin(deadlineMs: number): void {
       if (isClosed || (timer !== undefined && deadlineMs >= dueMs)) return
       const now = performance.now()
-      // Mark any bytes that arrived while the timer was stopped as seen. Otherwise the next check would mistake them
-      // for new activity, and a dead server would seem alive.
+      // Record any activity that occurred while the timer was stopped. Otherwise the next check would treat that
+      // activity as recent, and a dead server would seem alive.
       if (timer === undefined) for (const stream of routes.all) stream.checkActivity(now)
       scheduleCheck(Math.min(now + LIMITS.silenceMs, deadlineMs), now)
     },

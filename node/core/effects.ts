@@ -47,12 +47,12 @@ export type Write =
    */
   | ({ readonly type: 'accepted' } & Accepted)
   /**
-   * Applies the decree chosen for `slot`, including any configuration change, and adds it to the recent decrees.
-   * Decrees can be applied out of order, so for each key the write from the highest slot wins.
+   * Applies the decree chosen for `slot`, including any configuration change, and adds the decree to the list of recent
+   * decrees. Decrees can be applied out of order, so for each key the write from the highest slot wins.
    *
-   * The node may be receiving a snapshot that already reflects this decree (see `SyncMark.upTo`). In that case, the
-   * store skips the decree's puts in the key range received so far. A snapshot may omit tombstones, so those puts could
-   * resurrect deleted keys.
+   * If the node is receiving a snapshot that already reflects this decree (see `SyncMark.upTo`), the store skips any
+   * `put` in the key range received so far. Otherwise the `put` could resurrect a deleted key whose tombstone was
+   * omitted from the snapshot.
    */
   | { readonly type: 'merge'; readonly slot: number; readonly decree: Decree }
   /** Records which slots this node has applied. Tombstones from slots up to `floor` may now be dropped. */
@@ -83,9 +83,9 @@ export type Write =
  * The range of rows covered by one chunk of a full snapshot. `behind` is the start cursor (exclusive), and `through` is
  * the end cursor (inclusive). An empty `through` means the end of the store.
  *
- * A snapshot may omit old tombstones, so the receiver has to infer deletions. The sender has seen every write in slots
- * <= `upTo`. If the receiver has a row from those slots and the chunk omits it, the row must have been deleted. The
- * receiver replaces the row with a tombstone, so that the deletion can reach other nodes.
+ * A snapshot may omit old tombstones, so the receiver has to infer deletions within the range. The chunk reflects every
+ * write in slots <= `upTo`. If a local row was written in one of those slots but is missing from the chunk, the row
+ * must have been deleted. The receiver replaces the row with a tombstone.
  */
 export interface WholeRange {
   readonly behind: string

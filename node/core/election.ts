@@ -42,8 +42,8 @@ export function tickElection(step: Step): void {
 function askForPreVotes(step: Step): void {
   const { state } = step
   resetElectionTimer(step)
-  // The last pre-vote may have failed because some members were offline when this node joined the cluster. They cannot
-  // reply to an unknown node, so send them the current configuration.
+  // The last pre-vote may have failed because some members have not yet learned that this node joined the cluster. They
+  // cannot reply to an unknown node, so send them the current configuration.
   if (state.phase.type === 'preVoting') shareConfig(step)
   state.nonce += 1
   state.phase = { type: 'preVoting', nonce: state.nonce, granted: new Set([state.id]) }

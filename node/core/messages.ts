@@ -116,8 +116,8 @@ export type MessageBody =
       /** For a snapshot, the row to resume after. Empty to start from the beginning. */
       readonly cursor: string
       /**
-       * Asks for a snapshot that includes even the decrees that were applied out of order. A new leader catches up by
-       * combining such snapshots from several nodes (rule C).
+       * Asks for a snapshot that reflects all applied decrees, including those applied out of order. A new leader
+       * catches up by combining such snapshots from several nodes (rule C in docs/internals/protocol.md).
        */
       readonly everything: boolean
       /**
@@ -126,8 +126,8 @@ export type MessageBody =
        */
       readonly whole: boolean
       /**
-       * Set only for consistency checks between nodes, which are handled outside the consensus core. The response
-       * should reflect all decrees up to this slot.
+       * If set, this request is part of a consistency check between nodes, and is handled outside the consensus core.
+       * The value is a slot number: the response should reflect all decrees up to that slot.
        */
       readonly compares?: number
     }

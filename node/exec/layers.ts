@@ -246,7 +246,7 @@ export class Layers implements ProgramView {
   }
 
   /**
-   * The layer that must be chosen before we can answer the current read, or null if there is none. An earlier answer
+   * The layer that must be chosen before we can answer the current read, or null if there is none. Answering too early
    * could reveal changes that never commit, or miss a commit that a follower has already reported to a client.
    */
   get seen(): Layer | null {

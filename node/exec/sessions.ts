@@ -26,8 +26,7 @@ export function lookUp(layers: Layers, id: string, number: number): RequestStatu
   for (const layer of layers.fromTop) {
     const update = layer.sessions.get(id)
     if (update === undefined) continue
-    // If this batch dropped the session, ignore the older batches and the store. A newer batch may have reopened the
-    // session, in which case `exists` is true.
+    // If this batch dropped the session, any older results are obsolete, so stop searching.
     if (update.dropped) return statusWithoutResult(id, number, exists, acked)
     const result = update.results.get(number)
     if (result !== undefined) return { type: 'recorded', result, layer }

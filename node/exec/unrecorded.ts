@@ -45,8 +45,8 @@ export function tryAnswerWithoutRunning(
   const { session, number } = request
   if (isUnrecorded(session)) return false
   if (tryAnswerFromRecord(term, session, number, respond, context)) return true
-  // Unlike client sessions, single-request sessions do not guarantee that a rejected request is also rejected on retry.
-  // So we can simply run the program, which will fail if it tries to write.
+  // In a single-request session, just run the program: it will fail if it tries to write. A client session needs a
+  // stronger guarantee, namely that a rejected request can never succeed on retry.
   if (!isOfKind('client', session)) return false
   term.reads.add(respond, WRITE_ACCESS_LOST, term.layers.unsettled)
   return true

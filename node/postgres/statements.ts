@@ -46,8 +46,8 @@ const DISTRIBUTED_REVISION_OFFSET = 520
 /**
  * An upper bound on how many transactions can begin during the lifetime of a single transaction.
  *
- * A read reports the revision of the oldest running transaction. To keep that revision above the revisions of restored
- * entries, a restore skips ahead by this many extra transactions.
+ * Restoring a backup adds this margin to the transaction counter, so that even the oldest running transaction has a
+ * higher revision than the restored entries.
  */
 const CONCURRENT_MAX = 1_000_000
 
@@ -87,15 +87,17 @@ export type Statements = ReturnType<typeof statementsFor>
 /**
  * Builds the SQL statements for an engine and schema.
  *
- * Transactions are numbered, and transaction `n` owns the block of revisions that starts at `n * revisions`. All
- * servers of a store must use the same block size, which is `REVISIONS_PER_TRANSACTION` except in tests.
+ * Transaction number `n` reserves a block of revisions starting at `n * revisions`. The block size, `revisions`, must
+ * be the same on all servers that share a store.
  *
  * On PostgreSQL, `n` is the transaction id plus `meta.base`. Transactions can commit out of order, so readers must ask
  * the database which ones are still running.
  *
- * The other engines cannot answer that question, so writers must commit in order. Otherwise a client's `transact` could
- * miss a conflict. Each writer gets `n` by incrementing `meta.base`, which locks the row until the commit. The SQL
- * sequence in the schema exists only for compatibility with older releases.
+ * The other engines cannot list running transactions, so writers must commit in order, or clients could miss conflicts.
+ * To enforce this order, each writer obtains `n` by incrementing `meta.base`, which stays locked until the writer
+ * commits.
+ *
+ * The SQL sequence in the schema exists only for compatibility with older releases.
  */
 export function statementsFor(engine: Engine, schema: string, revisions: number) {
   const name = (table: string): string => `${quoteIdentifier(schema)}.${table}`
@@ -313,10 +315,11 @@ export function statementsFor(engine: Engine, schema: string, revisions: number)
           FROM ${meta}, pg_snapshot_xmax(pg_current_snapshot()) AS next_id WHERE id = 1`),
     ),
     /**
-     * Returns the lowest revision that a running Decree transaction could use.
+     * Returns a lower bound on the revisions that running Decree transactions can write.
      *
-     * Decree always locks the `meta` table before it obtains a transaction id, so the query ignores transactions
-     * without that lock. A transaction that finishes during the query cannot be checked, and is included to be safe.
+     * The query recognizes Decree's transactions by their lock on the `meta` table, which they always take before
+     * obtaining a transaction id. If a transaction finishes before we can inspect its locks, we assume that it belonged
+     * to Decree.
      */
     floor: onlyPostgres(
       prepared(`WITH held AS MATERIALIZED (SELECT * FROM pg_locks WHERE granted), foreigners AS (

@@ -14,8 +14,8 @@ export function isInternalKey(key: string): boolean {
 }
 
 /**
- * Returns the lower bound for a scan that resumes just after `key`. The bound is `key` followed by U+0000, so it never
- * equals a real key. An empty `key` means "start at the beginning", and is returned unchanged.
+ * Returns the lower bound for a scan that resumes just after `key`. An empty `key` means "start at the beginning", and
+ * is returned unchanged.
  */
 export function successorKey(key: string): string {
   return key === '' ? '' : `${key}\0`

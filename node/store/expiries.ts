@@ -162,8 +162,9 @@ export class Expiries {
   }
 
   /**
-   * The write that adds the `PRESENT` marker, if the index is in use. Commit it atomically with the `isUsed` flag. If
-   * only the flag survived a crash, the node would needlessly rebuild the index at startup.
+   * The write that adds the `PRESENT` marker row, if the index is in use. Commit this write in the same transaction
+   * that saves `isUsed`. Otherwise a crash could leave the marker missing, and the node would needlessly rebuild the
+   * index at startup.
    */
   get mark(): readonly RowChange[] {
     return this.isUsed ? [{ table: 'expiries', key: PRESENT, value: NOTHING }] : []

@@ -217,8 +217,8 @@ export class Ledger {
   }
 
   /**
-   * How urgently deleted rows and tombstones need to be cleaned up, since they slow down scans. The store adds this
-   * score to `changes` when deciding whether a checkpoint is due.
+   * A score for how urgently deleted rows and tombstones need to be cleaned up to keep scans fast. A higher score
+   * triggers the next checkpoint sooner.
    */
   get urgency(): number {
     return this.#entries.urgency + this.#sessions.urgency

@@ -94,8 +94,8 @@ export class Audit {
   }
 
   /**
-   * Serializes a transition's effects for comparison. A queued message is ignored if the transition sends an identical
-   * one, because the network can duplicate messages anyway.
+   * Serializes a transition's effects for comparison. If the transition sends a message, we ignore any copies still in
+   * the node's send queue, because the network can duplicate messages anyway.
    */
   #serialize({ next, sent, violation, outcome }: Transition): string {
     const { votes, wins, answered, merges } = outcome

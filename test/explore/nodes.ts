@@ -58,8 +58,8 @@ export interface Transition {
   /** Whether the node's state is unchanged. */
   readonly isPure: boolean
   /**
-   * If the only state change was to queue messages, the ids of those messages; otherwise null. The node sends queued
-   * messages once its pending disk write completes.
+   * The ids of the messages that the node queued, to be sent after its pending disk write completes. Null unless
+   * queuing messages was the only change to the node's state.
    */
   readonly queuedMessageIds: readonly number[] | null
 }
@@ -119,7 +119,7 @@ export class Nodes {
       local,
       text,
       canPropose: local.core.canPropose && phase.type === 'leading' && phase.chosen < this.#bounds.slots,
-      // Even a leader can step down and start an election, unless it is the cluster's only member.
+      // Any member can start an election, except the leader of a single-node cluster.
       canStand: isMemberOf(state.config, state.id) && (phase.type !== 'leading' || majority(phase.ruling) > 1),
       isLeading: phase.type === 'leading',
       isLeader: local.core.role === 'leader',
@@ -173,8 +173,8 @@ export class Nodes {
     if (known !== undefined) return known
     const message = this.#messages.at(messageId)
     const transition = this.#run(state, { type: 'deliver', message })
-    // Ignore a heartbeat response unless a read or a membership change may need it. Unlike in production, missing
-    // responses do not make the leader step down.
+    // Ignore a heartbeat response unless a read or a membership change may need it. In the explorer, a leader never
+    // steps down because of missing responses.
     const isIrrelevant =
       !needsFollowerProgress(this.#bounds) &&
       message.body.type === 'heartbeatAck' &&

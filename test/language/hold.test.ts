@@ -6,8 +6,8 @@ import { Memory } from '../../lang/testing/memory.ts'
 import { fillToByteLimit, largestPrograms, nests } from './extremes.ts'
 
 /**
- * Compilation must not block the main thread for longer than it takes to parse a list with this many tokens. This time
- * limit scales with the machine's speed, and was about 30 ms when the test was calibrated.
+ * The number of tokens in a list that serves as a timing baseline. Parsing the list takes about 30 ms, depending on the
+ * machine. Compiling a program must not block the main thread for longer than this baseline.
  */
 const REFERENCE_TOKENS = 1_000
 

@@ -91,7 +91,7 @@ describe('a chain of calls', () => {
     ['functions', 'abs(', ')'],
     ['templates', '$"{', '}"'],
   ])('does not overflow the stack at the limit if every call is nested in %s', (_name, open, close) => {
-    // Nest each call as deeply as possible without exceeding `callNestingMax`, which applies to the whole chain.
+    // `callNestingMax` limits the total nesting depth of a call chain, so divide that budget evenly among the calls.
     const text = nestedChain(open, close, Math.floor((limits.callNestingMax - 2) / (limits.callDepthMax - 1)) - 2)
     expect(runsWithoutCrash(text, 1_000)).toBe(true)
     expect(new Memory().run(text).value).toBe(1n)

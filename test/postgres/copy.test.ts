@@ -22,8 +22,8 @@ function copy(from = '', to = ''): void {
 }
 
 /**
- * Resumes a watch using a revision from a different store. Collects the changes until all copied entries have arrived,
- * and returns the sorted keys.
+ * Watches `db`, which is a copy of another store, until all entries have arrived. Returns their keys in sorted order.
+ * The watch resumes from `after`, a revision of the original store.
  */
 async function watchedKeys(db: Database, after: bigint): Promise<readonly unknown[]> {
   const state = new Map<string, unknown>([['lost', 'written after the copy']])

@@ -203,8 +203,8 @@ describe('a store in PostgreSQL', () => {
 
   describe('transact, while an older transaction on the store is still open,', () => {
     /**
-     * Creates a store with the accounts `a` and `c`, then starts a SQL transaction and leaves it open. Reads report the
-     * revision of the oldest open transaction, so the reported revision stops advancing.
+     * Creates a store with the accounts `a` and `c`, then starts a SQL transaction and leaves it open. While the
+     * transaction is open, the revision returned by reads cannot advance.
      */
     async function openStalledStore(): Promise<Database> {
       const [db] = await connections(1)
@@ -397,8 +397,8 @@ describe('with the statements for distributed databases', () => {
     for (let n = 0; n < 10; n += 1) {
       const { revision } = await both[n % 2]!.put(n < 5 ? 'same' : `other ${n}`, n)
       expect(revision).toBeGreaterThan(last)
-      // Revisions are reserved in blocks of 1,024. The server must skip the lower half of each block to avoid conflicts
-      // with earlier releases. See `DISTRIBUTED_REVISION_OFFSET`.
+      // Revisions are reserved in blocks of 1,024. The server must skip the lower half of each block, because a server
+      // running an older release may use those revisions. See `DISTRIBUTED_REVISION_OFFSET`.
       expect(revision % 1_024n).toBeGreaterThan(514n)
       last = revision
     }

@@ -9,8 +9,8 @@ export const WALL_CLOCK_MS = 1_700_000_000_000
  */
 const TOLERANCE_MS = 1_700
 /**
- * How fast decree timestamps may advance, relative to true time, while they are ahead of the wall clocks. The nominal
- * rate is 0.5. We add a margin because a node's monotonic clock can run fast.
+ * When decree timestamps are ahead of the wall clocks, they advance at half speed so that the clocks can catch up. This
+ * is the highest rate that we accept: 0.5, plus a margin for clock drift.
  */
 const SLOWED_RATE_MAX = 0.7
 

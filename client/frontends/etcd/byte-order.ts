@@ -8,8 +8,8 @@ import { afterPrefix, characterFrom, fitsKey, type Span } from './spans.ts'
 // A single etcd range can therefore cover several separate ranges of stored keys, called spans. This module finds them.
 
 /**
- * Returns spans that cover the keys under `prefix` that etcd would sort at or after `prefix + bound`. Each byte of
- * `bound` adds at most two spans.
+ * Returns the spans for all keys that start with `prefix` and are >= `prefix + bound` in etcd's sort order. Each byte
+ * of `bound` adds at most two spans.
  */
 export function spansFrom(prefix: string, bound: Buffer): readonly Span[] {
   /** The span boundaries. Even indexes hold start keys, and odd indexes hold end keys. */
@@ -44,8 +44,7 @@ export function spansFrom(prefix: string, bound: Buffer): readonly Span[] {
     // In etcd, the bytes 0x80 to 0xFF sort after all ASCII bytes. If `byte` is ASCII, include the keys in which `head`
     // is followed by an escaped byte in that range.
     if (byte > 0 && byte < 0x80) return mark(head + escapeOf(0x80), true)
-    // Also visit the keys in which `byte` is escaped. If `rest` starts with a valid unescaped character, the bytes of
-    // that character are enough to determine the order.
+    // Also visit the keys in which `head` is followed by the escaped form of `byte`.
     visit(head + escapeOf(byte), rest.subarray(1, length || rest.length))
     if (byte < 0xff) mark(head + escapeOf(byte + 1), true)
   }

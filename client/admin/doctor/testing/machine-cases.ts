@@ -193,8 +193,8 @@ export const MACHINE_CASES = {
     {
       servers: healthy({
         [A]: { process: { settings: settings([A, D]) } },
-        // B and C also have outdated `--node-ips` lists, but cause no warning. A node can still restart as long as its
-        // list includes at least one other member.
+        // The `--node-ips` lists of B and C are outdated, but do not trigger a warning. Each list includes another
+        // current member, which is enough for the node to restart.
         [B]: { process: { settings: settings([A, B]) } },
         [C]: { process: { settings: settings([A, B, C, D]) } },
       }),
