@@ -102,8 +102,8 @@ const OVERLOAD = { callers: [256], loadProcesses: 2, seconds: 20 }
 const WATCH = { callers: [256], compare: ['etcd'] as const }
 const HTTP = { callers: [1, 64] }
 /**
- * Defaults for the idle benchmark. The run is long enough for every node to lead twice. A short run would be
- * inaccurate, because Linux measures CPU time in steps of 10 ms.
+ * Defaults for the idle benchmark. The run must be long because Linux measures CPU time in steps of 10 ms, and an idle
+ * node uses very little. The default duration also lets every node take two turns as leader.
  */
 const IDLE = { seconds: 30, compare: ['etcd'] as const }
 const DOCUMENTS = { callers: [64], keys: 500, rows: 50, compare: ['strings', 'etcd'] as const }

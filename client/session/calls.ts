@@ -14,12 +14,12 @@ interface Chunk {
 /**
  * Tracks all unsettled calls.
  *
- * The cluster cannot discard a result until all calls with lower sequence numbers have settled. We therefore assign a
- * number only when a call is sent. A call that has to wait for a retry releases its number, unless an earlier attempt
- * may have taken effect.
+ * While a call holds a sequence number, the cluster must keep the results of all later calls. To keep that period
+ * short, we do not assign a number until the call is sent. A call that has to wait for a retry releases its number,
+ * unless an earlier attempt may have taken effect.
  *
- * Calls mostly settle in order, so we keep them in arrays indexed by number. A `Map` would rehash frequently and create
- * more work for the garbage collector.
+ * Calls mostly settle in order, so we keep them in arrays. One `Map` entry per call would cause frequent rehashing and
+ * more garbage collection.
  */
 export class Calls implements Iterable<SessionCall> {
   readonly #chunks = new Map<number, Chunk>()

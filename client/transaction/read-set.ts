@@ -17,8 +17,8 @@ interface RangeRead {
   readonly last: string | null
   readonly at: bigint
   /**
-   * The revisions of any scanned entries that are newer than revision `at` (see `State.isExact`). We record them so
-   * that validation does not mistake those entries for conflicts.
+   * A scan can return entries that are newer than revision `at` (see `State.isExact`). We record their revisions here,
+   * so that validation does not mistake those entries for conflicts.
    */
   readonly later: Readonly<Record<string, bigint>>
 }

@@ -50,8 +50,8 @@ export class BuiltinCall {
   }
 
   /**
-   * Checks the size limit and charges for `count` entries. Call this before building a map from `source`. Very long
-   * keys in `source` cost extra (see `collisionWeight`).
+   * Checks `count` against the size limit, and charges the program for that many entries. Call this before building a
+   * map from `source`. Very long keys in `source` cost extra (see `collisionWeight`).
    */
   buildEntries(count: number, source: ReadonlyMap<string, Value>): void {
     this.checkCount(count)

@@ -160,8 +160,8 @@ export class Comparison {
   }
 
   #serve(to: NodeId, { nonce, after, cursor: behind }: Request, slotMin: number, { marks }: State): void {
-    // The peer wants rows that are current as of `slotMin`. If we have not reached that slot yet, send whatever is on
-    // disk. The peer can see from `upTo` that the rows are older.
+    // The peer wants data that includes all changes up to `slotMin`. If we have not reached that slot yet, send
+    // whatever is on disk. The reply's `upTo` field lets the peer detect stale data.
     const request = { cursor: behind, slotMin: slotMin <= marks.complete ? slotMin : 0 }
     this.#host.storedChunk(request, ({ chunk, cursor, upTo }) => {
       this.#host.send(to, { type: 'syncChunk', nonce, after, cursor, upTo, floor: marks.floor, chunk })

@@ -247,8 +247,8 @@ export class Executor {
 
   /** Called when this node becomes a candidate. Requests wait until the election is decided. */
   candidate(): void {
-    // The consensus core reports an election winner as a candidate until its term is established, so we may already be
-    // in `leading` mode. Leaving that mode would discard the term and its pending requests.
+    // This method can also be called just after the node has won the election. In that case, stay in `leading` mode so
+    // that pending requests are not lost.
     if (this.#mode.type === 'follower') this.#mode = { type: 'candidate' }
   }
 

@@ -74,7 +74,7 @@ export function mayTrackCreation(view: ReadView, memberBelow: MemberBelow): bool
 }
 
 /**
- * Whether the deletion of owned keys may be deferred to later transactions when their owner key is deleted.
+ * Whether the leader may spread the deletion of an owner key and its attached keys over several transactions.
  *
  * Every member must have reported support for this feature, including members that are now offline. Otherwise, an
  * outdated member could rejoin, become leader before the deletion finishes, and resurrect the owner key.

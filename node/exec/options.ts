@@ -97,13 +97,13 @@ export interface ExecutorOptions {
    */
   readonly oneShotIdleMs: number
   /**
-   * Maximum number of idle sessions removed per batch, so that cleanup does not delay transactions. Default 100. A
-   * large batch may exceed this limit and remove up to two sessions per transaction.
+   * Limits how many idle sessions a batch removes, so that cleanup does not delay transactions. Default 100. The
+   * effective limit is this value or twice the number of transactions in the batch, whichever is greater.
    */
   readonly dropsMax: number
   /**
-   * Maximum number of expired keys deleted per batch. Default 1,000. A large batch may exceed this limit and delete up
-   * to two keys per transaction. In either case, deletion stops after `turnMsMax` ms.
+   * Limits how many expired keys a batch deletes. Default 1,000. The effective limit is this value or twice the number
+   * of transactions in the batch, whichever is greater. The time spent deleting is limited by `turnMsMax`.
    */
   readonly expiredMax: number
   /**

@@ -29,9 +29,7 @@ export class ParkedWork {
   readonly #shapes = new Map<string, Shape>()
   /** The sessions in round-robin order. Each maps to the program shapes that it is waiting for, oldest first. */
   readonly #turns = new Map<string, Set<string>>()
-  /**
-   * The parse job in progress. `text` is the program's source, and `turn` is the requesting session's key in `#turns`.
-   */
+  /** The parse job in progress. `text` is the program's source, and `turn` identifies the requesting session. */
   #current: { readonly job: ParseJob; readonly text: string; readonly turn: string } | null = null
   /** A lower bound on the deadlines of the waiting requests. */
   #earliestMs = Number.POSITIVE_INFINITY

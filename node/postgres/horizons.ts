@@ -109,12 +109,12 @@ export class Horizons {
   /** Works out which changes a client at `revision` has seen. Returns null if our samples do not go back that far. */
   knownAt(revision: number): SeenChanges | null {
     const first = revision - (revision % REVISIONS_PER_TRANSACTION)
-    // Each transaction reserves a block of revisions. The last revision in a block is never used for a write. Instead,
-    // it indicates that the client has seen every earlier change.
+    // Each transaction reserves a block of revisions, but never uses the last one for a write. That revision is a
+    // marker: a client that resumes from it has seen every earlier change.
     if (revision === first + REVISIONS_PER_TRANSACTION - 1) return { ended: revision, unseen: [allFrom(revision + 1)] }
     const index = this.#horizons.findLastIndex(({ unassigned }) => unassigned <= first)
-    // The client got `revision` from a write, so it has seen everything that was committed before that write began. We
-    // need a sample from before the write. The sample at `index` may be slightly too recent, so use the previous one.
+    // The client got `revision` from a write, so it has seen everything that was committed before that write began. Use
+    // a horizon that was recorded before the write, going back one extra entry as a safety margin.
     const seen = this.#horizons[index - 1]
     if (seen === undefined) return null
     const earlier = seen.unseen.map(([from, to]): Range => [from, Math.min(to, first - 1)])
@@ -129,7 +129,7 @@ export async function sampleHorizon(connection: Connection, horizons: Horizons):
   const [row] = await connection.run(horizon)
   connection.check(row)
   const hasLongTransaction = horizons.add(horizons.from(row, horizons.floor))
-  // If a long-running transaction is holding back the horizon, check whether it belongs to another application and can
-  // be ignored.
+  // A long-running transaction holds back the horizon. We can ignore the transaction if it belongs to another
+  // application.
   if (hasLongTransaction) horizons.raiseFloor(Number((await connection.run(floor))[0]?.floor))
 }

@@ -33,8 +33,8 @@ describeStores('a store', (subject) => {
       await subject.store.write([gone, { type: 'marks', complete: 1, from: 3, applied: 3, floor: 0 }])
       // This read forces the pending patches to be merged.
       expect(subject.store.view.get('a')).toBeUndefined()
-      // This write both merges slot 2 and makes slot 3's tombstones obsolete. If the store dropped the tombstones
-      // first, slot 2 would bring the deleted rows back.
+      // Slot 2 arrives late and writes the rows that slot 3 deleted. The store must merge slot 2 before dropping slot
+      // 3's tombstones, or the rows would reappear.
       await subject.store.write([merge(2, { entries: { a: 'late' }, sessions: { s2: {} } }), marks(3, 3)])
       if (isReopened) await subject.reopen()
       expect(subject.store.view.get('a')).toBeUndefined()

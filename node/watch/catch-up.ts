@@ -37,7 +37,7 @@ export class CatchUp {
    * slot, or the client might see a partial transaction.
    */
   #visibleSlot = 0
-  /** Records that a key's state has been sent as of a given slot. Changes to the key up to that slot can be skipped. */
+  /** Maps a key to the slot at which we last sent its state. We can skip the key's changes up to that slot. */
   readonly #slotBySentKey = new Map<string, number>()
   #isReset = false
   #hasBegun: boolean
@@ -68,8 +68,8 @@ export class CatchUp {
   /** Returns the next chunk, of about `bytesMax` bytes. `more` is false in the last chunk. */
   read(bytesMax: number): Progress<Batch> {
     const { recent, rows } = this.#source
-    // If the decrees that we need are no longer in memory, scan the store for their changes. Let any running scan
-    // finish first, or the client would miss changes.
+    // If the decrees that we need are no longer in memory, scan the store instead. Do not replace a running scan, or
+    // the client would miss the rows that the scan has yet to send.
     if (this.#from === null && this.slot < recent.from) this.#beginScan(this.#revision)
     // A scan needs tombstones to detect deletions. If some tombstones may be gone, start over and send all entries.
     if (this.#from !== null && this.#after !== null && this.#after < rows.collectedRevision) this.#beginFullScan()
@@ -92,8 +92,7 @@ export class CatchUp {
    * Deleting an owner, such as a lease, also deletes the keys attached to it. The deletion can span several decrees. A
    * client that asked for all entries must see either all of the attached keys or none.
    *
-   * We can inspect only the store's current state. If the batch is at an earlier slot, we assume that a deletion was in
-   * progress.
+   * We cannot inspect past states of the store, so we assume the worst until the batch has caught up with the store.
    */
   #mayShowHalfDeleted(): boolean {
     const { rows, shown } = this.#source
@@ -193,8 +192,8 @@ export class CatchUp {
     if (decree.hasValues && recent.slot - this.slot <= options.nearSlots) return block.change(index)
     work.rows += 1
     const latest = this.#readLatest(key)
-    // Null means that the key has been deleted and its tombstone is gone. Send the original change if the decree's
-    // values are still in memory. Otherwise, report the key as deleted.
+    // The key may have been deleted and its tombstone dropped. In that case, send the change from the decree if its
+    // values are still in memory. Otherwise, send a deletion.
     if (latest === null) return decree.hasValues ? block.change(index) : encodeDeletion(key, revision)
     this.#slotBySentKey.set(key, recent.slot)
     return latest

@@ -47,8 +47,8 @@ export class SimDisk {
   /** The number of times that the files have been deleted. */
   #deletions = 0
   /**
-   * Whether the current process has recreated the data files after a simulated deletion. If so, `deleteFiles` does
-   * nothing until the node restarts.
+   * Whether the current process has saved its data to new files after a simulated deletion. The simulator does not
+   * delete the files again until the node has restarted.
    */
   #isSaved = false
   /** Whether the most recent process replayed any log records at startup. */
@@ -160,8 +160,8 @@ export class SimDisk {
     checkpoint: <T>(act: () => T) => Promise<T>,
   ): Promise<void> {
     this.#files.close()
-    // `user.saving()` records which writes the copy will contain, so it must run just as the checkpoint for the copy
-    // starts. Nesting the calls ensures that no earlier checkpoint is still running at that point.
+    // The outer `checkpoint` call waits for any running checkpoint to finish. The inner call can then start
+    // immediately, so it copies exactly the writes that `user.saving()` has just recorded.
     const { tables, log, saved } = await checkpoint(() => {
       const saved = user.saving()
       return checkpoint(() => ({ ...this.#copy(), saved }))

@@ -70,8 +70,9 @@ export class RestingTicks {
 
   #tick(engine: Engine): void {
     const { now } = this.#world.schedule
-    // Fail if an urgent message was sent by a late tick. The previous tick was late if it ran at the same instant as
-    // this one. Skip the check if the timer is overdue, because the delay was then caused by a simulated pause.
+    // Two ticks at the same instant mean that the node slept through the first tick and is catching up. Fail if the
+    // first tick sent an urgent message. Skip the check if the timer is overdue, which means that the simulator paused
+    // the node.
     if (now === this.#tickedAt && now <= this.#timerDueAt) {
       this.#world.witness.record('tick postponed')
       if (this.#urgent !== null) this.#fail(`deferred the tick for its ${this.#urgent}`)

@@ -58,8 +58,8 @@ it('reports an unknown outcome if a request times out without a response', async
 
 it('adds no hint to other rejections', async () => {
   const error = refusal(NO_TOKEN, 'unknown')
-  // Neither restore can have activated new access tokens, so the error is rethrown unchanged. The first restore fails
-  // before its last chunk, and the second uses a backup without tokens.
+  // The hint applies only if the restore may have activated the backup's access tokens. Here, the first restore fails
+  // too early to activate them, and the second uses a backup without tokens.
   await expect(restore(MANY, 0, error)).rejects.toBe(error)
   await expect(restore(MANY, 1_000, error, 'a')).rejects.toBe(error)
   // This restore cannot have completed, because its only request was rejected and had no effect.

@@ -174,13 +174,13 @@ export async function restorePrefix(
   for await (const { difference, write } of needsSecondPass ? compare() : []) {
     if (difference === null || write.owner === '') continue
     found[difference] += 1
-    // In a dry run, do not check whether the owner key exists if a real run would have restored it by now.
+    // A real run would have restored this entry's owner by now, so a dry run assumes that the owner exists.
     if (check && write.owner.startsWith(prefix) && !expired.has(write.owner)) continue
     if (difference === 'missing' || (exact && !check)) await ownedPuts.add(write)
   }
   await ownedPuts.flush()
 
-  // Retry deleting the keys that owned other keys. The owned keys may have been deleted in the meantime.
+  // Retry the deletions that were blocked because the key still owned other keys. The owned keys may be gone by now.
   for (const write of undeleted.splice(0)) await deletions.add(write)
   await deletions.flush()
   return { ...found, missing: found.missing - found.owned, kept: found.kept + undeleted.length }

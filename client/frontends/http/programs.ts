@@ -34,8 +34,8 @@ export function addProgramRoutes(app: Api, sessions: SessionPool): void {
   }
   app.post('/v1/run', { schema, config: { valueDepth: 2 } }, async (request, reply) => {
     const { program: text, parameters = {}, reads = true } = request.body
-    // Requests that share an idempotency key must have the same `name`. Include the `reads` option in the name, so that
-    // a retry cannot change the option.
+    // `name` is used to check that a retry matches the original request. Make it depend on the `reads` option, so that
+    // changing the option counts as a mismatch.
     const name = reads ? text : `without reads: ${text}`
     const answer = await runCall(sessions, request, reply, { name, text, parameters, reads, isOfClient: true })
     return reply.type('application/json').send(answerJson(reads ? answer : withoutReads(answer)))

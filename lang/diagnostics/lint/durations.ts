@@ -53,7 +53,8 @@ function isSuspiciousTtl(ms: bigint): boolean {
 }
 
 /**
- * Whether `count` is a round duration in seconds but not in milliseconds. For example, 3600 seconds is exactly an hour.
+ * Whether `count` was probably meant as seconds rather than milliseconds. For example, 3600 seconds is exactly an hour,
+ * whereas 3600 ms is an unusual duration.
  */
 function looksLikeSeconds(count: bigint): boolean {
   return (count % 3_600n === 0n && count % 1_000n !== 0n) || (count % 86_400n === 0n && count % 60_000n !== 0n)

@@ -25,7 +25,7 @@ export interface ClientBehaviour {
 const HEALTHY_TIMEOUT_MS = 30_000
 /** How long `restart` waits for a replacement client to connect, in ms. On timeout, the old client stays in use. */
 const CONNECT_MS_MAX = 3_000
-/** An initial write that confirms that the cluster can commit, even if the workloads make no setup calls. */
+/** Sent before the workloads start, to confirm that the cluster can commit a write. */
 const INITIAL_WRITE: WorkloadCall = {
   workload: 'first',
   program: 'put "first" true;',
