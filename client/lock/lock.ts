@@ -57,8 +57,8 @@ export function hold(what: string, ttlMs: number, place: LockPlace): Lock {
     if (leaving !== undefined) return leaving
     clearTimeout(renewal)
     clearTimeout(expiry)
-    // `abort` must notify the application before the lock is released. Calling `leave` first is safe, because its
-    // request is not sent until this function has returned.
+    // The application must receive the abort signal before the lock is released. The order below is safe, because
+    // `leave` sends the release request asynchronously, after `abort` has run.
     leaving = place.leave(place.leftMs)
     end.abort(reason)
     return leaving

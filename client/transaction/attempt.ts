@@ -188,8 +188,7 @@ export class Attempt implements Transaction {
   /**
    * Yields the stored entries in the range. Throws `conflict` if the transaction's earlier reads have become stale.
    *
-   * The scan does not stop at `range.limit`, because the caller skips deleted entries and may need more to replace
-   * them. The caller must enforce the limit.
+   * The caller must enforce `range.limit`, because entries that the caller filters out do not count towards the limit.
    */
   async *#scanStored(
     prefix: string,
@@ -230,8 +229,8 @@ export class Attempt implements Transaction {
     const isDeleted = (key: string): boolean => {
       const owner = this.#owners.get(key)
       const index = owner === undefined ? undefined : this.#writes.deleteIndex(owner)
-      // The key is gone if its owner was deleted before this read began, unless the transaction recreated the key
-      // between the deletion and the read.
+      // Deleting the owner also deletes the key. Ignore a deletion that happened before the key was recreated, or after
+      // this read began.
       return index !== undefined && index >= (earlier.own.get(key)?.deletesBefore ?? 0) && index < earlier.deleteCount
     }
     return new Set(candidates.map(({ key }) => key).filter(isDeleted))
@@ -250,8 +249,8 @@ export class Attempt implements Transaction {
 }
 
 /**
- * Whether this transaction may have deleted the key indirectly, by deleting its owner. False if the transaction has
- * detached the key from its owner, either by setting a TTL or by deleting the key directly.
+ * Whether this transaction may have deleted the key indirectly, by deleting its owner. Note that setting a TTL detaches
+ * a key from its owner.
  */
 function mayHaveLostOwner(key: string, { own, deleteCount }: EarlierWrites): boolean {
   const write = own.get(key)

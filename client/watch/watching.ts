@@ -87,8 +87,7 @@ export class Watching implements Subscriber {
 
   readonly #deliver: Delivery = (nowMs) => {
     this.#isDeliveryDue = false
-    // When many watches share a subscription, the application processes each batch once per watch and can fall behind.
-    // To help it catch up, we merge the queued batches.
+    // If the subscription is shared, a watch that has fallen behind can catch up by merging its queued batches.
     const batch = this.backlog.take(nowMs, this.isShared)
     if (batch === undefined) return 0
     this.#deliveredRevision = batch.revision

@@ -64,8 +64,8 @@ export function checkNullConcatenation(left: Value, right: Value, sum: Value, fr
 const READS: ReadonlySet<Expression['type']> = new Set(['exists', 'version', 'revision', 'expires', 'scan'])
 
 /**
- * Implements the `+` in an expression such as `exists "user/" + id`, which parses as `(exists "user/") + id`. The
- * resulting type error suggests putting the whole key in parentheses. `type` is the name of the read operator.
+ * Returns a `+` operation with a more helpful type error, for mistakes such as writing `exists "user/" + id` instead of
+ * `exists ("user/" + id)`. `type` is the name of the read operator, e.g. `exists`.
  */
 function addToRead(type: string): Operation {
   return (left, right, at, spend) => {
@@ -133,9 +133,8 @@ export function choose(
 /**
  * Compiles a comparison.
  *
- * A missing key reads as null, and null equals the empty string (except in modules). An empty parameter can therefore
- * match a missing key's value by accident. If an operand may come from a parameter, set `comparesInput` to warn about
- * such matches.
+ * Set `comparesInput` if an operand may come from a parameter. This enables a warning for a likely mistake: an empty
+ * string parameter compares equal to null, which is the result of reading a missing key.
  */
 export function compare(
   { operator, at }: Comparison,

@@ -3,10 +3,8 @@ import { limits } from '../limits.ts'
 
 /**
  * Tracks the nesting depth at the current position, to limit the parser's recursion. Each enclosing bracket or prefix
- * operator adds one level. For example, `x` in `!(-x)` is at depth 3.
- *
- * The minus sign in `ttl -x` does not add a level. It could be a subtraction, because the keyword `ttl` is also a valid
- * variable name.
+ * operator adds one level. For example, `x` in `!(-x)` is at depth 3. A minus sign that could be a subtraction does not
+ * count as a prefix operator.
  *
  * Throws a `SourceTextError` if the depth exceeds `limits.nestingMax`.
  */

@@ -63,8 +63,8 @@ function extractNames(tokens: readonly string[]): Pick<Segment, 'template' | 'na
 }
 
 /**
- * Builds a segment's syntax tree by copying `tree`, its parsed template. The copy uses the original names, and its
- * token and literal indexes are relative to the whole program.
+ * Builds a segment's syntax tree from `tree`, the parsed form of `Segment.template`. Replaces the placeholders with the
+ * segment's names, and makes all indexes relative to the whole program.
  */
 export function instantiate(tree: Block, { names, firstToken, firstSlot }: Segment): Block {
   const copy = (value: unknown, field?: string): unknown => {

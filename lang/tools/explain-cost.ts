@@ -98,8 +98,8 @@ class Estimator {
   readonly #module: ModuleCosts | undefined
   readonly #reasons = new Set<CostReason>()
   /**
-   * The keys that appear in a `get` as a literal or a parameter, as in `get "a"` or `get $key`. By default, the
-   * response includes their values even if the `get` is never reached, so each key costs a read.
+   * The keys that the program names directly, as in `get "a"` or `get $key`. Each key costs a read even if its `get` is
+   * never reached, because the response includes the key's value by default.
    */
   readonly #readSetKeys = new Set<string>()
   /**
@@ -118,8 +118,8 @@ class Estimator {
   hasNonLiteralGets = false
 
   /**
-   * Set `isPlain` if any `get` has a non-literal key. The estimate of the minimum cost then takes into account that
-   * expressions such as `get $key` and `get "a"` may read the same key.
+   * Set `isPlain` if any `get` has a non-literal key. This keeps the minimum cost from counting a read twice when, for
+   * example, `get $key` and `get "a"` refer to the same key.
    */
   constructor(literals: readonly Value[], isPlain: boolean, module?: ModuleCosts) {
     this.#module = module
@@ -221,8 +221,8 @@ class Estimator {
     const reached = new Set<string>()
     for (const branch of branches) {
       conditions = sumCosts(costs.step, conditions, this.#expression(branch.condition))
-      // Only the first condition is guaranteed to run, so save `#certainAccesses` here and restore it after the last
-      // branch.
+      // Only the first condition is guaranteed to run. Keys accessed by later conditions must not remain in
+      // `#certainAccesses`, so save a copy to restore after the loop.
       certain ??= new Set(this.#certainAccesses)
       const maybe = new Set(this.#possiblyRead)
       const inside = this.#conditionally(() => taken(branch))

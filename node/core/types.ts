@@ -106,9 +106,9 @@ export interface Accepted {
   /**
    * The ballot in which this decree was first proposed; never above `ballot`.
    *
-   * A leader proposes a decree only after the previous slot is chosen, and Paxos guarantees that later ballots keep
-   * that choice. So any decree accepted for `slot - 1` with a ballot of at least `origin` is the chosen one. Acceptors
-   * and new leaders both rely on this invariant.
+   * A leader proposes a decree only after the previous slot is chosen, so `slot - 1` was chosen in ballot `origin` or
+   * earlier. Paxos guarantees that later ballots keep that choice. Therefore, any decree accepted for `slot - 1` in
+   * ballot `origin` or later is the chosen decree. Acceptors and new leaders both rely on this invariant.
    */
   readonly origin: Ballot
   readonly decree: Decree
@@ -139,7 +139,7 @@ export const NO_MARKS: Marks = { complete: 0, from: 1, applied: 0, floor: 0 }
 export interface SyncMark {
   /** Cursor of the last row received. */
   readonly cursor: string
-  /** Every chunk received so far reflects all decrees up to this slot. */
+  /** All rows received so far are up to date as of this slot or a later one. */
   readonly upTo: number
   /**
    * The nodes that sent the chunks may have dropped tombstones up to this slot. If `floor` exceeds `upTo` at the end of

@@ -57,7 +57,10 @@ export class SlotTiming {
   #slotMs = 0
   /** Number of requests that have arrived since the last slot began and have no response yet. */
   #waiting = 0
-  /** When the pause before the next slot ends. The pause can end early if all expected requests have arrived. */
+  /**
+   * The time at which the leader plans to begin the next slot. The slot can begin earlier if all expected requests have
+   * arrived.
+   */
   #untilMs = 0
   #awaited = 0
 
@@ -105,8 +108,8 @@ export class SlotTiming {
   }
 
   /**
-   * Records that the slot is chosen, and calls `answer` to send the responses. The next slot will not wait for callers
-   * whose responses are sent after `answer` returns.
+   * Records that the slot is chosen, and calls `answer` to send the responses. Only responses that are sent
+   * synchronously are used to predict the callers' next requests.
    */
   onSlotChosen(nowMs: number, answer: () => void): void {
     this.#endedAtMs = nowMs

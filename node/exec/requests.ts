@@ -26,7 +26,7 @@ export interface Request {
   readonly deadlineMs: number
   /** The sender of the request. Undefined for in-process requests, which are unrestricted. */
   readonly caller?: Caller | undefined
-  /** If a follower forwarded this request, the ballot that the follower has promised. See `Backing`. */
+  /** The promised ballot of the follower that forwarded this request, if any. See `Backing`. */
   readonly backing?: Backing | undefined
   readonly kind: ProgramCall | { readonly type: 'open' } | { readonly type: 'outcome'; readonly number: number }
 }

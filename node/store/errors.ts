@@ -29,8 +29,8 @@ export class WriteError extends Error {
 }
 
 /**
- * Thrown if the store's files were deleted while open, and the store has rescued their contents by copying them to new
- * files. Reopen the store to resume writing.
+ * Thrown after the store has recovered from the deletion of its files. The deleted files were still open and readable,
+ * so the store copied their contents to new files. Reopen the store to resume writing.
  */
 export class RewrittenError extends WriteError {}
 

@@ -75,13 +75,14 @@ export function takeSnapshot(
      */
     hash: () => read(hashRows(rows)),
     /**
-     * Yields the encoded entries (`EntryRow`) in chunks, in key order. A chunk takes about 1 ms to read, and may be
-     * empty. Finish using each chunk before returning to the event loop. Throws an Error if the store is closed or the
-     * snapshot is inconsistent.
+     * Yields the encoded entries (`EntryRow`) in key order. Yields a chunk after about every millisecond of work, even
+     * if the chunk is empty. The caller must finish using each chunk before returning to the event loop.
+     *
+     * Throws an Error if the store is closed or the snapshot is inconsistent.
      */
     *entries(): Iterable<readonly Row[]> {
-      // If the node was still copying data from a peer, some rows may be newer than `slot`. `checkedRows` throws in
-      // that case. Tombstones are not part of the output, but they need the same check.
+      // A snapshot taken while the node was copying data from a peer may be inconsistent. To detect this, `checkedRows`
+      // throws if a row is newer than `slot`. Check the tombstones too, even though they are not part of the output.
       const { slot } = state()
       for (const _ of checkedRows(slot, 'deletedEntries')) yield []
       yield* checkedRows(slot, 'entries')

@@ -51,8 +51,8 @@ export class TimeBudget {
   }
 
   /**
-   * Clears `isOverdrawn` without clearing `isSpent`. After a very slow step, call this instead of `renew`, so that the
-   * next event loop turn is free for other work.
+   * Forgets any time spent beyond the budget. Unlike `renew`, this does not make more time available: a budget that is
+   * used up stays used up.
    */
   forgiveOverdraft(): void {
     this.#spentMs = Math.min(this.#spentMs, this.#msMax)

@@ -49,8 +49,8 @@ export interface Bounds {
 /**
  * Whether the search must model the progress that followers report in their heartbeat responses.
  *
- * The leader normally needs these reports during a membership change. The exception is a search with at most two slots,
- * because a vote for slot 2 already proves that the follower has applied slot 1.
+ * The leader needs to know the followers' progress during a membership change. In a search with at most two slots,
+ * their votes already provide that information.
  */
 export function needsFollowerProgress({ change, slots }: Bounds): boolean {
   return change !== '' && slots > 2

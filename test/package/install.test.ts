@@ -59,8 +59,8 @@ beforeAll(async () => {
   if (IS_SHORT) return void (await install(await pack(ROOT, '--ignore-scripts')))
   // Installing a git dependency requires git.
   const hasGit = spawnSync('git', ['--version']).status === 0
-  // The tests compare the installed files with the list from `npm pack`. When installing from git, get that list from a
-  // dry run in the working tree, to avoid a second build.
+  // The tests compare the installed files with the list from `npm pack`. Installing from git does not produce that
+  // list, so get it from a dry run.
   if (hasGit) await Promise.all([pack(ROOT, '--dry-run', '--ignore-scripts'), commit().then(install)])
   else await install(await packCopy())
 }, 180_000)

@@ -45,11 +45,10 @@ export class Shadow {
   }
 
   /**
-   * Checks that this process answers a read only if it is connected to a majority of the members, not counting itself.
-   * Its own vote is no longer valid, because a new process has taken over the disk and may have promised a higher
-   * ballot.
+   * Checks the response to a request that arrived after a new process took over this process's disk.
    *
-   * Call this method only for requests that arrived after the takeover.
+   * The old process can no longer count its own vote, because the new process may have promised a higher ballot. To
+   * answer a read, the old process must be connected to enough peers to form a majority without that vote.
    */
   checkResponse({ kind }: Request, response: Response): void {
     if (kind.type !== 'program' || canWrite(kind.text) || response.type !== 'committed') return

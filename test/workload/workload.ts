@@ -29,8 +29,8 @@ export interface WorkloadCall {
    */
   readonly ops: readonly MicroOperation[] | null
   /**
-   * Returns `ops`, using `seen` to fill in the result of each read. Throws an Error if a correct database could not
-   * have returned `seen`.
+   * Returns the call's operations (`ops`), with the values of the reads filled in from the observed result. Throws an
+   * Error if a correct database could not have returned that result.
    */
   done(seen: ObservedResult): readonly MicroOperation[] | null
 }

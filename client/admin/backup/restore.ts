@@ -94,8 +94,8 @@ export async function restoreBackup(
  * Extends a `not_allowed` error with a hint that the restore has probably succeeded. `restored` is the number of
  * entries accepted so far.
  *
- * A successful restore can cause this error if the final response is lost. By the time we retry, the cluster requires
- * one of the backup's access tokens, so it rejects our request.
+ * Once the restore completes, the cluster starts requiring the access tokens from the backup. If the final response is
+ * lost, our retry can therefore fail with `not_allowed`.
  */
 function explainFinalRejection(error: unknown, restored: number): unknown {
   const isDenied = error instanceof DecreeError && error.code === 'not_allowed'

@@ -46,8 +46,8 @@ export const leases = {
   async leaseGrant(call, { ID, TTL }) {
     const seconds = TTL < SECONDS_MIN ? SECONDS_MIN : TTL
     if (seconds > SECONDS_MAX) throw leaseTooLong()
-    // Generated ids have only 49 bits, so they fit in a JavaScript or JSON number. Changing their format can affect
-    // clients: CoreDNS uses the low 32 bits as a DNS record's TTL.
+    // Generated ids have only 49 bits, so they fit in a JavaScript or JSON number. Be careful when changing the format,
+    // because not all clients treat lease ids as opaque. For example, CoreDNS derives DNS TTLs from the low 32 bits.
     const id = ID === 0n ? BigInt(randomBytes(6).readUIntBE(0, 6)) + (1n << 48n) : ID
     const answer = await run(call, GRANT, { lease: leaseKey(id), seconds }, LEASE_ACCESS)
     if (answer.$case === 'aborted') throw leaseExists()

@@ -8,8 +8,8 @@ it('reports an unknown outcome for a retry unless the cluster has checked for an
   expect(['timeout', 'overloaded', 'unreachable', 'closed'].map((code) => outcomeOf(code as ErrorCode))).toEqual(
     Array.from({ length: 4 }, () => 'unknown'),
   )
-  // These errors occur after the cluster has checked for an earlier result, so the request is known to have had no
-  // effect.
+  // If an earlier attempt had committed, the cluster would have returned that attempt's result instead of these errors.
+  // So we know that the request had no effect.
   expect(['type_error', 'limit_exceeded', 'not_allowed'].map((code) => outcomeOf(code as ErrorCode))).toEqual(
     Array.from({ length: 3 }, () => 'none'),
   )

@@ -6,8 +6,8 @@ import type { ModuleScope } from './rule.ts'
 export interface Change {
   readonly assignment: Assignment
   /**
-   * The statement that initialized the value, such as the `x = []` before `x = append(x, 1)`. Undefined if no
-   * initialization is guaranteed to run before `assignment`, e.g. for a parameter.
+   * The statement that initialized the variable, such as `x = []`. Undefined if no such statement is guaranteed to run
+   * before `assignment`.
    */
   readonly origin: Assignment | For | undefined
   /**

@@ -52,8 +52,8 @@ export async function setAside(directory: string): Promise<string | null> {
   const aside = join(place, DAMAGED_DIRECTORY)
   const lock = await lockDirectory(place)
   try {
-    // Clear `aside` only if the previous call finished, because otherwise we are resuming that call. The data file is
-    // moved last, so its presence in `aside` proves that the call finished.
+    // If the previous call finished, delete the files that it set aside. If it was interrupted, keep them and continue
+    // the move. The data file is moved last, so its presence in `aside` means that the call finished.
     if (existsSync(join(aside, DATA_FILE))) rmSync(aside, { recursive: true })
     mkdirSync(aside, { recursive: true, mode: OWNER_ONLY })
     syncDirectory(place)

@@ -89,7 +89,7 @@ class UnseenAppends {
     }
   }
 
-  /** Records that the operation `node` precedes all unseen appends made by other operations. */
+  /** Records that the given operation precedes all unseen appends, except for its own. */
   follow(node: number, kind: number): void {
     const place = this.#places.get(node)
     if (place === undefined) return this.#link(node, this.#onwards[0], kind)
@@ -98,8 +98,8 @@ class UnseenAppends {
   }
 
   /**
-   * Creates a helper node with an edge to `node`. The edge is labelled write-write (`WW`), because that is the only
-   * kind of edge that every cycle search follows.
+   * Creates a helper node with an edge to `node`. The edge is labelled write-write (`WW`), because some cycle searches
+   * ignore the other kinds of edges.
    */
   #helper(node: number): number {
     const helper = this.#graph.helper()

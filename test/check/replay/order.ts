@@ -31,8 +31,7 @@ export function floorsOf(operations: readonly Operation[]): readonly Floor[] {
  * Returns the highest revision that each operation could have seen, or infinity if there is no bound. If operation A
  * finished before operation B began, A cannot have seen a higher revision than B did.
  *
- * `writers` are the operations that committed a write. A writer that committed at revision n must have seen revision n
- * - 1.
+ * `writers` are the operations that committed a write. Each writer saw the revision just before its own commit.
  */
 export function ceilingsOf(operations: readonly Operation[], writers: ReadonlySet<Operation>): readonly number[] {
   let ceiling = Number.POSITIVE_INFINITY

@@ -33,8 +33,8 @@ export function judgeReplay(operations: readonly Operation[], options: ReplayOpt
   const { programs = CACHE, runsMax = RUNS_MAX } = options
   const findings = new Findings('replay')
   const entries = entriesOf(operations, programs)
-  // If we cannot replay a committed program, the verdict is undecided. However, if the history records no source code
-  // for any program, we just check the order of the revisions.
+  // If we cannot replay a committed program, the verdict is undecided. The exception is a history that was recorded
+  // without program text: in that case, we just check the order of the revisions.
   const unreplayable = operations.some(({ program }) => program !== null) ? entries.opaque : []
   for (const { operation, why } of unreplayable) {
     const message = `cannot replay the history, because line ${operation.line} committed and ${why}`
