@@ -66,8 +66,8 @@ export interface State {
   /** The state includes every transaction up to this revision. */
   readonly at: bigint
   /**
-   * Whether the read is guaranteed to reflect exactly revision `at`. On PostgreSQL, a read can also include the effects
-   * of later transactions.
+   * True if the read reflects exactly revision `at`. False if the read may also have seen later transactions, as can
+   * happen on PostgreSQL.
    */
   readonly isExact: boolean
 }

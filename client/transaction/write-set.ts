@@ -19,8 +19,8 @@ export class WriteSet {
   readonly #ordered = new Set<Write>()
   readonly #latest = new Map<string, Write>()
   /**
-   * The first delete of each key. A second delete never needs to be sent: the first one also removes all attached keys,
-   * and a transaction cannot attach new ones.
+   * The first delete of each key. If the key is deleted again, we reuse this delete and discard any put made in
+   * between.
    */
   readonly #deletes = new Map<string, Write>()
 

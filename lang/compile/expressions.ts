@@ -140,10 +140,8 @@ function localSlot(at: number, { variables, locals }: Scope): number {
 
 function compileComparison(comparison: Comparison, scope: Scope): Evaluate {
   const { left, right } = comparison
-  // Outside modules, `null == ""` is true. So `get "code" == $code` is true if the key is missing and `$code` is empty.
-  // Such a match is probably unintended, so it triggers a warning if an operand may come from a parameter.
-  //
-  // There is no warning for `get "code" == ""`, which is a normal way to test for a missing key.
+  // Determine whether an operand may come from a parameter. If so, `compare` warns when null is compared with an empty
+  // string. For example, `get "code" == $code` can be true by accident if the key is missing and `$code` is empty.
   const isComputed = ({ type }: Expression) => type !== 'literal' && type !== 'constant'
   const hasParameter = left.type === 'parameter' || right.type === 'parameter'
   const comparesInput = hasParameter || (scope.parameters.size > 0 && isComputed(left) && isComputed(right))

@@ -188,7 +188,7 @@ function adviceOnNumbers(left: Value, right: Value): string {
   return '; the operands must be numbers'
 }
 
-/** Concatenation has no per-byte cost if the result is certain to be smaller than this size. */
+/** String concatenation takes a fast path if the worst-case size of the result is below this threshold. */
 const SMALL_BYTES = 256
 const REFERENCE_BYTES = 10
 /** The maximum length of a string that `adviceToConvert` tries to parse as a number. */

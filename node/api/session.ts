@@ -52,8 +52,8 @@ export class SessionStream implements AnswerStreamOwner {
   readonly #onEnded: () => void
   readonly #answers: AnswerStream
   /**
-   * The session name for this stream's sessionless reads. The leader needs a name because it queues requests by
-   * session. The name is random, so that streams on different nodes do not end up sharing a queue.
+   * The leader queues requests by session, so reads that have no session use this placeholder name. The name is random,
+   * so that streams on different nodes do not end up sharing a queue.
    */
   readonly #placeholderSession = sessionName('reads', randomInt(1, PLACEHOLDER_ID_MAX))
   /** Frames with unread requests. We pause the stream until they are read, so there is rarely more than one. */
@@ -123,8 +123,8 @@ export class SessionStream implements AnswerStreamOwner {
   }
 
   /**
-   * Reads as many requests as the budget `units` allows, and returns the amount spent. One unit is roughly one byte.
-   * `oneAtLeast` lets the first request exceed the budget, so that a large request cannot get stuck.
+   * Reads requests within a budget of `units`, and returns the number of units spent. One unit is roughly one byte. If
+   * `oneAtLeast` is set, the first request may exceed the budget, so that a large request cannot get stuck.
    */
   #read(units: number, oneAtLeast: boolean): number {
     let read = 0

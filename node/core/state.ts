@@ -46,8 +46,8 @@ export interface State {
   /** The highest slot known to be chosen. */
   knownChosen: number
   /**
-   * The version of the newest configuration that has chosen a decree, as far as this node knows. A removed member must
-   * keep running until this value reaches `config.version`, because an election may still need that member's promise.
+   * The latest configuration version under which a decree is known to have been chosen. A removed member must keep
+   * running until `settledVersion` reaches `config.version`, because an election may still need that member's promise.
    */
   settledVersion: number
   /** Tick at which a follower becomes a candidate. */
@@ -60,8 +60,8 @@ export interface State {
    */
   failedElections: number
   /**
-   * The tick at which this node stops rejecting pre-votes from candidates that rank below it, or 0 if it has not
-   * rejected any. Without this deadline, a node that ranks highest but cannot win would block elections forever.
+   * If this node would make a better leader than a candidate, it rejects the candidate's pre-vote, but only until this
+   * tick. The deadline prevents this node from blocking elections forever. The value is 0 if no deadline is set.
    */
   deferUntil: number
 
@@ -143,9 +143,8 @@ export interface Leading {
   /** The configuration whose members vote on the slot in flight, or on the next slot if the leader is idle. */
   ruling: Config
   /**
-   * The heartbeat round during which the `ruling` configuration took effect. For the next membership change, a member
-   * counts as alive only if it has answered a round after this one. An older response could be from a member that has
-   * since failed.
+   * The heartbeat round during which the current configuration (`ruling`) took effect. When the leader considers
+   * another membership change, it counts a member as alive only if that member has answered a later round.
    */
   rulingSince: number
   /** A requested configuration change that the next decree should include, or null if there is none. */
@@ -238,8 +237,8 @@ export interface Sync {
   readonly nonce: number
   readonly source: NodeId
   /**
-   * Whether to fetch all the slots that the peer holds, even if they are not contiguous. A new leader sets this flag
-   * when it must collect its missing slots from several peers.
+   * Whether the sync should include decrees that the peer applied out of order. A new leader sets this flag when it
+   * must combine data from several peers to catch up.
    */
   readonly everything: boolean
   /**

@@ -147,8 +147,8 @@ export class Engine {
     this.#executor = new Executor(
       options.view,
       {
-        // If the cluster time is unknown, a new cluster uses this node's clock instead. That clock may be wrong, so we
-        // stop relying on it as soon as this node has accepted or applied any decree.
+        // Until this node has accepted or applied its first decree, it may fall back on its local clock if the cluster
+        // time is unknown.
         clockMs: () => this.time.read(options.view.timeMs === 0 && this.#core?.state.accepted === null),
         memberBelow: (level) =>
           this.#config === null ? null : this.#peerStatus.findMemberBelow(level, this.#config, host.nowMs()),
@@ -220,7 +220,7 @@ export class Engine {
 
   /**
    * This node's id and promised ballot, sent with each forwarded request. The ballot shows that this node still
-   * supports the leader, which can save a heartbeat round before a read (see `Core.isBackedBy`).
+   * supports the leader, so the leader may be able to serve a read without a heartbeat round (see `Core.isBackedBy`).
    *
    * Null if the consensus core is not running, or if this node has lost exclusive access to its storage.
    */
@@ -549,8 +549,8 @@ export class Engine {
   }
 
   /**
-   * Called when this node has been removed from the configuration. The node normally stops, but if it was still joining
-   * the cluster, it sends a new join request instead.
+   * Handles a configuration that no longer includes this node. A former member stops. A node that had not finished
+   * joining the cluster sends a new join request.
    */
   #leave(config: Config): void {
     const { id, joins = false } = this.#options

@@ -16,8 +16,8 @@ interface Cluster {
 }
 
 /**
- * Handles incoming join requests. Also sends a join request when this node's address has changed or its attempt to join
- * was cancelled.
+ * Handles join requests from other nodes. Also announces changes to this node's address, and retries this node's own
+ * join request if it is cancelled.
  */
 export class Newcomers {
   readonly #options: EngineOptions

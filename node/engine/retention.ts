@@ -66,8 +66,8 @@ export class Retention {
     this.#tombstones = tombstones
     const samples = [...this.#samples, { tick, slot, tombstonesCreated: this.#tombstonesCreated }]
     const { keptTicks, tombstonesMax } = this.#options
-    // Normally we keep tombstones for `keptTicks` ticks. If their number exceeds the limit, we keep only the newest
-    // ones, up to half the limit.
+    // Tombstones are normally kept for `keptTicks` ticks. If there are more than `tombstonesMax` tombstones, drop the
+    // oldest until at most `tombstonesMax / 2` remain.
     const old = samples.findLastIndex((sample) => tick - sample.tick >= keptTicks)
     const isOverLimit = tombstones > tombstonesMax
     const half = isOverLimit

@@ -9,8 +9,8 @@ import { MARKED_MS } from '../../proto/wire/entries-format.ts'
 import { Interrupted } from './heads.ts'
 
 /**
- * Builds the write that marks an owner, such as a lease, as "being deleted". The mark is stored as a special expiry
- * time. Storing it in the value would show watchers a value that no client wrote.
+ * Builds the write that marks an owner key, such as a lease, as "being deleted". The mark is a special expiry time. The
+ * key's value is left unchanged, so that watchers see only values written by clients.
  */
 export function markedForDeletion({ value, version, revision, created }: ViewEntry): Written {
   const createdAt = created ?? (version === 0 ? revision : undefined)

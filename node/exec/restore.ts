@@ -84,7 +84,8 @@ export function restoreChunk(term: Term, chunk: RestoreChunk, respond: Respond, 
   }
   if (limits.shortage !== null) return answer(overloadedFailure(limits.shortage, RESTORE_RETRY_MS))
   const written = [...patch.entries.keys()].find((key) => !isTokenKey(key) && (layers.get(key)?.value ?? null) !== null)
-  // A previous leader may have been running an older version of Decree, which lets programs write during a restore.
+  // Do not overwrite a key that a program wrote during the restore. Such writes are possible if a previous leader ran
+  // an older version of Decree.
   if (written !== undefined) return answer(invalid(`a program has written ${JSON.stringify(written)} meanwhile`))
   const isLast = from + patch.entries.size === entries
   let bytes = RECORD_BYTES + (isLast ? restoredTokensBytes(layers, patch) : 0)
@@ -112,8 +113,8 @@ export function restoreChunk(term: Term, chunk: RestoreChunk, respond: Respond, 
     const kept = created === undefined || !isTracked ? entry : { ...entry, created }
     layers.put(key === ACCESS_KEY ? RESTORED_ACCESS_KEY : key, kept)
   }
-  // A backup may contain only some of a transaction's writes, so this batch cannot be split into the original
-  // transactions.
+  // This batch cannot be split into the original transactions, because a backup contains only the last write to each
+  // key.
   building.isWhole = false
   const restored = from + patch.entries.size
   if (isLast) activateRestoredTokens(term)
@@ -154,8 +155,8 @@ export function undoRestore(term: Term, respond: Respond, { batchBytesMax }: Lim
 /**
  * Yields the keys to delete when undoing a restore.
  *
- * A module's keys must be deleted atomically. Yielding all module keys first ensures that a single call to
- * `undoRestore` deletes them.
+ * The keys are deleted in groups, but a module must never be left partly deleted. Module keys therefore come first, and
+ * there are few enough of them to fit in the first group.
  */
 function* restoredKeys(layers: Layers): Iterable<string> {
   for (const [key] of layers.scan(SUMMARY_PREFIX, '')) yield* keysOfModule(key.slice(SUMMARY_PREFIX.length))

@@ -102,8 +102,8 @@ export class PostgresEngine implements ApiHandler, AdminHandler, Gatekeeper {
   static async open(options: EngineOptions): Promise<PostgresEngine> {
     const connector = await Connector.at(options)
     const connection = await connector.open()
-    // Take two initial samples of the database's running transactions. `Horizons.knownAt` uses the second-to-last
-    // sample before a write, and that sample must exist even for the first write.
+    // Sample the database's transaction status twice. To start a watch at a write's revision, we need two samples that
+    // predate the write (see `Horizons.knownAt`).
     for (let count = 0; count < 2; count += 1) await sampleHorizon(connection, connector.horizons)
     return new PostgresEngine(options, connector, connection, await readTokens(connection))
   }
@@ -209,8 +209,8 @@ export class PostgresEngine implements ApiHandler, AdminHandler, Gatekeeper {
   }
 
   /**
-   * A placeholder, since this engine has no leader. Callers would take null to mean that the engine is cut off from a
-   * cluster and may have missed changes to the access tokens.
+   * This engine has no leader, but returns a non-null placeholder. If it returned null, callers would assume that the
+   * node was disconnected from its cluster.
    */
   get leader(): object {
     return this.#connector
@@ -280,11 +280,11 @@ export class PostgresEngine implements ApiHandler, AdminHandler, Gatekeeper {
   }
 
   /**
-   * Keeps a new watch from missing a write that the client sends right after starting the watch.
+   * Wraps `respond` so that a new watch cannot miss a write that was sent just after it.
    *
-   * The client gets the watch's starting revision by running an empty program, and the write could overtake that
-   * program. In that case, this wrapper lowers the revision in the response to the one that was current when the
-   * program was submitted.
+   * A client runs an empty program to get the starting revision for a watch. If a later write overtakes that program,
+   * the watch would start too late. The wrapper prevents this by reporting the revision at which the program was
+   * submitted.
    */
   #withSubmissionRevision(respond: Respond): Respond {
     const begun = this.#writes.begun()

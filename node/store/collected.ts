@@ -36,7 +36,7 @@ export class CollectedRevision {
   /** Records that the store has applied the decree in `slot`. The decree's last revision is `revision`. */
   merged(slot: number, revision: number): void {
     this.#latest = Math.max(this.#latest, revision)
-    // Not every slot needs a sample. `raise` falls back to a later slot's revision, which is a safe overestimate.
+    // It is safe to skip some slots. For a slot with no sample, `raise` rounds up to the revision of a later slot.
     if (slot < (this.#samples.at(-1)?.slot ?? 0) + this.#distance) return
     this.#samples.push({ slot, revision })
     if (this.#samples.length <= SAMPLES_MAX) return

@@ -57,9 +57,8 @@ export function rangesOf({ behind, through, upTo }: WholeRange): Readonly<Record
 }
 
 /**
- * Returns a predicate for the keys written in `slot`. The predicate is true if an incoming snapshot includes that slot
- * and has already been transferred as far as the key. `sync` is the transfer's progress, or null if there is no
- * transfer.
+ * Returns a function that checks whether a write made in `slot` is already covered by the snapshot chunks received so
+ * far. `sync` is the progress of the snapshot transfer, or null if there is no transfer.
  */
 export function coveredBy(sync: SyncMark | null, slot: number): (table: Merged, key: string) => boolean {
   if (sync === null || slot > sync.upTo) return () => false

@@ -9,8 +9,8 @@ export interface HubState {
   readonly rows: WatchedRows
   readonly ticks: number
   /**
-   * The highest slot whose changes may be visible in `rows`. As an exception, rows received in a snapshot can be newer,
-   * so callers must also check each row's slot.
+   * The highest slot whose decree may have been applied to `rows`. Rows received in a snapshot can come from later
+   * slots, so callers must also check each row's slot.
    */
   readonly shown: number
 }

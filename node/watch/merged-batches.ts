@@ -87,8 +87,8 @@ export class MergedBatches {
   }
 
   /**
-   * Extends the batch with older changes, and then enforces the memory limit. Returns false if those changes are no
-   * longer available or the batch has been evicted.
+   * Extends the batch backwards towards the position `to`, and then enforces the memory limit. Returns false if the
+   * required changes are no longer available, or if the batch has been evicted.
    */
   #extend(batch: MergedBatch, to: Position, work: { rows: number }): boolean {
     if (!this.#all.has(batch)) return false

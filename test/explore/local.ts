@@ -93,10 +93,7 @@ export type NodeEvent =
 export interface Outcome {
   readonly local: NodeModel
   readonly sent: readonly Message[]
-  /**
-   * The votes that became durable during this step. The checker records them first, because its other checks depend on
-   * which decrees are chosen.
-   */
+  /** The votes that became durable during this step. The checker uses them to determine which decrees are chosen. */
   readonly votes: readonly Vote[]
   /** The write batches, and the node's data after each batch. Both are checked against the chosen decrees. */
   readonly merges: readonly { readonly view: Disk; readonly writes: readonly Write[] }[]

@@ -10,7 +10,10 @@ export class CallSequencer {
     this.#workload = workload
   }
 
-  /** Creates a call. On completion, `check` receives the result and the call's starting sequence number. */
+  /**
+   * Creates a call. When the call completes, `check` receives the result and `begunAt`, the value of `this.now` when
+   * the call began.
+   */
   call(
     program: string,
     parameters: Readonly<Record<string, ParameterValue>>,

@@ -2,8 +2,8 @@ import { follow } from '../api/follow.ts'
 import { read } from '../api/read.ts'
 
 /**
- * A watch that reconnects after this long without events skips to the current revision, because resuming from an old
- * revision could make the node resend every entry. Watches without an `onGap` callback never skip.
+ * If a watch has received no events for this long, it skips to the current revision when it reconnects (see `onGap`).
+ * Resuming from an old revision could make the node resend every entry.
  */
 const SILENCE_MS_MAX = 60_000
 

@@ -39,8 +39,8 @@ export async function compareAndSwap(call: EtcdCall, request: TxnRequest): Promi
   if (answer === undefined) return undefined
   if (answer.$case === 'aborted') throw leaseNotFound()
   const { revision, value, complete } = answer.value
-  // A retry may get an incomplete response, because the cluster does not keep very large results. `value` is then null,
-  // and the code below would mistake that for a successful swap.
+  // The cluster saves results to answer retries, but omits very large values. An omitted `value` is null, so the code
+  // below would wrongly report a successful swap.
   if (!complete) throw resultLost()
   const header = innerHeader(revision)
   const succeeded = isNull(value)

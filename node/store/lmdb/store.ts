@@ -125,8 +125,8 @@ function createOpenStorage(
     if (!lock.isHeld()) {
       await lock.unlock()
       lock = await lockDirectory(path).catch((thrown: unknown) => {
-        // If our data file was deleted, closing the store would lose the data. A failure to lock the directory normally
-        // closes the store, so throw `unusable` instead, which triggers a retry.
+        // If the data file has been deleted, the store must stay open, or its data would be lost. In that case, report
+        // the error as `unusable`, so that the caller retries instead of closing the store.
         throw isDataFileInPlace() ? thrown : new StoreError('unusable', reasonOf(thrown), thrown)
       })
       isSaving = false
@@ -165,9 +165,9 @@ function createOpenStorage(
     save: async (checkpoint) => {
       const closed = files.close()
       prepareDirectory(path)
-      // Our files have been deleted. If we crashed now, the node would restart in an empty directory and form a new
-      // cluster. To prevent that, create a log segment first: a node refuses to start if it finds a segment but no data
-      // file.
+      // Create an empty log segment right away, in case we crash while recreating the deleted files. A node that
+      // restarts in an empty directory would form a new cluster, whereas a node that finds only a log segment refuses
+      // to start.
       closeSync(openSync(join(path, segmentFile(1)), 'a', OWNER_ONLY_FILE))
       await closed
       await lockAgain()

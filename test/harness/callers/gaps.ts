@@ -12,7 +12,7 @@ export interface Outages {
   readonly partialMs: number
   /** Like `recoveryMs`, but ignores the node that suffered the fault. */
   readonly disturbanceMs: number
-  /** The time until all nodes have fully recovered, measured from the start of the period. */
+  /** The time from the start of the measurement until all nodes have fully recovered. */
   readonly recoveryMs: number
 }
 
