@@ -45,7 +45,8 @@ export function offsetAt(text: string, { line, column }: Position): number | und
  */
 export function excerptAt(text: string, offset: number): string {
   const { start, end } = lineAt(text, offset)
-  // A code point can take two UTF-16 code units, so double the limits when slicing and trim the excess afterwards.
+  // `BEFORE_MAX` and `AFTER_MAX` count code points, and a code point can take two UTF-16 code units. Slice enough text
+  // for the worst case, then trim the excess.
   let before = Array.from(text.slice(Math.max(start, offset - 2 * BEFORE_MAX - 2), offset))
   let after = Array.from(text.slice(offset, Math.min(end, offset + 2 * AFTER_MAX + 2)))
   if (before.length > BEFORE_MAX || start < offset - 2 * BEFORE_MAX - 2) before = ['…', ...before.slice(-BEFORE_MAX)]

@@ -78,8 +78,8 @@ test('calls that are too close to their deadlines do not hold up new calls', asy
   const refused = run(3_000)
   await vi.advanceTimersByTimeAsync(50)
   expect(await refused).toMatchObject({ end: 'overloaded none' })
-  // Send 16 calls to reach the in-flight limit. The server redirects them so late that the client does not expect a
-  // retry to finish before the deadline.
+  // Send 16 calls to reach the in-flight limit. The server holds the calls and then redirects them. By that point, the
+  // client estimates that there is too little time left to retry.
   const held: Answer[] = []
   serve = (_, answer) => held.push(answer)
   const late = Array.from({ length: 16 }, () => run(3_000))

@@ -135,7 +135,7 @@ function mergeFrom(first: Link, nowMs: number): Span | undefined {
     link = follow(link.span.next)
     const more = link.span !== undefined && (!link.isBoundary || isOverdue(link, nowMs))
     if (count === 1 && !more) break
-    // A reset batch is a full snapshot, so it replaces all earlier changes. The `again` flag discards those changes.
+    // A reset batch is a full snapshot, so set the `again` flag to discard the changes collected so far.
     const batch = parts.add({ revision, changes, merged: true, reset, more, again: reset })
     if (batch === undefined) continue
     link.isBoundary = true

@@ -88,10 +88,10 @@ function catchUpBeforeLeading(step: Step, phase: Leading): void {
   if (phase.union === null && best !== undefined && best[1].complete >= last) {
     return startSync(step, best[0])
   }
-  // None of the nodes that elected us has all the slots up to `last`, so sync from each of them in turn. Together they
-  // cover every slot:
-  // - One of these nodes accepted a decree for slot `last + 1`, which requires having merged slot `last`.
-  // - Every earlier slot was merged by a majority, and any majority includes one of these nodes.
+  // No single node that elected us has all the slots that we need, so sync from each node in turn. Together, these
+  // nodes have every slot up to `last`:
+  // - One of them accepted a decree for slot `last + 1`, so it must have applied slot `last`.
+  // - Every earlier slot was applied by a majority, and any majority includes one of these nodes.
   phase.union ??= [...phase.promises.keys()].filter((id) => id !== state.id)
   const source = phase.union[0]
   if (source !== undefined) return startSync(step, source, true)
@@ -218,12 +218,12 @@ export function onMissing(step: Step, from: NodeId, message: Body<'missing'>): v
 }
 
 /**
- * Handles a `refused` message (rule C). There are two cases:
+ * Handles a `refused` message (rule C in docs/internals/protocol.md). If the sender has promised a higher ballot, we
+ * abandon ours.
  *
- * - The sender has promised a higher ballot. We abandon our ballot.
- * - The sender has accepted a decree for a later slot than the one we are trying to fill. We ignore the refusal,
- *   because the majority that elected us reported no such decree and can still vote for our proposals. A new election
- *   could end in the same refusal, causing a livelock.
+ * Otherwise, the sender refused because it has already accepted a decree for a later slot. We ignore such a refusal,
+ * since the majority that elected us can still vote for our proposals. Starting a new election could lead to the same
+ * refusal and cause a livelock.
  */
 export function onRefused(step: Step, message: Body<'refused'>): void {
   const { state, options } = step

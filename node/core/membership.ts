@@ -126,9 +126,9 @@ function knownComplete({ state }: Step, phase: Leading, id: NodeId): number {
   const follower = phase.followers.get(id)
   if (follower === undefined) return -1
   const { complete, votedFrom, votedTo } = follower
-  // Under load, `complete` is often out of date, so we also use the follower's recent votes. A vote for slot n proves
-  // that the follower has applied slot n - 1. The votes help only if there is no gap between `complete` and those
-  // applied slots.
+  // Under load, the follower's reported progress (`complete`) is often out of date. Its recent votes prove that it has
+  // also applied slots `votedFrom - 1` through `votedTo - 1`. Count that range too, unless a gap separates the range
+  // from `complete`.
   return complete >= votedFrom - 2 ? Math.max(complete, votedTo - 1) : complete
 }
 

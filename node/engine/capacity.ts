@@ -18,7 +18,7 @@ export const CAPACITY = {
   /** The node warns that it is nearly full when this fraction of its space is in use. */
   warningShare: 0.9,
   /**
-   * The node logs "no longer full" when less than this fraction of its space is in use. The value is well below
+   * The storage warning is cleared once usage drops below this fraction of the node's capacity. The value is well below
    * `warningShare` to keep the warning from flapping.
    */
   reliefShare: 0.8,
@@ -181,8 +181,8 @@ function spaceLimitOf(usage: Usage, maxBytes = Number.POSITIVE_INFINITY): SpaceL
   const wouldDeletesHelp = freeBytes + logReserveBytes >= Math.min(CAPACITY.logBytesMin, reservedBytes / 4)
   const leftBytes = wouldDeletesHelp ? freeBytes + reusableBytes : freeBytes
   const spareBytes = leftBytes - reservedBytes
-  // Even on a full disk, new data can go into the data file's free pages. We keep a quarter of the file free, because a
-  // commit writes new pages before it releases old ones. This margin also leaves space for writes that are already in
+  // Even on a full disk, new data can go into the data file's free pages. We reserve a quarter of the file as headroom,
+  // because a commit writes new pages before it releases old ones. The headroom also covers writes that are already in
   // flight.
   const pagesBytes = reusableBytes - (usedBytes + reusableBytes) / 4
   const bytes = usedBytes + (wouldDeletesHelp ? Math.max(spareBytes, pagesBytes) : spareBytes)

@@ -32,8 +32,8 @@ export class ForwardedRequests {
    * Returns an idempotent function that cancels the wait. Call it when the result is no longer needed.
    */
   expect(request: Request, respond: Respond): () => void {
-    // Track a request only if its session was opened explicitly, because such sessions have unique ids. The id of a
-    // standalone call can be reused, so a lookup could return another call's result.
+    // Results are looked up by session id, so track only requests from client sessions, whose ids are unique. Other
+    // kinds of session can reuse an id, and we might return the wrong request's result.
     if (request.kind.type !== 'program' || !isOfKind('client', request.session)) return () => undefined
     const waiting = { request: withScopedSession(request), respond }
     this.#waiting.add(waiting)

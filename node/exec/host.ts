@@ -20,8 +20,9 @@ export interface LaggingMember {
 }
 
 /**
- * Checks whether the whole cluster supports the given feature level (see features.ts). Returns null if so. Otherwise
- * returns a member whose software may be too old, or the name of a storage backend that does not support the level.
+ * Returns null if the whole cluster supports the given feature level (see features.ts). Otherwise returns one of:
+ * - A member whose software may be too old.
+ * - The name of a storage backend that does not support the level.
  */
 export type MemberBelow = (level: number) => LaggingMember | string | null
 

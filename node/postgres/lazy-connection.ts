@@ -2,8 +2,8 @@ import type { Connection } from './connection.ts'
 import type { Connector } from './connector.ts'
 
 /**
- * Manages a database connection that is opened on demand and reopened when it becomes unusable. Do not share the
- * returned object between components.
+ * Manages a database connection that is opened on demand and reopened when it becomes unusable. Not safe for concurrent
+ * use.
  */
 export function lazyConnection(connector: Connector, mayWrite: boolean, connection: Connection | null = null) {
   let held = connection

@@ -32,7 +32,7 @@ export class Watch {
   readonly #source: WatchSource
   /** Called when `read` may be able to make progress. */
   readonly wake: () => void
-  /** The last slot whose changes the client has seen, or null if that slot is not known yet. */
+  /** The client has seen all changes up to this slot. Null if the slot is not known yet. */
   #slot: number | null = null
   /** The client has seen all changes up to this revision. Null if it wants only future changes. */
   #revision: number | null
@@ -61,8 +61,8 @@ export class Watch {
   /**
    * @param after The last revision that the client has seen. Pass 0 to receive all existing entries first, or null to
    * receive only future changes.
-   * @param unreadRevision The store's current revision if `source` lags behind the store, and 0 otherwise. Used only
-   * when `after` is null.
+   * @param unreadRevision Where the watch starts if `after` is null. Pass 0 to use the latest revision in `source`. If
+   * `source` lags behind the store, pass the store's current revision instead.
    */
   constructor(
     prefix: string,
@@ -183,7 +183,7 @@ export class Watch {
   }
 
   #readHistory({ window }: History, cursor: Cursor, bytesMax: number): Progress {
-    // Reading the history advances `#revision`, which makes `#slot` stale. `#next` recomputes the slot when needed.
+    // The history is read by revision rather than by slot, so the cached slot is about to become stale.
     this.#slot = null
     if (cursor.revision >= window.revision) return this.#becomeIdle(cursor.revision)
     const { prefix } = this
@@ -230,8 +230,8 @@ export class Watch {
     // - This watch lags, and other watches have the same prefix. Replaying every transaction for each watch would be
     //   too expensive, but they can all share one merged batch.
     if (this.#isBatchOpen || (decree.hasValues && !(isLagging && this.#source.isShared(this.prefix)))) return false
-    // Do not merge while the client is partway through a block of changes. A merged batch covers whole blocks, so the
-    // client would receive some changes twice.
+    // Do not merge the backlog if the client has already received part of the current block of changes. A merged batch
+    // covers whole blocks, so the client would receive that part twice.
     return known <= decree.before || (decree.isWhole && known < (decree.blocks[this.#block]?.revisions[0] ?? 0))
   }
 
@@ -247,8 +247,10 @@ export class Watch {
   }
 
   /**
-   * Starts sending the changes that the client has missed, and returns the first chunk. `slot` is the last slot that
-   * the client has seen. Pass -1 if that slot is unknown, or null to send all entries.
+   * Starts sending the changes that the client has missed, and returns the first chunk.
+   *
+   * @param slot The last slot that the client has seen, or -1 to resume from the client's last revision instead. Pass
+   * null to start over and send all entries.
    */
   #beginCatchUp(slot: number | null, bytesMax: number): Progress {
     const known = slot === null ? null : { slot, revision: this.#revision ?? 0 }

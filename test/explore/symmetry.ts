@@ -15,8 +15,8 @@ export class Symmetry {
   readonly #bounds: Bounds
   readonly #duringElections: readonly number[]
   /**
-   * The permutations of node ids that are allowed once no more elections can start. The array is indexed by a bitmask
-   * of the nodes that have stood for election.
+   * The permutations of node ids that are allowed once no more elections can start. Maps a bitmask of the nodes that
+   * have stood for election to a list of indexes into `RENAMINGS`.
    */
   readonly #afterElections: readonly (readonly number[])[]
 

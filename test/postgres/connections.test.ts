@@ -73,8 +73,8 @@ test('reads and watches follow a database that moves to another server', async (
       if (seen.has('new')) return
     }
   })()
-  // The watch must survive the move to another server even if the current revision is much higher than that of any
-  // stored entry. Revisions derive from transaction ids, so we run empty transactions to advance the revision.
+  // The watch must survive the move to another server even if the revision has advanced far beyond the last write.
+  // Revisions are derived from PostgreSQL transaction ids, so we advance the revision by running empty transactions.
   const { revision } = await db.put('old', true)
   await waitFor('the watch', () => seen.has('old'))
   server.query('DO $$ BEGIN FOR n IN 1..2000 LOOP PERFORM pg_current_xact_id(); COMMIT; END LOOP; END $$')

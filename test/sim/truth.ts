@@ -146,8 +146,9 @@ export class Truth {
           break
         }
         case 'chunk':
-          // If this run keeps tombstones for absent members indefinitely, a member must be able to catch up without a
-          // full snapshot. Nodes that joined or left are exempt, because no tombstones are kept for non-members.
+          // In some runs, tombstones are kept no matter how long a member is absent, so no member should need a full
+          // snapshot. Nodes that joined or left during the run are exempt, because no tombstones are kept for
+          // non-members.
           if (write.whole !== null && this.#bounds.absentTicks >= LONG_TICKS && this.#isFounderAndMember(node)) {
             fail(`${node} needed a whole snapshot, although it was only briefly absent`)
           }

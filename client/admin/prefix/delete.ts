@@ -5,8 +5,8 @@ import { asInt, asList, asString } from '../../wire/parts.ts'
 import { isTooLarge, supportsOwners } from './owners.ts'
 
 /**
- * Deleting an owner, such as a lease, also deletes its keys, so we first check those keys for recent writes. To stay
- * within a program's cost limit, we skip the check if the owner has more than this many keys.
+ * The maximum number of attached keys that we check for concurrent writes before deleting their owner, such as a lease.
+ * If an owner has more keys, we skip the check to stay within the cost limit for programs.
  */
 export const OWNED_KEYS_MAX = 1_000
 
@@ -52,8 +52,7 @@ export async function countPrefix(request: Request, prefix: string): Promise<Pre
   let example: string | undefined
   const largeOwners: string[] = []
   const text = pageProgram((await supportsOwners(request)) ? 'result = owned(key);' : 'result = [];')
-  // An owner may have too many keys for one program to list. In that case the request fails even with a page size of 1,
-  // so retry without listing the owned keys.
+  // If even a page with a single entry is too large, that entry owns too many keys. Retry without listing those keys.
   const requestWithFallback: Request = (program) =>
     request(program).catch((error: unknown) => {
       const limit = asInt(program.parameters.find(({ name }) => name === 'limit')?.value)
@@ -77,8 +76,8 @@ export async function countPrefix(request: Request, prefix: string): Promise<Pre
   return { entries, outside, largeOwners, example, revision }
 }
 
-// Deletes one page of keys, except for keys written after `$revision`. The result is a pair to match the format of
-// `DELETE_WITH_OWNED`.
+// Deletes one page of keys, except for keys written after `$revision`. `result` holds two counts: the deletions inside
+// the prefix, and those outside it (always 0 here).
 
 const DELETE = pageProgram(`
   result = [0, 0];

@@ -59,8 +59,9 @@ export function formatCell(value: WireValue | undefined, isUnsafe: (text: string
 }
 
 /**
- * Formats a string as a table cell that `parseText` can read back. If `isUnsafe` returns true, the string is quoted,
- * unless it is a harmless number such as `-1`.
+ * Formats a string as a table cell that `parseText` can read back.
+ *
+ * @param isUnsafe Detects text that needs quoting, such as a spreadsheet formula. Ignored for numbers such as `-1`.
  */
 export function formatText(text: string, isUnsafe: (text: string) => boolean): string {
   const needsQuotes = breaksRoundTrip(text) || (isUnsafe(text) && typeof parseCell(text) === 'string')

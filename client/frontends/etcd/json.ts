@@ -111,8 +111,8 @@ export async function serveJson(request: IncomingMessage, response: ServerRespon
 const JSON_HEADERS = { 'content-type': 'application/json' } as const
 
 /**
- * Checks the cluster's health by running an empty program. A `not_allowed` response counts as healthy, because load
- * balancers do not send an access token.
+ * Checks the cluster's health by running an empty program. Load balancers send no access token, so the cluster may
+ * respond with `not_allowed`. That response still counts as healthy.
  */
 function responds(call: EtcdCall): Promise<boolean> {
   return run(call, '').then(

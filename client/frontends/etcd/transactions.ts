@@ -75,8 +75,8 @@ const ABORT_ERRORS = new Map<string, () => EtcdError>([
 /**
  * Makes one attempt to run the transaction as a Decree program.
  *
- * Returns undefined if the program exceeds a limit. Nothing is written in that case, so the caller can retry with
- * different settings.
+ * Returns undefined if the program exceeds a limit. Nothing is written in that case, so the caller can safely retry,
+ * for example by asking for fewer entries.
  *
  * @param returned How many entries to include in the result.
  * @param isDeep Whether to allow deeply nested values.

@@ -20,8 +20,8 @@ interface NodeAccess {
   /** Whether the calls come from the etcd port. Such calls run with higher program limits. See `ThreadCall`. */
   readonly isEtcd?: boolean
   /**
-   * The credentials for the network connections that measure and report latency. Ordinary requests reach the node
-   * in-process and do not use these credentials.
+   * The credentials that `LatencyReporter` uses for its network connections. Ordinary requests stay within this process
+   * and do not use these credentials.
    */
   readonly credentials: ChannelCredentials
 }

@@ -124,8 +124,8 @@ describe('committed programs', () => {
     const story = (seen: number, reads: Json) =>
       new HistoryBuilder().run(0, asks).run(0, runs('get "x";', seen, reads === null ? {} : { x: reads }))
     expect(anomalies(story(1, 1))).toEqual([])
-    // The checker cannot rule out that `x` is missing. The program may have run after an unrecorded transaction, seen
-    // revision 2 and deleted `x`.
+    // Finding `x` missing is not necessarily an anomaly. A transaction outside the recorded history may have taken
+    // revision 1. The program would then have seen revision 2 and deleted `x`.
     expect(anomalies(story(1, null))).toEqual(['undecided'])
   })
 

@@ -18,10 +18,7 @@ export interface Mismatch {
   readonly keys: readonly string[] | null
   /** A description of the difference, phrased to complete a sentence about the program, such as "writes nothing". */
   readonly difference: string
-  /**
-   * The values that another program wrote at the same revision as `entry`. Because `entry` sees these values, older
-   * writes to the same keys cannot explain the mismatch.
-   */
+  /** The values that another program wrote at the same revision as `entry`. They are visible to `entry`. */
   readonly groupWrites: ReadonlyMap<string, Written>
   /** Another program that definitely wrote at the same revision as `entry`, if there is one. */
   readonly rival: Entry | null
@@ -62,7 +59,10 @@ export class Sequence {
     return this.#placed
   }
 
-  /** Inserts a program with an unknown outcome into the replay, at index `before` of the list `#placed[at]`. */
+  /**
+   * Inserts a program with an unknown outcome into the gap that precedes group `at`. A gap can hold several programs,
+   * and `before` is the new program's index among them.
+   */
   place(entry: Entry, at: number, before: number): void {
     this.#placed[at]?.splice(before, 0, entry)
     this.#next = Math.min(this.#next, at)
@@ -88,8 +88,8 @@ export class Sequence {
   }
 
   /**
-   * Assigns consecutive revisions to the programs inserted before group `at`. The final program gets revision `last`.
-   * Returns undefined if the assignment contradicts the recorded history.
+   * Returns consecutive revisions, ending with `last`, for the programs that `place` inserted before group `at`.
+   * Returns undefined if those revisions contradict the recorded history.
    */
   revisions(at: number, last: number): readonly number[] | undefined {
     const placed = this.#placed[at] ?? []
@@ -172,8 +172,8 @@ export class Sequence {
   }
 
   /**
-   * Replays a group, assuming that `writer` created the group's revision. Every other program in the group must
-   * reproduce its reported result and write nothing.
+   * Replays a group of programs that reported the same revision. Only `writer`, if there is one, is allowed to write.
+   * Every other program must reproduce its reported result without writing.
    */
   #runWith(at: number, group: Group, writer: Candidate | null): Mismatch | undefined {
     const wrote = writer?.writes ?? NO_WRITES
