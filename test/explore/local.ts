@@ -352,7 +352,7 @@ class EventRunner {
           const { to, nonce, after, cursor, upTo } = notice
           const { chunk, cursor: next } = this.#local.view.chunk(after, cursor, ROWS_PER_CHUNK)
           const { floor } = this.#local.view.marks
-          // Do not send the chunk if this node has already dropped tombstones that the requester needs. The requester
+          // Do not send the chunk if this node may have dropped tombstones that the requester needs. The requester
           // would have to start over anyway.
           if (this.#rules.isBelowFloor(after, floor) && !this.#rules.mayEnd(upTo, floor)) break
           this.#effects.sent.push({

@@ -92,6 +92,7 @@ describe('a chain of calls', () => {
     ['templates', '$"{', '}"'],
   ])('does not overflow the stack at the limit if every call is nested in %s', (_name, open, close) => {
     // `callNestingMax` limits the total nesting depth of a call chain, so divide that budget evenly among the calls.
+    // Reserve two levels for the final `return 1`, and two for each caller's `x = p()`.
     const text = nestedChain(open, close, Math.floor((limits.callNestingMax - 2) / (limits.callDepthMax - 1)) - 2)
     expect(runsWithoutCrash(text, 1_000)).toBe(true)
     expect(new Memory().run(text).value).toBe(1n)

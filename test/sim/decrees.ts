@@ -119,8 +119,8 @@ export class Decrees {
   }
 
   /**
-   * Call this when a node forwards a request. Records the latest revision that any client has seen, so that we can
-   * check later that a forwarded read was not stale. See rule E in docs/internals/protocol.md.
+   * Call this when a node forwards a request. If a read carries the follower's promised ballot (`backing`), it only has
+   * to see the revisions that clients had received by this point. See rule E in docs/internals/protocol.md.
    */
   forwarded(request: Request): void {
     if (request.backing !== undefined) this.#answeredWhenForwarded.set(request, this.#answeredRevision)

@@ -49,6 +49,8 @@ export class Shadow {
    *
    * The old process can no longer count its own vote, because the new process may have promised a higher ballot. To
    * answer a read, the old process must be connected to enough peers to form a majority without that vote.
+   *
+   * We check this rule directly, because breaking it rarely causes a stale read in a simulation.
    */
   checkResponse({ kind }: Request, response: Response): void {
     if (kind.type !== 'program' || canWrite(kind.text) || response.type !== 'committed') return

@@ -151,7 +151,10 @@ export class Sequence {
     return rerun(entry, this.state)
   }
 
-  /** Whether replaying `entry` at `revision` reproduces its reported result without writing anything. */
+  /**
+   * Whether `entry`, a candidate for the writer of `revision`, could have been a reader instead. A program that
+   * branches on revision numbers may fit either role.
+   */
   #readsAt(revision: number, entry: Entry): boolean {
     if (!entry.reach.asksRevision) return false
     this.state.revision = revision
