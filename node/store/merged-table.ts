@@ -229,7 +229,8 @@ export class MergedTable<T extends { readonly slot: number }> {
    * given key range.
    *
    * A tombstone in the snapshot counts as a missing row, even if the tombstone is older than our row. The sender may
-   * have deleted the key again and already dropped the newer tombstone.
+   * have deleted the key again and already dropped the newer tombstone. The slots can also be equal, because the
+   * tombstones that this method creates keep the deleted row's slot.
    */
   dropAbsent({ behind: after, through, upTo }: KeyRange, rows: readonly Keyed<T>[]): void {
     const slots = new Map(rows.flatMap(([key, row]) => (this.#kind.isDead(row) ? [] : [[key, row.slot]])))

@@ -45,7 +45,8 @@ export class CatchUp {
   #isRestart: boolean
 
   /**
-   * @param known The slot and revision that the client has reached, or null if the client needs all entries.
+   * @param known The client's last complete slot and latest revision, or null if the client needs all entries. The
+   * revision may be partway through the next slot.
    * @param isAgain Whether the client must first discard the chunks of an earlier, unfinished batch.
    */
   constructor(

@@ -23,7 +23,10 @@ export const KEY_COST_ROWS = 0.05
 export class ChangeBlock {
   readonly keys: readonly string[]
   readonly revisions: readonly number[]
-  /** Whether the current batch of changes continues in the next block. A batch is usually one transaction. */
+  /**
+   * Whether the current batch of changes continues in the next block. If so, this block contains no other batch. A
+   * batch is usually one transaction.
+   */
   readonly isContinued: boolean
   /**
    * The decree's body and the offsets of each change within it. Storing offsets instead of one `Uint8Array` per change

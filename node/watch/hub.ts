@@ -20,8 +20,8 @@ export interface MergeProgress {
   /** The body of the decree in slot `complete`. Null if the node does not have it, e.g. after a snapshot. */
   readonly body: Uint8Array | null
   /**
-   * Whether the store's current revision is known. The revision is read from `body`, so this flag is true if `body` is
-   * available. The flag is also true before the first decree is merged.
+   * Whether the revision at slot `complete` is known. The revision is read from `body`, so this flag is true if `body`
+   * is available. The flag is also true while `complete` is 0.
    */
   readonly isKnown: boolean
 }

@@ -38,7 +38,7 @@ export interface EndEvent {
   readonly type: 'end'
   readonly time?: number
   readonly replicas?: readonly Replica[]
-  /** The final value of every key that appears in the history. */
+  /** The final value of each list and register in the history, by key. */
   readonly reads?: Readonly<Record<string, Json>>
 }
 

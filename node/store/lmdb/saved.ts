@@ -9,7 +9,7 @@ import { beginCopy, DATA_FILE, finishCopy, installCopy } from './compaction.ts'
 
 /**
  * A replacement for a deleted data file. The open descriptor keeps the data readable even if the replacement is deleted
- * too.
+ * too. The file is not modified until the store is reopened.
  */
 interface SavedDataFile {
   readonly descriptor: number

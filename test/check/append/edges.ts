@@ -62,7 +62,7 @@ const nodeOf = (append: Append): number => append.operation.index
  * must therefore come after all observed appends, and after every other operation that read the whole list.
  *
  * An edge from every reader to every unseen append would take quadratic space, so readers are linked to the appends
- * through shared helper nodes.
+ * through two chains of helper nodes. The chains run in opposite directions, so that a reader can skip its own append.
  */
 class UnseenAppends {
   readonly #graph: GraphBuilder

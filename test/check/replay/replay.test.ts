@@ -125,7 +125,8 @@ describe('committed programs', () => {
       new HistoryBuilder().run(0, asks).run(0, runs('get "x";', seen, reads === null ? {} : { x: reads }))
     expect(anomalies(story(1, 1))).toEqual([])
     // Finding `x` missing is not necessarily an anomaly. A transaction outside the recorded history may have taken
-    // revision 1. The program would then have seen revision 2 and deleted `x`.
+    // revision 1. The program would then have seen revision 2 and deleted `x`. Having changed nothing, it would still
+    // report revision 1.
     expect(anomalies(story(1, null))).toEqual(['undecided'])
   })
 
