@@ -133,8 +133,8 @@ export function choose(
 /**
  * Compiles a comparison.
  *
- * Set `comparesInput` if an operand may come from a parameter. This enables a warning for a likely mistake: an empty
- * string parameter compares equal to null, which is the result of reading a missing key.
+ * Set `comparesInput` if an operand may come from a parameter. This enables a warning for a likely mistake: outside
+ * modules, an empty string parameter compares equal to null, which is the result of reading a missing key.
  */
 export function compare(
   { operator, at }: Comparison,

@@ -26,7 +26,7 @@ export function compileScan(scan: Scan, compile: Compile): Evaluate {
  * (`most`).
  *
  * `most` is normally the same as `limit`, where null means unlimited. A scan with `to ""` selects nothing, so in that
- * case `most` is 0.
+ * case `most` is 0. The range cannot express this, because `ScanRange` treats "" as unbounded.
  */
 export function compileRange(
   scan: Scan,

@@ -3,8 +3,8 @@ import { limits } from '../limits.ts'
 
 /**
  * Tracks the nesting depth at the current position, to limit the parser's recursion. Each enclosing bracket or prefix
- * operator adds one level. For example, `x` in `!(-x)` is at depth 3. A minus sign that could be a subtraction does not
- * count as a prefix operator.
+ * operator adds one level. For example, `x` in `!(-x)` is at depth 3. We never underestimate the depth, even for
+ * invalid text. The only exception is `ttl -x`, where the minus sign could be a subtraction.
  *
  * Throws a `SourceTextError` if the depth exceeds `limits.nestingMax`.
  */

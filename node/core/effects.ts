@@ -85,7 +85,8 @@ export type Write =
  *
  * A snapshot may omit old tombstones, so the receiver has to infer deletions within the range. The chunk reflects every
  * write in slots <= `upTo`. If a local row was written in one of those slots but is missing from the chunk, the row
- * must have been deleted. The receiver replaces the row with a tombstone.
+ * must have been deleted. The receiver replaces the row with a tombstone, because every deletion after slot
+ * `Marks.floor` needs one.
  */
 export interface WholeRange {
   readonly behind: string

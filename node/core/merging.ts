@@ -29,7 +29,10 @@ export function learnConfigFromDecree(step: Step, { header }: Decree): void {
   learnConfig(step, header.next ?? header.config)
 }
 
-/** Records that our data is up to date through `slot`. Tombstones up to slot `floor` may already have been dropped. */
+/**
+ * Records that our data is up to date through `slot`. The peers that we synced from may have dropped tombstones up to
+ * slot `floor`, so we raise our own floor to match.
+ */
 export function completeUpTo(step: Step, slot: number, floor = 0): void {
   const marks = withComplete(step.state.marks, slot)
   setMarks(step, floor > marks.floor ? { ...marks, floor } : marks)

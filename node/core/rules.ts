@@ -36,7 +36,7 @@ export interface Rules {
   writesBeforeMissing(): boolean
   /**
    * Whether an acceptor must refuse a `prepare` message (rule B). It refuses if `ballot` is below the promised ballot,
-   * or if it has already promised the same ballot to a different candidate.
+   * or if the two are equal and the sender does not own the ballot.
    */
   refusesPrepare(promised: Ballot, ballot: Ballot, isOwner: boolean): boolean
   /**
@@ -69,8 +69,8 @@ export interface Rules {
   isQuorum(config: Config, has: (id: NodeId) => boolean): boolean
   /**
    * Whether a node has durably merged every decree up to `slot - 2`. Before the membership can change in `slot`, a
-   * majority of the new configuration must pass this check. Otherwise, a series of membership changes could remove all
-   * the nodes that store an old decree.
+   * majority of the new configuration must pass this check. Otherwise, a series of membership changes could leave a
+   * majority of the nodes without an old decree.
    */
   hasEnough(complete: number, slot: number): boolean
   /** Whether one decree may both add and remove a member. Always false: replacing a member takes two decrees. */

@@ -238,7 +238,7 @@ export interface Sync {
   readonly source: NodeId
   /**
    * Whether the sync should include decrees that the peer applied out of order. A new leader sets this flag when it
-   * must combine data from several peers to catch up.
+   * must combine data from several peers to catch up. The fetched slots count as merged only after the last sync.
    */
   readonly everything: boolean
   /**

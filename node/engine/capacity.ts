@@ -18,8 +18,8 @@ export const CAPACITY = {
   /** The node warns that it is nearly full when this fraction of its space is in use. */
   warningShare: 0.9,
   /**
-   * The storage warning is cleared once usage drops below this fraction of the node's capacity. The value is well below
-   * `warningShare` to keep the warning from flapping.
+   * The node logs "storage is no longer full" once usage drops below this fraction of the node's capacity. The value is
+   * well below `warningShare` to keep the log from flapping.
    */
   reliefShare: 0.8,
   /**

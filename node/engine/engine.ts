@@ -147,8 +147,8 @@ export class Engine {
     this.#executor = new Executor(
       options.view,
       {
-        // Until this node has accepted or applied its first decree, it may fall back on its local clock if the cluster
-        // time is unknown.
+        // Our own clock may be wrong, so we fall back on it only if there is no decree to count time from. A decree
+        // that is merely accepted counts too, because the leader will re-propose it.
         clockMs: () => this.time.read(options.view.timeMs === 0 && this.#core?.state.accepted === null),
         memberBelow: (level) =>
           this.#config === null ? null : this.#peerStatus.findMemberBelow(level, this.#config, host.nowMs()),
@@ -219,7 +219,7 @@ export class Engine {
   }
 
   /**
-   * This node's id and promised ballot, sent with each forwarded request. The ballot shows that this node still
+   * This node's id and promised ballot, sent with each forwarded request. The ballot shows whether this node still
    * supports the leader, so the leader may be able to serve a read without a heartbeat round (see `Core.isBackedBy`).
    *
    * Null if the consensus core is not running, or if this node has lost exclusive access to its storage.
