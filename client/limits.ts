@@ -97,7 +97,10 @@ export const LIMITS = {
    * the leader again.
    */
   forwardingMs: 30_000,
-  /** After a failover, the client checks at this interval whether it can switch back to its preferred server. */
+  /**
+   * After a failover, the client checks at this interval whether it can switch back to its first listed server. This
+   * applies only if that server forwards requests to the leader.
+   */
   failbackMs: 1_000,
   /**
    * When an idle client loses its last stream, it opens a new one after this delay. Without a stream, the client would

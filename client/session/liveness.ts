@@ -47,7 +47,10 @@ export class Liveness {
     this.#inTransit.push(bytes)
   }
 
-  /** Records that `count` responses were received. */
+  /**
+   * Records that `count` responses were received. Requests arrive in order, so n responses prove that the first n
+   * requests have arrived.
+   */
   answered(count: number): void {
     this.#inTransit.splice(0, count)
   }

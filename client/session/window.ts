@@ -74,8 +74,8 @@ export class Window {
   }
 
   /**
-   * Whether an overload would probably make the call miss its deadline. We cap the estimated response time at half of
-   * the call's timeout. Without the cap, a call with a short timeout would be considered late from the start.
+   * Whether an overload would probably make the call miss its deadline. The call needs twice the expected response
+   * time, capped at half of its timeout. Without the cap, a call with a short timeout would be late from the start.
    */
   #isLate(call: SessionCall): boolean {
     return (

@@ -20,7 +20,7 @@ export class WriteSet {
   readonly #latest = new Map<string, Write>()
   /**
    * The first delete of each key. If the key is deleted again, we reuse this delete and discard any put made in
-   * between.
+   * between. A second delete would find no owned keys, because a transaction cannot attach keys to an owner.
    */
   readonly #deletes = new Map<string, Write>()
 

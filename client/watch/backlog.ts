@@ -85,7 +85,7 @@ export class Backlog {
   /**
    * Switches this reader to `list` without losing any unread batches. Called when two subscriptions are combined.
    *
-   * All readers of the old list must switch at the same time.
+   * All readers of the old list must switch at the same time, because this method links that list to the new one.
    */
   join(list: BatchList): void {
     this.#list.end.forward = list.end
