@@ -61,7 +61,7 @@ const STATUS_TIMEOUT_MS = 2_000
 const HASH_TIMEOUT_MS = 60_000
 
 /**
- * Fetches the status of every member and joining node, using the seed nodes to discover them. The result is sorted by
+ * Fetches the status of the seed nodes, and of every member and joining node that they report. The result is sorted by
  * address.
  */
 export async function fetchClusterStatus(

@@ -81,7 +81,7 @@ function encodeKeys(keys: KeyRange): { readonly [name: string]: Input } {
  * because doing so delays other programs.
  *
  * - `few`: return the entries, but abort if a range is large. We try this mode first.
- * - `none`: return no entries. We fetch them afterwards from the node's history of recent revisions.
+ * - `none`: only check read access. We fetch the entries afterwards from the node's history of recent revisions.
  * - `all`: return as many entries as the limits allow. We fall back to this mode if the history cannot be used.
  */
 export type ReturnMode = 'few' | 'none' | 'all'
@@ -118,7 +118,7 @@ export function encodeStep({ operation, keys, branch }: Step, returnMode: Return
         keepsValue: ignoreValue,
         keepsLease: ignoreLease,
         // In `none` mode, we fetch values after the commit, so this key must still exist then. This flag makes the
-        // program abort if a later operation deletes the key.
+        // program abort if a later operation deletes the key. We then retry in `all` mode.
         mustRemain: returnMode === 'none' && hasDeletes,
       }
     }

@@ -164,7 +164,8 @@ export class EtcdWatch implements FeedConsumer {
    * Whether a batch may be missing events that the client needs.
    *
    * A merged batch keeps only the last change to each key, so it may be incomplete. However, nothing is missing if all
-   * of its changes belong to the next revision that the client expects.
+   * of its changes belong to the next revision that the client expects. Accepting such a batch lets a watch start at
+   * the oldest readable revision, as in etcd.
    */
   #lacksEvents({ reset, merged, revision }: WatchBatch, changes: readonly KeyChange[]): boolean {
     if (reset && this.after > 0) return true
