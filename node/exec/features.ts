@@ -77,7 +77,8 @@ export function mayTrackCreation(view: ReadView, memberBelow: MemberBelow): bool
  * Whether the leader may spread the deletion of an owner key and its attached keys over several transactions.
  *
  * Every member must have reported support for this feature, including members that are now offline. Otherwise, an
- * outdated member could rejoin, become leader before the deletion finishes, and resurrect the owner key.
+ * outdated member could rejoin, become leader before the deletion finishes, and resurrect the owner key. Nothing else
+ * keeps such a member out, because this feature does not change the storage format.
  */
 export function mayDeferDeletes(memberBelow: MemberBelow): boolean {
   return memberBelow(DEFERRED_DELETES_LEVEL) === null

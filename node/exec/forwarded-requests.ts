@@ -26,8 +26,8 @@ export class ForwardedRequests {
   }
 
   /**
-   * Calls `respond` if this node learns the request's result from a chosen decree. Decrees do not contain read results
-   * or oversized results in full, so such results never trigger `respond`.
+   * Calls `respond` if this node sees a majority vote for a decree that contains the request's result. Decrees do not
+   * contain read results or oversized results in full, so such results never trigger `respond`.
    *
    * Returns an idempotent function that cancels the wait. Call it when the result is no longer needed.
    */

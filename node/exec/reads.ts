@@ -23,6 +23,8 @@ interface WaitingRead {
  *   sent after the read arrived.
  *
  * Responses to rejected requests are held back in the same way.
+ *
+ * Within each of the two queues, reads become ready in arrival order, so we only check the first read.
  */
 export class WaitingReads {
   /** Reads that must wait for a pending batch (layer) to be chosen. */

@@ -22,8 +22,8 @@ const CLOSE_MS_MAX = 1_000
 export interface ForwardingNode extends Pick<ApiHandler, 'submit' | 'nowMs'> {
   readonly leader: { readonly address: string } | null
   /**
-   * This node's id and promised ballot, which we attach to each forwarded request. The ballot proves that this node
-   * still follows the leader, and can save the leader a round of heartbeats before a read. See `Engine.backing`.
+   * This node's id and promised ballot, which we attach to each forwarded request. The ballot tells the leader whether
+   * this node still supports it, which can save a round of heartbeats before a read. See `Engine.backing`.
    */
   readonly backing: Backing | null
   /**

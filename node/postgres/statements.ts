@@ -47,7 +47,7 @@ const DISTRIBUTED_REVISION_OFFSET = 520
  * An upper bound on how many transactions can begin during the lifetime of a single transaction.
  *
  * Restoring a backup adds this margin to the transaction counter, so that even the oldest running transaction has a
- * higher revision than the restored entries.
+ * higher revision than the restored entries. This matters because reads take their revision from that transaction.
  */
 const CONCURRENT_MAX = 1_000_000
 

@@ -7,8 +7,8 @@ import { Gaps, scanLive } from './gaps.ts'
 import type { Keyed } from './merge-scans.ts'
 
 /**
- * A model of a store. `keys` maps each written key to true if it is live, or false if it was deleted. `visited` counts the
- * keys that scans have read.
+ * A model of a store. `keys` maps each written key to true if it is live, or false if it was deleted. `visited` counts
+ * the keys that scans have read.
  */
 class Model {
   readonly gaps = new Gaps()

@@ -100,8 +100,8 @@ export class RivalNodes {
   }
 
   /**
-   * Makes `node` the leader and brings its state up to date. `recoveredIndex` selects which unfinished proposal, if
-   * any, the new leader recovers.
+   * Makes `node` the leader and brings its state up to date. `recoveredIndex` selects which unfinished proposal the new
+   * leader recovers. If the index is out of range, the leader recovers none.
    */
   elect(node: number, recoveredIndex: number): void {
     const rival = this.#rival(node)
