@@ -247,8 +247,8 @@ async function enqueue(
     if (result.status === 'committed') place.revision = result.revision
   }
 
-  // A new queue entry normally counts as just renewed. An election candidate must still call `renew`, because that call
-  // also announces the leader.
+  // Creating the queue entry normally counts as its first renewal. An election candidate must call `renew` explicitly,
+  // because that call also announces the leader.
   if (candidacy === undefined) renewed(takenAtMs, ahead, result)
   return place
 }

@@ -12,11 +12,11 @@ interface Chunk {
 }
 
 /**
- * Tracks all unsettled calls.
+ * Tracks all unsettled calls and assigns their sequence numbers.
  *
- * While a call holds a sequence number, the cluster must keep the results of all later calls. To keep that period
- * short, we do not assign a number until the call is sent. A call that has to wait for a retry releases its number,
- * unless an earlier attempt may have taken effect.
+ * A call should hold its number as briefly as possible, because the cluster must keep the results of all later calls in
+ * the meantime. We therefore do not assign a number until the call is sent. A call that has to wait for a retry
+ * releases its number, unless an earlier attempt may have taken effect.
  *
  * Calls mostly settle in order, so we keep them in arrays. One `Map` entry per call would cause frequent rehashing and
  * more garbage collection.

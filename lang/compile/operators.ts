@@ -133,8 +133,9 @@ export function choose(
 /**
  * Compiles a comparison.
  *
- * Set `comparesInput` if an operand may come from a parameter. This enables a warning for a likely mistake: outside
- * modules, an empty string parameter compares equal to null, which is the result of reading a missing key.
+ * Set `comparesInput` if an operand may come from a parameter. The comparison then warns if one operand is an empty
+ * string and the other is null. Outside modules, these values compare equal, so an empty parameter could accidentally
+ * match the null returned for a missing key.
  */
 export function compare(
   { operator, at }: Comparison,

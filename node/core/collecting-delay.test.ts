@@ -92,8 +92,8 @@ describe('collectingDelay', () => {
   it('reports an outdated member in preference to a lagging one', () => {
     const state = leading({ [C]: { complete: 200, lag: 300 } }, { collectable: 0, collectors: new Set([C]) })
     expect(delay(state)).toMatchObject({ member: B, why: 'outdated', slots: 0 })
-    // An outdated member would have kept tombstone cleanup from starting. So once `collectable` > 0, B no longer counts
-    // as outdated, and C is reported instead.
+    // A positive `collectable` means that tombstone cleanup has started, which requires every member to support it. B
+    // therefore cannot be outdated, and C is reported instead.
     expect(delay({ ...state, collectable: 1 })).toMatchObject({ member: C, why: 'behind' })
   })
 

@@ -126,9 +126,9 @@ function knownComplete({ state }: Step, phase: Leading, id: NodeId): number {
   const follower = phase.followers.get(id)
   if (follower === undefined) return -1
   const { complete, votedFrom, votedTo } = follower
-  // Under load, the follower's reported progress (`complete`) is often out of date. Its recent votes prove that it has
-  // also applied slots `votedFrom - 1` through `votedTo - 1`. Count that range too, unless a gap separates the range
-  // from `complete`.
+  // Under load, the follower's reported progress (`complete`) is often out of date, so we also use its recent votes. A
+  // vote for slot n proves that the follower has applied slot n - 1. We count these applied slots only if there is no
+  // gap between them and `complete`.
   return complete >= votedFrom - 2 ? Math.max(complete, votedTo - 1) : complete
 }
 

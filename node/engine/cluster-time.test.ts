@@ -92,8 +92,8 @@ test('a clock jump counts as an outage, because the machines and their clients w
   receivePongAt(5_200, 60_000, 5_190)
   clockMs += 100
   expect(uptimeAt(5_200)).toBe(200)
-  // Three seconds later, the peer still has not reset its uptime. The node concludes that the clock jump was a false
-  // alarm, and adopts the peer's uptime.
+  // A real outage would have reset the peer's uptime too. Three seconds later, the peer still reports a long uptime, so
+  // the node treats the clock jump as a false alarm and adopts the peer's value.
   for (let ms = 5_500; ms <= 8_000; ms += 500) ledAt(ms)
   receivePongAt(8_000, 60_000, 7_990)
   clockMs += 2_800

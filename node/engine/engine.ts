@@ -147,8 +147,8 @@ export class Engine {
     this.#executor = new Executor(
       options.view,
       {
-        // Our own clock may be wrong, so we fall back on it only if there is no decree to count time from. A decree
-        // that is merely accepted counts too, because the leader will re-propose it.
+        // Our own clock may be wrong, so we fall back on it only if no decree provides a timestamp. Even a decree that
+        // is accepted but not yet applied rules out the fallback, because the leader will re-propose that decree.
         clockMs: () => this.time.read(options.view.timeMs === 0 && this.#core?.state.accepted === null),
         memberBelow: (level) =>
           this.#config === null ? null : this.#peerStatus.findMemberBelow(level, this.#config, host.nowMs()),

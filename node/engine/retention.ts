@@ -67,8 +67,8 @@ export class Retention {
     const samples = [...this.#samples, { tick, slot, tombstonesCreated: this.#tombstonesCreated }]
     const { keptTicks, tombstonesMax } = this.#options
     // Tombstones are normally kept for `keptTicks` ticks. If there are more than `tombstonesMax` tombstones, drop the
-    // oldest until at most `tombstonesMax / 2` remain. To see how many would remain, count those created since each
-    // sample, because the `tombstones` total does not shrink until the next checkpoint.
+    // oldest until at most `tombstonesMax / 2` remain. We use `tombstonesCreated` to find the cutoff, because the
+    // `tombstones` count does not shrink until the next checkpoint.
     const old = samples.findLastIndex((sample) => tick - sample.tick >= keptTicks)
     const isOverLimit = tombstones > tombstonesMax
     const half = isOverLimit

@@ -49,14 +49,14 @@ export interface OpenStorage {
    */
   isDeleted?(): boolean
   /**
-   * Rescues the data. Called only after the storage's files have been deleted (see `isDeleted`).
+   * Saves the data to new files. Called only after the original files have been deleted (see `isDeleted`).
    *
-   * The implementation must call `checkpoint(act)`, which flushes the log to the tables and then runs `act`. Take a
-   * snapshot of the tables inside `act`. Then copy the snapshot to new files and create an empty log. Writes made after
-   * the snapshot are not saved.
+   * `checkpoint(act)` flushes the log to the tables and then runs `act`. The implementation must call `checkpoint` and
+   * take a snapshot of the tables inside `act`. It must then copy the snapshot to new files and create an empty log.
+   * Writes made after the snapshot are not saved.
    *
-   * Rejects with an Error if saving is currently impossible. A `locked` StoreError means that another process is using
-   * the same data, so this process must shut down.
+   * Rejects if saving is currently impossible. If the error is a `locked` StoreError, another process is using the same
+   * data, and this process must shut down.
    */
   save?(checkpoint: <T>(act: () => T) => Promise<T>): Promise<void>
   /**

@@ -58,8 +58,8 @@ export interface Transition {
   /** Whether the node's state is unchanged. */
   readonly isPure: boolean
   /**
-   * The ids of the messages that the node queued, to be sent after its pending disk write completes. Null unless
-   * queuing messages was the only change to the node's state.
+   * The ids of the newly queued messages, which the node will send after its pending disk write completes. Null if no
+   * messages were queued, or if the node's state also changed in another way.
    */
   readonly queuedMessageIds: readonly number[] | null
 }

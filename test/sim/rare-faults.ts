@@ -51,7 +51,8 @@ export const MINORITY_ABSENT: Fault = {
     const [first] = absent
     if (first === undefined) return false
     for (const machine of absent) {
-      // Stop gracefully to flush the node's rows to disk, so that deleting them during catch-up creates tombstones.
+      // Stop gracefully to flush the node's rows to disk. We want the node to delete on-disk rows when it catches up,
+      // because those deletions create tombstones.
       machine.stop(100)
       machine.mayStart = false
     }

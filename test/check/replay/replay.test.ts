@@ -124,9 +124,9 @@ describe('committed programs', () => {
     const story = (seen: number, reads: Json) =>
       new HistoryBuilder().run(0, asks).run(0, runs('get "x";', seen, reads === null ? {} : { x: reads }))
     expect(anomalies(story(1, 1))).toEqual([])
-    // Finding `x` missing is not necessarily an anomaly. A transaction outside the recorded history may have taken
-    // revision 1. The program would then have seen revision 2 and deleted `x`. Having changed nothing, it would still
-    // report revision 1.
+    // A missing `x` is not necessarily an anomaly. If an unrecorded transaction took revision 1, the program would
+    // create `x` at revision 2 and then delete it. The two changes would cancel out, so the program would commit
+    // nothing and still report revision 1.
     expect(anomalies(story(1, null))).toEqual(['undecided'])
   })
 
