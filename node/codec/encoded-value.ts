@@ -19,9 +19,7 @@ class EncodedValue extends Encoded {
   readonly #source: Buffer
   readonly #start: number
   readonly #end: number
-  /**
-   * This value can be nested at least this many levels deep inside another value without exceeding the nesting limit.
-   */
+  /** The greatest depth at which we know that this value can be embedded without exceeding the nesting limit. */
   #depth: number
   readonly #onOpen: ((bytes: number) => void) | undefined
   #decodedBytes: number | undefined

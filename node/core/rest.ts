@@ -24,8 +24,9 @@ export function restTicks(state: Readonly<State>, options: CoreOptions, rules: R
     return Math.max(1, Math.min(heartbeatAt, rotateAt) - tick)
   }
   if (phase.type !== 'follower') return 1
-  // Wake up as soon as the next heartbeat is overdue. If our process stalls during a sleep, the lost time counts toward
-  // the election timeout. A longer sleep could therefore make us suspect a healthy leader.
+  // Wake up as soon as the next heartbeat is overdue. The whole planned sleep counts toward the election timeout, even
+  // if our process stalls and cannot receive heartbeats. With a longer sleep, such a stall could make us suspect a
+  // healthy leader.
   const overdueAt = state.leaderHeardAt + options.heartbeatTicks + OVERDUE_TICKS
   return state.electionAt > overdueAt + 1 ? Math.max(1, overdueAt - tick) : 1
 }

@@ -238,7 +238,8 @@ export interface Sync {
   readonly source: NodeId
   /**
    * Whether the sync should include decrees that the peer applied out of order. A new leader sets this flag when it
-   * must combine data from several peers to catch up. The fetched slots count as merged only after the last sync.
+   * must sync from several peers in turn to catch up. The leader does not mark the fetched slots as merged until all of
+   * those syncs have finished.
    */
   readonly everything: boolean
   /**

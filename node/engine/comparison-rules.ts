@@ -49,11 +49,11 @@ export function classifyMismatch({ own, deleted, other }: Slots, merged: Merged)
 export type RecheckVerdict = 'difference' | 'restorable' | 'damaged' | 'pending'
 
 /**
- * Rechecks a row for which `classifyMismatch` returned `unclear`. No slot above `bound` had been chosen at the time of
- * the first check.
+ * Rechecks a row for which `classifyMismatch` returned `unclear`. `bound` is the highest slot that could have been
+ * chosen at the time of the first check.
  *
- * If the row exists on only one node, that node may simply be behind. The mismatch is real if the row is unchanged
- * after the node has caught up to `bound`.
+ * If the row exists on only one node, that node may simply have a delete left to merge. The mismatch is real if the row
+ * is unchanged after the node has caught up to `bound`.
  *
  * If our row is unreadable, we can restore it from the peer once both nodes have caught up to `bound`. The peer's copy
  * must be no newer than `bound`. Restoring cannot overwrite newer data: if we had merged a newer write, our row would

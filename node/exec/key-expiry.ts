@@ -21,7 +21,7 @@ export class KeyExpiry {
    * The next decree deletes the keys whose expiry time is at or before this timestamp. Null if no keys have expired.
    */
   #dueMs: number | null = null
-  /** The revision at the last call to `findExpired`, if no key was about to expire then. Otherwise null. */
+  /** The revision at which `findExpired` last ran. Null unless that run confirmed that no key was about to expire. */
   #quietRevision: number | null = null
 
   /** Whether the leader should propose a decree to delete expired keys, even if there are no requests. */

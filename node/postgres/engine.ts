@@ -280,11 +280,10 @@ export class PostgresEngine implements ApiHandler, AdminHandler, Gatekeeper {
   }
 
   /**
-   * Wraps `respond` so that a new watch cannot miss a write that was sent just after it.
+   * Wraps `respond` so that a client that opens a watch and then immediately writes cannot miss that write.
    *
-   * A client runs an empty program to get the starting revision for a watch. If a later write overtakes that program,
-   * the watch would start too late. The wrapper prevents this by reporting the revision at which the program was
-   * submitted.
+   * The client runs an empty program to get the watch's starting revision. If the write overtook that program, the
+   * watch would start too late. The wrapper prevents this by reporting the revision at which the program was submitted.
    */
   #withSubmissionRevision(respond: Respond): Respond {
     const begun = this.#writes.begun()

@@ -113,9 +113,9 @@ export class Horizons {
     // marker: a client that resumes from it has seen every earlier change.
     if (revision === first + REVISIONS_PER_TRANSACTION - 1) return { ended: revision, unseen: [allFrom(revision + 1)] }
     const index = this.#horizons.findLastIndex(({ unassigned }) => unassigned <= first)
-    // The client got `revision` from a write, so we need a sample that is older than that write's snapshot. The sample
-    // at `index` is the last one before the write got its revisions. The snapshot was taken slightly before that
-    // assignment, so go back one more sample.
+    // `revision` comes from a write, so we need a sample that is older than that write's snapshot. The sample at
+    // `index` is the last one before the write reserved its revisions. A write takes its snapshot slightly before it
+    // reserves revisions, so go back one more sample.
     const seen = this.#horizons[index - 1]
     if (seen === undefined) return null
     const earlier = seen.unseen.map(([from, to]): Range => [from, Math.min(to, first - 1)])

@@ -75,8 +75,8 @@ export function takeSnapshot(
      */
     hash: () => read(hashRows(rows)),
     /**
-     * Yields the encoded entries (`EntryRow`) in key order. Yields a chunk after about every millisecond of work, even
-     * if the chunk is empty. The caller must finish using each chunk before returning to the event loop.
+     * Yields chunks of encoded entries (`EntryRow`) in key order. Each chunk takes about a millisecond to produce, and
+     * may be empty. The caller must finish using each chunk before returning to the event loop.
      *
      * Throws an Error if the store is closed or the snapshot is inconsistent.
      */

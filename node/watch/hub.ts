@@ -60,8 +60,8 @@ export class WatchHub {
   /** Whether the hub knows the current revision and can follow new decrees. False during catch-up from a snapshot. */
   isReady = false
   /**
-   * The highest slot whose changes may be visible in the store. While the node is receiving a snapshot, this value can
-   * be too low, so callers must also check the slot of each row.
+   * The highest slot whose changes may be visible in the store, as far as the hub knows. An incoming snapshot can add
+   * rows from later slots, so callers must also check the slot of each row.
    */
   shown = 0
   #quietTicks = 0

@@ -119,8 +119,9 @@ export class Decrees {
   }
 
   /**
-   * Call this when a node forwards a request. If a read carries the follower's promised ballot (`backing`), it only has
-   * to see the revisions that clients had received by this point. See rule E in docs/internals/protocol.md.
+   * Call this when a follower forwards a request. If a read carries the follower's promised ballot (`backing`), the
+   * read only has to see the revisions that clients received before it was forwarded. See rule E in
+   * docs/internals/protocol.md.
    */
   forwarded(request: Request): void {
     if (request.backing !== undefined) this.#answeredWhenForwarded.set(request, this.#answeredRevision)

@@ -12,7 +12,7 @@ import { parseNamedCall } from '../../node/exec/named-call.ts'
 // Compilation is deterministic, so we save time by sharing compiled programs across all simulated nodes and runs.
 // `NodePrograms` simulates each node's cache misses.
 
-/** Memoizes what `ProgramCache.prepare` returns when its cache is empty, keyed by program text. */
+/** Maps each program's text to the result of calling `prepare` on an empty `ProgramCache`. */
 const PREPARED = new Map<string, Program | ParseJob>()
 const OUTCOMES = new Map<string, ParseOutcome>()
 const FINISHED = new Map<string, Program>()

@@ -130,8 +130,8 @@ export async function copyEntries(
   const backup = { head: state, trailer: { entries: state.entries, sha256: hash.digest('hex') }, read }
   const targetAheadMs = (await to.timeAheadMs?.()) ?? 0
   await restoreBackup(backup, to.write, onProgress, targetAheadMs)
-  // Expiry times are adjusted for how far each cluster's clock is ahead of real time. These clock offsets shrink over
-  // time, so `verifyCopy` needs a tolerance when it compares expiry times.
+  // Each cluster's clock can be ahead of real time, and expiry times are adjusted for that offset. The offset gradually
+  // shrinks, so `verifyCopy` must allow for some drift when it compares expiry times.
   return { ...state, driftMsMax: Math.max(sourceAheadMs, targetAheadMs) }
 }
 

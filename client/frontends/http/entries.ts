@@ -91,9 +91,9 @@ function runWrite(
 ): Promise<ProgramResult> {
   const { headers } = request
   const { checked, plain } = WRITES[name]
-  // A request with an idempotency key may be retried on a node that runs another Decree version. The cluster recognizes
-  // the retry only if the parameters are identical, so every version must include the precondition parameters in such a
-  // request.
+  // If the request has an idempotency key, always include the precondition parameters, as other Decree versions do. The
+  // request may be retried on a node that runs another version, and the cluster recognizes a retry only if the
+  // parameters are identical.
   const isPlain = (headers['if-match'] ?? headers['if-none-match'] ?? headers['idempotency-key']) === undefined
   const program = isPlain
     ? { name, text: plain, parameters }

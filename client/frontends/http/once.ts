@@ -119,7 +119,8 @@ export function retryingExecutor({ session, credentials }: PooledSession, { time
     // Whether an earlier attempt may have run the program. If so, even a compile error leaves the outcome unknown:
     // during an upgrade, one leader may run a program that the next leader cannot compile.
     //
-    // A module has already compiled successfully once, so we assume that an earlier HTTP request may have run it.
+    // Modules are known to have compiled before, so a compile error in a module suggests such an upgrade. This HTTP
+    // request could itself be a retry, so for modules the flag starts out true.
     let mayHaveRun = isModule(program.text)
     for (;;) {
       const leftMs = untilMs - performance.now()

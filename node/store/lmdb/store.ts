@@ -125,8 +125,8 @@ function createOpenStorage(
     if (!lock.isHeld()) {
       await lock.unlock()
       lock = await lockDirectory(path).catch((thrown: unknown) => {
-        // If the data file has been deleted, the store must stay open, or its data would be lost. In that case, report
-        // the error as `unusable`, so that the caller retries instead of closing the store.
+        // If the data file has been deleted, closing the store would lose its data. In that case, use the error code
+        // `unusable`, which the caller handles by keeping the store open and retrying.
         throw isDataFileInPlace() ? thrown : new StoreError('unusable', reasonOf(thrown), thrown)
       })
       isSaving = false

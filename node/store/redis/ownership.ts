@@ -128,11 +128,12 @@ async function throwIfNotEmpty(connection: Connection, instance: Instance): Prom
 }
 
 /**
- * Rejects with a StoreError if the data has a newer format, is damaged, or comes from a replica.
+ * Rejects with a StoreError if the data has a newer format, is damaged, or comes from a promoted replica. Such a
+ * replica may be missing writes that its master acknowledged.
  *
- * A promoted replica is unsafe, because it may be missing writes that its master acknowledged. A replica that
- * was connected only briefly may lack the mark from `MARK_REPLICAS`, so we also check `master_replid2`, which Redis
- * sets on promotion. Redis forgets that id when it restarts, so we permanently mark the replica's data as damaged.
+ * The `MARK_REPLICAS` script flags replicas, but can miss one that was connected only briefly. We therefore also check
+ * `master_replid2`, which Redis sets on promotion. That id does not survive a Redis restart, so when we detect a
+ * replica, we permanently record its data as damaged.
  */
 async function throwIfUnusable(connection: Connection, head: Head, { place, info }: Instance): Promise<void> {
   if (head.size === 0) return
