@@ -229,8 +229,8 @@ export class Attempt implements Transaction {
     const isDeleted = (key: string): boolean => {
       const owner = this.#owners.get(key)
       const index = owner === undefined ? undefined : this.#writes.deleteIndex(owner)
-      // Deleting the owner also deletes the key. Ignore a deletion that happened before the key was recreated, or after
-      // this read began.
+      // Deleting the owner also deletes the key, unless the transaction wrote the key again afterwards. The owner's
+      // deletion counts only if it happened before this read began.
       return index !== undefined && index >= (earlier.own.get(key)?.deletesBefore ?? 0) && index < earlier.deleteCount
     }
     return new Set(candidates.map(({ key }) => key).filter(isDeleted))
@@ -249,8 +249,8 @@ export class Attempt implements Transaction {
 }
 
 /**
- * Whether this transaction may have deleted the key indirectly, by deleting its owner. Note that setting a TTL detaches
- * a key from its owner.
+ * Whether this transaction may have deleted the key indirectly, by deleting its owner. Returns false if the transaction
+ * set a TTL on the key, because doing so detaches the key from its owner.
  */
 function mayHaveLostOwner(key: string, { own, deleteCount }: EarlierWrites): boolean {
   const write = own.get(key)

@@ -19,8 +19,9 @@ export class WriteSet {
   readonly #ordered = new Set<Write>()
   readonly #latest = new Map<string, Write>()
   /**
-   * The first delete of each key. If the key is deleted again, we reuse this delete and discard any put made in
-   * between. A second delete would find no owned keys, because a transaction cannot attach keys to an owner.
+   * The first delete of each key. If the key is deleted again, we just discard any put made in between. There is no
+   * need to record a second delete: the first already removes the keys attached to this key, and a transaction cannot
+   * attach new ones.
    */
   readonly #deletes = new Map<string, Write>()
 

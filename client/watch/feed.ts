@@ -202,8 +202,8 @@ export function openFeed(connection: Pick<Connection, 'routes' | 'renewed'>, eve
   }
 
   /**
-   * Advances a watch to the revision in the server's latest progress report. To avoid skipping changes, we use the
-   * report only if the watch has been idle since the report arrived.
+   * Advances a watch to the revision in the server's latest progress report. The watch must have been idle since the
+   * report arrived. Otherwise we ignore the report, because advancing could skip undelivered changes.
    *
    * This function runs on demand, because updating every watch on every response would be slow.
    */

@@ -39,8 +39,8 @@ export class Pacer {
   }
 
   /**
-   * Records that a batch has arrived. After every `RENEWAL_BYTES` bytes, we reset the time and size limits on delivery,
-   * so that a fast application can keep up with a large burst of changes.
+   * Records that a batch has arrived. Each time `RENEWAL_BYTES` bytes have arrived, we reset the delivery budget for
+   * the current turn of the event loop. The reset lets a fast application keep up with a large burst of changes.
    */
   arrived(bytes: number, nowMs: number): void {
     if (this.#turn === null) return

@@ -125,8 +125,9 @@ export interface RunOptions {
   /**
    * The maximum number of keys that one transaction can delete indirectly, by deleting their owners.
    *
-   * If this option is set and the deletion exceeds this limit or any other, we rerun the program and delete only some
-   * of the owned keys. The caller must delete the remaining keys (see `RunResult.deferred`).
+   * Setting this option also enables partial deletion. If deleting all the owned keys would exceed `ownedMax` or
+   * another limit, we rerun the program and delete only some of them. The caller must delete the remaining keys (see
+   * `RunResult.deferred`).
    */
   readonly ownedMax?: number
   /** The result of `now()`, in milliseconds since 1970. Default: 0. */

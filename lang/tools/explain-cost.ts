@@ -118,8 +118,9 @@ class Estimator {
   hasNonLiteralGets = false
 
   /**
-   * Set `isPlain` if any `get` has a non-literal key. This keeps the minimum cost from counting a read twice when, for
-   * example, `get $key` and `get "a"` refer to the same key.
+   * `isPlain` selects a more conservative estimate of the minimum cost, and must be true if any `get` has a non-literal
+   * key. For example, `get $key` and `get "a"` may refer to the same key, and the normal estimate would then count a
+   * read twice.
    */
   constructor(literals: readonly Value[], isPlain: boolean, module?: ModuleCosts) {
     this.#module = module

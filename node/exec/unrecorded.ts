@@ -45,8 +45,9 @@ export function tryAnswerWithoutRunning(
   const { session, number } = request
   if (isUnrecorded(session)) return false
   if (tryAnswerFromRecord(term, session, number, respond, context)) return true
-  // In a single-request session, just run the program: it will fail if it tries to write. A client session needs a
-  // stronger guarantee, namely that a rejected request can never succeed on retry.
+  // The caller is read-only, so the program will fail if it tries to write. In a single-request session, we can rely on
+  // that failure and let the program run. In a client session, we report the session as expired instead, because a
+  // rejected request must never succeed on retry.
   if (!isOfKind('client', session)) return false
   term.reads.add(respond, WRITE_ACCESS_LOST, term.layers.unsettled)
   return true

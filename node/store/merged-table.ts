@@ -228,9 +228,12 @@ export class MergedTable<T extends { readonly slot: number }> {
    * Deletes the local rows that are missing from another node's full snapshot. `rows` is the snapshot's content for the
    * given key range.
    *
-   * A tombstone in the snapshot counts as a missing row, even if the tombstone is older than our row. The sender may
-   * have deleted the key again and already dropped the newer tombstone. The slots can also be equal, because the
-   * tombstones that this method creates keep the deleted row's slot.
+   * A row also counts as missing if the snapshot contains a tombstone for its key, whatever the tombstone's slot:
+   *
+   * - The tombstone can be older than our row if the key was deleted twice and the sender has dropped the second
+   *   tombstone.
+   * - The tombstone can have the same slot as our row, because tombstones created by this method reuse the deleted
+   *   row's slot.
    */
   dropAbsent({ behind: after, through, upTo }: KeyRange, rows: readonly Keyed<T>[]): void {
     const slots = new Map(rows.flatMap(([key, row]) => (this.#kind.isDead(row) ? [] : [[key, row.slot]])))
@@ -267,8 +270,8 @@ export class MergedTable<T extends { readonly slot: number }> {
 
   *#changesOf(rows: Frozen<T>['inOrder'], floor: number): FrozenRows['changes'] {
     const { table, encode, isDead } = this.#kind
-    // Use the tombstone floor from the start of the checkpoint. Any later increase in `this.#floor` could be lost in a
-    // crash.
+    // `floor` determines which tombstones can be dropped, and was captured when the checkpoint started. Do not use
+    // `this.#floor`, because any increase since then could be lost in a crash.
     const sweepable = Math.min(floor, this.storedThrough)
     for (const { key, value, isStored } of rows) {
       const isLiving = !isDead(value)

@@ -79,8 +79,8 @@ export class RecentDecrees {
   }
 
   /**
-   * Drops the chosen decrees up to and including the given slot. Skips the slot in which this node last accepted a
-   * decree.
+   * Drops the chosen decrees up to and including slot `through`, but keeps the one for the slot in which this node last
+   * accepted a decree.
    */
   forget(through: number): void {
     for (const slot of this.#chosen.splice(0, this.#position(through + 1))) {

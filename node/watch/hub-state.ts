@@ -9,8 +9,8 @@ export interface HubState {
   readonly rows: WatchedRows
   readonly ticks: number
   /**
-   * The highest slot whose decree may have been applied to `rows`. Rows received in a snapshot can come from later
-   * slots, so callers must also check each row's slot.
+   * No decree after this slot has been applied to `rows`. However, rows received in a snapshot can be newer. To
+   * determine how recent the data is, callers must also check each row's slot.
    */
   readonly shown: number
 }

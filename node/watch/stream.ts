@@ -24,7 +24,7 @@ const READ_UNITS = 1_024
 const ID_BYTES = 2
 /**
  * When several watches need the same batches, each batch is sent once with a list of watch ids. These constants limit
- * the number of ids per batch, and the total across those batches.
+ * the length of each list and the combined length of the lists.
  */
 const SHARING_WATCHES_MAX = 1_000
 const SHARED_IDS_MAX = 100_000

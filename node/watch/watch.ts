@@ -61,8 +61,8 @@ export class Watch {
   /**
    * @param after The last revision that the client has seen. Pass 0 to receive all existing entries first, or null to
    * receive only future changes.
-   * @param unreadRevision Where the watch starts if `after` is null. Pass 0 to use the latest revision in `source`. If
-   * `source` lags behind the store, pass the store's current revision instead.
+   * @param unreadRevision The store's current revision, or 0 if `source` is up to date and can supply that revision.
+   * Used as the starting point when `after` is null.
    */
   constructor(
     prefix: string,
@@ -249,8 +249,10 @@ export class Watch {
   /**
    * Starts sending the changes that the client has missed, and returns the first chunk.
    *
-   * @param slot The last slot that the client has seen, or -1 to resume from the client's last revision instead. Pass
-   * null to start over and send all entries.
+   * @param slot Where to resume:
+   * - The last slot that the client has seen, if known.
+   * - `-1` to resume from the client's last revision.
+   * - `null` to start over and send all entries.
    */
   #beginCatchUp(slot: number | null, bytesMax: number): Progress {
     const known = slot === null ? null : { slot, revision: this.#revision ?? 0 }

@@ -28,8 +28,8 @@ export interface Access {
 }
 
 /**
- * The delay between closing one connection and the next after a certificate change. The delay keeps the connections
- * from all being down at the same time.
+ * After a certificate change, we close the old connections one by one at this interval, so that they are not all down
+ * at the same time.
  */
 const RENEWAL_MS = 300
 

@@ -49,8 +49,8 @@ export interface Bounds {
 /**
  * Whether the search must model the progress that followers report in their heartbeat responses.
  *
- * The leader needs to know the followers' progress during a membership change. In a search with at most two slots,
- * their votes already provide that information.
+ * The leader needs these reports during a membership change. A search with at most two slots can omit the reports,
+ * because the leader learns each follower's progress from that follower's votes.
  */
 export function needsFollowerProgress({ change, slots }: Bounds): boolean {
   return change !== '' && slots > 2

@@ -6,8 +6,8 @@ import { Memory } from '../../lang/testing/memory.ts'
 import { fillToByteLimit, largestPrograms, nests } from './extremes.ts'
 
 /**
- * The number of tokens in a list that serves as a timing baseline. Parsing the list takes about 30 ms, depending on the
- * machine. Compiling a program must not block the main thread for longer than this baseline.
+ * Compiling a program must not block the main thread for longer than it takes to parse a list of this many tokens
+ * (about 30 ms, depending on the machine).
  */
 const REFERENCE_TOKENS = 1_000
 

@@ -740,8 +740,8 @@ export class Machine {
     const { body } = message
     if (body.type === 'heartbeat' && this.#heartbeats.has(message)) this.#world.witness.record('heartbeat repeated')
     if (body.type === 'heartbeat') this.#heartbeats.add(message)
-    // Count a heartbeat as proof that the cluster is up, as followers do. The simulator and the nodes must agree on
-    // when an outage ends.
+    // Followers treat a heartbeat as proof that the cluster is up. The simulator must do the same, so that it agrees
+    // with the nodes on when an outage ends.
     if (body.type === 'heartbeat' && body.chosen > 0) {
       this.#world.truth.decrees.uptime.recordLeader(this.#world.schedule.now)
     }

@@ -5,8 +5,8 @@ import { asInt, asList, asString } from '../../wire/parts.ts'
 import { isTooLarge, supportsOwners } from './owners.ts'
 
 /**
- * The maximum number of attached keys that we check for concurrent writes before deleting their owner, such as a lease.
- * If an owner has more keys, we skip the check to stay within the cost limit for programs.
+ * Before deleting an owner, such as a lease, we check its keys for concurrent writes. If the owner has more than this
+ * many keys, we skip the check to stay within the cost limit for programs.
  */
 export const OWNED_KEYS_MAX = 1_000
 
@@ -52,7 +52,8 @@ export async function countPrefix(request: Request, prefix: string): Promise<Pre
   let example: string | undefined
   const largeOwners: string[] = []
   const text = pageProgram((await supportsOwners(request)) ? 'result = owned(key);' : 'result = [];')
-  // If even a page with a single entry is too large, that entry owns too many keys. Retry without listing those keys.
+  // If even a single-entry page is too large, the entry owns more keys than one request can return. Retry without
+  // fetching the owned keys.
   const requestWithFallback: Request = (program) =>
     request(program).catch((error: unknown) => {
       const limit = asInt(program.parameters.find(({ name }) => name === 'limit')?.value)

@@ -44,9 +44,11 @@ export function spansFrom(prefix: string, bound: Buffer): readonly Span[] {
     // In etcd, the bytes 0x80 to 0xFF sort after all ASCII bytes. If `byte` is ASCII, include the keys in which `head`
     // is followed by an escaped byte in that range.
     if (byte > 0 && byte < 0x80) return mark(head + escapeOf(0x80), true)
-    // Also visit the keys in which `head` is followed by the escaped form of `byte`. If `rest` starts with a valid
-    // character, the bytes after that character cannot affect the order. A key that contained the whole character would
-    // store it unescaped, so these keys differ from `rest` before the character ends.
+    // Also visit the keys in which `head` is followed by the escaped form of `byte`.
+    //
+    // If `rest` starts with a valid character, we can truncate `rest` after that character. Valid characters are stored
+    // unescaped, so none of these keys can match all of the character's bytes. A comparison with `rest` therefore never
+    // reaches the later bytes.
     visit(head + escapeOf(byte), rest.subarray(1, length || rest.length))
     if (byte < 0xff) mark(head + escapeOf(byte + 1), true)
   }

@@ -52,8 +52,9 @@ export async function setAside(directory: string): Promise<string | null> {
   const aside = join(place, DAMAGED_DIRECTORY)
   const lock = await lockDirectory(place)
   try {
-    // If the previous call finished, delete the files that it set aside. If it was interrupted, keep them and continue
-    // the move. The data file is moved last, so its presence in `aside` means that the call finished.
+    // `aside` may contain files from a previous call. Delete them if that call finished, but keep them if we are
+    // resuming after an interruption. The data file is the last file moved into `aside`, so its presence means that the
+    // call finished.
     if (existsSync(join(aside, DATA_FILE))) rmSync(aside, { recursive: true })
     mkdirSync(aside, { recursive: true, mode: OWNER_ONLY })
     syncDirectory(place)

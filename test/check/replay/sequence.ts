@@ -152,8 +152,8 @@ export class Sequence {
   }
 
   /**
-   * Whether `entry`, a candidate for the writer of `revision`, could have been a reader instead. A program that
-   * branches on revision numbers may fit either role.
+   * `entry` is a program that may have written `revision`. Returns true if the program could instead have read at that
+   * revision without writing. Both can be plausible if the program branches on revision numbers.
    */
   #readsAt(revision: number, entry: Entry): boolean {
     if (!entry.reach.asksRevision) return false
