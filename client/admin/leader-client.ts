@@ -156,9 +156,9 @@ export class LeaderClient {
         const [refusal] = servers.flatMap((server) =>
           !server.reached && server.isUnauthenticated ? [`${server.address}: ${server.why}`] : [],
         )
-        // A leader that rejects our token looks unreachable, but the correct error is `not_allowed`. Check for a
-        // rejected token even if the cluster looks healthy (`standstill` is null), because the leader starts enforcing
-        // authentication before the followers do.
+        // A leader that rejects our token looks unreachable, but the correct error is `not_allowed`. The leader starts
+        // enforcing authentication before the followers do, so it can reject our token while they still report a
+        // healthy cluster (`standstill` is null).
         const isLocked = standstill === 'no-access' || standstill === null
         const lock = isLocked ? refusal : undefined
         const code = lock === undefined ? 'unreachable' : 'not_allowed'

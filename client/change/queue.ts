@@ -224,7 +224,8 @@ class ChangeQueue {
     const given = { key: this.#key, revision: encodeValue(seen, 'revision'), value }
     const write = (text: string) => request(programOf(text, given))
     if (ttl === null) return write(`${start}put $key $value;`)
-    // An undefined TTL means "keep the current expiry". A batch that deletes the key never takes this branch.
+    // An undefined TTL means "keep the current expiry". We do not need to delete the key first here, because the TTL is
+    // never undefined for a batch that includes a deletion.
     if (ttl === undefined) return writePreservingExpiry(COMMITS_KEEPING_EXPIRY, COMMIT, write)
     return requireTtlSupport(
       request(programOf(`${start}put $key $value ttl $ttl;`, { ...given, ttl: encodeValue(ttl, 'ttl') })),

@@ -57,8 +57,8 @@ export function hold(what: string, ttlMs: number, place: LockPlace): Lock {
     if (leaving !== undefined) return leaving
     clearTimeout(renewal)
     clearTimeout(expiry)
-    // The application must receive the abort signal before the lock is released. The order below is safe, because
-    // `leave` sends the release request asynchronously, after `abort` has run.
+    // The application must receive the abort signal before the lock is released. It is safe to call `leave` first,
+    // because the release request is sent asynchronously, after `abort` has run.
     leaving = place.leave(place.leftMs)
     end.abort(reason)
     return leaving

@@ -74,8 +74,9 @@ export class Window {
   }
 
   /**
-   * Whether an overload would probably make the call miss its deadline. The call needs twice the expected response
-   * time, capped at half of its timeout. Without the cap, a call with a short timeout would be late from the start.
+   * Whether an overload would probably make the call miss its deadline. A call counts as late if its remaining time is
+   * less than twice the expected response time. This threshold is capped at half of the call's timeout, so that a call
+   * with a short timeout is not late from the start.
    */
   #isLate(call: SessionCall): boolean {
     return (

@@ -3,8 +3,10 @@ import { limits } from '../limits.ts'
 
 /**
  * Tracks the nesting depth at the current position, to limit the parser's recursion. Each enclosing bracket or prefix
- * operator adds one level. For example, `x` in `!(-x)` is at depth 3. We never underestimate the depth, even for
- * invalid text. The only exception is `ttl -x`, where the minus sign could be a subtraction.
+ * operator adds one level. For example, `x` in `!(-x)` is at depth 3.
+ *
+ * The minus sign in `ttl -x` is not counted, because it could be a subtraction. In all other cases, including invalid
+ * text, the tracked depth is at least the true depth.
  *
  * Throws a `SourceTextError` if the depth exceeds `limits.nestingMax`.
  */

@@ -21,12 +21,14 @@ interface ClockSample {
 }
 
 /**
- * The clock that a leader uses. It normally follows the local wall clock. If the local clock is more than a second away
- * from the median of the members' clocks, the median is used instead. (More precisely, we use the latest time that a
- * majority of the clocks have reached.)
+ * The clock that a leader uses.
  *
- * The clocks are compared periodically. Between comparisons, cluster time follows the monotonic clock, so a wall clock
- * jump is detected before it can affect a decree.
+ * We periodically compare the local wall clock with the majority time, which is the latest time that a majority of the
+ * members' clocks have reached (roughly the median). If the two are within a second of each other, we set the cluster
+ * clock to the local wall clock's time. Otherwise, we set it to the majority time.
+ *
+ * Between comparisons, the cluster clock advances with the monotonic clock, so a wall clock jump is detected before it
+ * can affect a decree.
  */
 export class ClusterClock {
   readonly #id: NodeId

@@ -8,8 +8,8 @@ const LEADERLESS_MS_MAX = 1_000
  */
 const CLOCK_JUMP_MS_MAX = 2_000
 /**
- * How long we ignore the cluster uptime reported by peers after a clock jump. A jump resets the uptime, but peers may
- * take this long to notice.
+ * A clock jump resets the cluster's uptime, but peers may take this long to detect the jump. During that time, we
+ * ignore the uptime that they report.
  */
 const JUMP_DETECTION_MS = 2_000
 

@@ -26,8 +26,8 @@ export class ForwardedRequests {
   }
 
   /**
-   * Calls `respond` if this node sees a majority vote for a decree that contains the request's result. Decrees do not
-   * contain read results or oversized results in full, so such results never trigger `respond`.
+   * Calls `respond` if this node sees that a majority has voted for a decree containing the request's complete result.
+   * Read results and oversized results never trigger `respond`, because decrees omit or truncate them.
    *
    * Returns an idempotent function that cancels the wait. Call it when the result is no longer needed.
    */

@@ -246,8 +246,10 @@ export class Layers implements ProgramView {
   }
 
   /**
-   * The layer that must be chosen before we can answer the current read, or null if there is none. Answering too early
-   * could reveal changes that never commit, or miss a commit that a follower has already reported to a client.
+   * The layer that must be chosen before we can answer the current read, or null if there is none.
+   *
+   * Without this wait, the read could reveal changes that never commit. The read could also be stale, because a
+   * follower may report a commit to a client before the leader learns of the commit.
    */
   get seen(): Layer | null {
     const mayDepend = [this.#building, this.#flight].some((layer) => layer?.changesRules || layer?.isLearnedByAll)

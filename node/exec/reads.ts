@@ -24,7 +24,8 @@ interface WaitingRead {
  *
  * Responses to rejected requests are held back in the same way.
  *
- * Within each of the two queues, reads become ready in arrival order, so we only check the first read.
+ * Each read waits in one of two queues. The reads in a queue become ready in arrival order, so we check only the head
+ * of each queue.
  */
 export class WaitingReads {
   /** Reads that must wait for a pending batch (layer) to be chosen. */

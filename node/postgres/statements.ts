@@ -46,8 +46,9 @@ const DISTRIBUTED_REVISION_OFFSET = 520
 /**
  * An upper bound on how many transactions can begin during the lifetime of a single transaction.
  *
- * Restoring a backup adds this margin to the transaction counter, so that even the oldest running transaction has a
- * higher revision than the restored entries. This matters because reads take their revision from that transaction.
+ * After a restore, reads must return a revision above those of the restored entries. Reads take their revision from the
+ * oldest running transaction, which can lag this far behind the transaction counter. A restore therefore adds this
+ * margin to the counter.
  */
 const CONCURRENT_MAX = 1_000_000
 
@@ -315,11 +316,11 @@ export function statementsFor(engine: Engine, schema: string, revisions: number)
           FROM ${meta}, pg_snapshot_xmax(pg_current_snapshot()) AS next_id WHERE id = 1`),
     ),
     /**
-     * Returns a lower bound on the revisions that running Decree transactions can write.
+     * Returns a lower bound on the revisions that can be written by Decree transactions that are still running.
      *
      * The query recognizes Decree's transactions by their lock on the `meta` table, which they always take before
-     * obtaining a transaction id. If a transaction finishes before we can inspect its locks, we assume that it belonged
-     * to Decree.
+     * obtaining a transaction id. If a transaction finishes before we can inspect its locks, we conservatively assume
+     * that it belonged to Decree.
      */
     floor: onlyPostgres(
       prepared(`WITH held AS MATERIALIZED (SELECT * FROM pg_locks WHERE granted), foreigners AS (

@@ -50,8 +50,8 @@ function unacknowledgedResults(acked: number, ...parts: readonly Session['result
 }
 
 /**
- * Whether the merge left the session unchanged. If all other fields match, no result can have been removed, so it is
- * enough to compare the number of results.
+ * Whether the merge left the session unchanged. For `results`, comparing sizes is enough, because a merge cannot remove
+ * a result without also changing another field.
  */
 function isSame(held: Session, merged: Session): boolean {
   return (

@@ -45,8 +45,8 @@ export class CatchUp {
   #isRestart: boolean
 
   /**
-   * @param known The client's last complete slot and latest revision, or null if the client needs all entries. The
-   * revision may be partway through the next slot.
+   * @param known The last slot that the client received in full, and the last revision that it received (which may
+   * belong to the next slot). Null if the client needs all entries.
    * @param isAgain Whether the client must first discard the chunks of an earlier, unfinished batch.
    */
   constructor(
@@ -193,8 +193,8 @@ export class CatchUp {
     if (decree.hasValues && recent.slot - this.slot <= options.nearSlots) return block.change(index)
     work.rows += 1
     const latest = this.#readLatest(key)
-    // The key may have been deleted and its tombstone dropped. In that case, send the change from the decree if its
-    // values are still in memory. Otherwise, send a deletion.
+    // `latest` is null if the key was deleted and its tombstone has been dropped. Fall back to the original change, or
+    // to a deletion if the decree's values are no longer in memory.
     if (latest === null) return decree.hasValues ? block.change(index) : encodeDeletion(key, revision)
     this.#slotBySentKey.set(key, recent.slot)
     return latest

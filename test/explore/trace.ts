@@ -107,8 +107,8 @@ function traceStepsOf(worlds: Worlds, actions: readonly Action[]): TraceStep[] {
       wanted.add(messageId)
       traceSteps.push({ node, happening: { type: 'deliver', message: worlds.messages.at(messageId) } })
     }
-    // A `persist` step merely sends replies that were queued earlier. Keep those replies in `wanted` until we reach the
-    // steps that queued them.
+    // A `persist` step merely sends replies that were queued earlier. Keep those replies in `wanted` until we have
+    // walked back to the steps that queued them.
     if (kindOf(action) !== 'persist') for (const some of sent) wanted.delete(some)
     if (kindOf(action) === 'deliver') wanted.add(messageIdOf(action))
     traceSteps.push({ node: nodeOf(action), happening: eventOf(action, worlds.messages) })

@@ -47,8 +47,8 @@ export class SimDisk {
   /** The number of times that the files have been deleted. */
   #deletions = 0
   /**
-   * Whether the current process has saved its data to new files after a simulated deletion. The simulator does not
-   * delete the files again until the node has restarted.
+   * Whether the current process has recreated its data files after the simulator deleted them. If so, the simulator
+   * does not delete the files again until the node has restarted.
    */
   #isSaved = false
   /** Whether the most recent process replayed any log records at startup. */
@@ -160,8 +160,8 @@ export class SimDisk {
     checkpoint: <T>(act: () => T) => Promise<T>,
   ): Promise<void> {
     this.#files.close()
-    // The outer `checkpoint` call waits for any running checkpoint to finish. The inner call can then start
-    // immediately, so it copies exactly the writes that `user.saving()` has just recorded.
+    // `user.saving()` and `#copy()` must see exactly the same writes. The outer `checkpoint` call waits for any running
+    // checkpoint to finish, so that the inner call can start immediately after `user.saving()`.
     const { tables, log, saved } = await checkpoint(() => {
       const saved = user.saving()
       return checkpoint(() => ({ ...this.#copy(), saved }))

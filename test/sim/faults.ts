@@ -86,8 +86,9 @@ export const LEADER_CRASH_DURING_CATCH_UP: Fault = {
       const leader = machines.find(({ leads, isPaused }) => leads && !isPaused)
       if (leader === undefined) return
       const running = machines.filter((machine) => machine.isRunning && machine !== leader && machine !== returned)
-      // Choose the nodes to crash: the largest possible minority, including the leader. Then disconnect followers until
-      // the leader's majority depends on the member that is catching up.
+      // Choose the nodes to crash later: the leader and enough followers to form the largest possible minority. Then
+      // disconnect the remaining followers in `running`, so that the leader needs the vote of the member that is
+      // catching up.
       const lost = [leader, ...running.splice(0, Math.ceil((running.length + 2) / 2) - 2)]
       for (const late of running) {
         late.pause()

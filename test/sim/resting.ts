@@ -70,9 +70,9 @@ export class RestingTicks {
 
   #tick(engine: Engine): void {
     const { now } = this.#world.schedule
-    // Two ticks at the same instant mean that the node slept through the first tick and is catching up. Fail if the
-    // first tick sent an urgent message. Skip the check if the timer is overdue, which means that the simulator paused
-    // the node.
+    // Sleeping must never delay an urgent message. If two ticks run at the same instant, the node slept through the
+    // first one, so any message from that tick was sent late. Skip the check if the timer is overdue, because in that
+    // case the simulator caused the delay by pausing the node.
     if (now === this.#tickedAt && now <= this.#timerDueAt) {
       this.#world.witness.record('tick postponed')
       if (this.#urgent !== null) this.#fail(`deferred the tick for its ${this.#urgent}`)

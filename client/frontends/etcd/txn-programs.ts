@@ -8,8 +8,8 @@ import { LEASE_KEY_PREFIX } from './keys.ts'
 // operation that ran: the number of matching keys, followed by a list of `[key, entry]` pairs.
 
 /**
- * The abort codes used by the programs in this file. A failed read at a specific revision has no code: the program
- * aborts with the index of the read operation instead.
+ * The abort codes used by the programs in this file. If a program cannot read at a requested revision, it aborts with
+ * the index of the read operation instead of one of these codes.
  */
 export const ABORTS = { key: 'key', lease: 'lease', rights: 'rights', large: 'large' } as const
 

@@ -25,8 +25,8 @@ export type OutgoingCall = Pick<Stream, 'write' | 'cancel'> & { end(): void }
 /** How long the server may be silent before we ping it, in ms. */
 const PING_MS = 1_000
 /**
- * The interval between keepalive pings, measured in connection checks (20 checks take 10 seconds). We send these pings
- * even while receiving data, because the server disconnects silent clients.
+ * We check the connection twice a second, and send a keepalive ping on every 20th check. We ping even while receiving
+ * data, because the server disconnects silent clients.
  */
 const CHECKS_PER_PING = 20
 

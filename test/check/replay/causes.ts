@@ -40,8 +40,8 @@ class CauseTracer {
   }
 
   trace({ at, entry, keys, groupWrites }: Mismatch): Causes {
-    // Suspect every program that we inserted into the replay just before the mismatch, regardless of its keys. We may
-    // have assigned it a revision number that belongs to another program.
+    // If we inserted a program into the replay just before the mismatch, we may have assigned it another program's
+    // revision. It is therefore a suspect, regardless of which keys it uses.
     for (const placed of this.#sequence.placed[at] ?? []) this.#placed.add(placed)
     const looked = keys ?? entry.reach.keys
     const rival = this.#sequence.writers[at]

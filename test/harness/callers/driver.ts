@@ -16,8 +16,8 @@ export interface Answer {
   /** The transaction's revision, which is used to order transactions. Null if the system has no revisions. */
   readonly revision: number | null
   /**
-   * Identifies the value that was read. Every value contains a number for this purpose (see `Keys`). If the operation
-   * read two values, `second` identifies the second one.
+   * The identifying number embedded in the value that was read (see `Keys`). If the operation read two values, `second`
+   * holds the number from the second value.
    */
   readonly read?: number
   readonly second?: number
