@@ -45,9 +45,9 @@ function overMemory(): Network {
   let next = 0
   return {
     start: async (address = `memory:${++next}`) => {
-      const { events, ...inbox } = recorder()
+      const { events, ...recorded } = recorder()
       const transport = (await connectPeers(network, address)).peers(address, events)
-      return { address, transport, ...inbox, stop: () => transport.close() }
+      return { address, transport, ...recorded, stop: () => transport.close() }
     },
   }
 }
@@ -55,7 +55,7 @@ function overMemory(): Network {
 function overGrpc(): Network {
   return {
     start: async (address) => {
-      const { events, ...inbox } = recorder()
+      const { events, ...recorded } = recorder()
       const server = new Server(SERVER_OPTIONS)
       const factory = grpcPeers(server)
       const own = await listen(server, address)
@@ -64,7 +64,7 @@ function overGrpc(): Network {
         server.forceShutdown()
         await transport.close()
       }
-      return { address: own, transport, ...inbox, stop }
+      return { address: own, transport, ...recorded, stop }
     },
   }
 }
@@ -250,13 +250,13 @@ describe.each([
     await connected(b, a)
     await connected(b, c)
     await Promise.all([a.transport.close(), a.transport.close()])
-    const inbox = [a.inbox.length, b.inbox.length]
+    const countsBefore = [a.inbox.length, b.inbox.length]
     a.transport.send(b.address, heartbeat(9))
     for (let round = 0; round < 20; round++) {
       b.transport.send(a.address, heartbeat(round))
       await connected(b, c)
     }
-    expect([a.inbox.length, b.inbox.length]).toEqual(inbox)
+    expect([a.inbox.length, b.inbox.length]).toEqual(countsBefore)
     expect(a.unreachable).toEqual([])
   })
 })
