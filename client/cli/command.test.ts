@@ -482,7 +482,9 @@ describe('client status', () => {
   test('is consulted when a program times out, so that the error reports the lost majority', async () => {
     const { leader, follower } = await cluster()
     follower.stop()
-    leader.behave = programs(expireCalls)
+    leader.behave = programs(({ request }) => {
+      if (request.kind?.$case === 'program') expireCalls()
+    })
     const ask = (program: string) => run(['--server-ip', leader.address, '-e', program])
     const why = 'error: 1 of 3 nodes is up: no majority, so no programs can run'
     expect(await ask('get "a";')).toMatchObject({ status: 1, stderr: `${why}; it had no effect\n` })

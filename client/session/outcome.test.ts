@@ -167,7 +167,8 @@ describe('the outcome of a call that got no response', () => {
     await Promise.all(calls)
     // We exceeded `unknownOutcomesMax` by 500, so the client has stopped tracking the oldest 500 calls. It should
     // acknowledge those calls, so that the cluster can discard their results.
-    await vi.waitFor(() => expect(server.frames.at(-1)?.acked).toBe(3 + 500), { timeout: 10_000 })
+    const firstWrite = 3
+    await vi.waitFor(() => expect(server.frames.at(-1)?.acked).toBe(firstWrite + 500), { timeout: 10_000 })
   })
 
   test('cannot be queried with an invalid request id or timeout', async () => {

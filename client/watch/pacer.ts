@@ -9,7 +9,7 @@ export type Delivery = (nowMs: number) => number
  */
 const TURN_MS_MAX = 5
 const TURN_BYTES_MAX = 256 * 1024
-/** Within a turn, the delivery budget is reset each time this many bytes arrive (see `Pacer.arrived`). */
+/** Each time this many bytes arrive within one turn of the event loop, we reset the two limits above. */
 const RENEWAL_BYTES = 64 * 1024
 
 interface Turn {

@@ -178,8 +178,8 @@ const PROBES: Readonly<Record<Traffic, number>> = { liveness: 0xffffffff, bulk: 
 class Endpoint {
   readonly messages: Uint8Array[] = []
   /**
-   * The message numbers, recorded on arrival. If they no longer match the contents of `messages`, the network has
-   * overwritten a buffer after delivering it.
+   * Each message contains a number, which we copy here on arrival. If the message later contains a different number,
+   * the network has overwritten a buffer after delivering it.
    */
   readonly numbers: number[] = []
   readonly unreachable: string[] = []

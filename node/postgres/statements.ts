@@ -161,8 +161,8 @@ export function statementsFor(engine: Engine, schema: string, revisions: number)
      * Returns the amount to add to `meta.base` so that revisions do not go backwards. New revisions must exceed `$1`
      * and every revision already used for an entry or a session id.
      *
-     * Only PostgreSQL needs this check. There, revisions come from transaction ids, and the data may have been copied
-     * from a server with higher ids.
+     * On PostgreSQL, revisions come from transaction ids, and the data may have been copied from a server with higher
+     * ids. CockroachDB and YugabyteDB need no adjustment.
      */
     behind: onlyPostgres(
       prepared(`SELECT greatest(

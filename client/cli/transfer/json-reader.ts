@@ -122,10 +122,8 @@ function parseRecord(
 }
 
 /**
- * Parses one `"key": value` member of a JSON object.
- *
- * If the import rejects a record, we save the record's `raw` text so that the user can retry later. That text must be
- * valid JSON on its own, so we format it as `[key, value]`.
+ * Parses one `"key": value` member of a JSON object as a record to import. Rejected records are saved so that the user
+ * can retry them. A member is not valid JSON on its own, so `raw` returns it as `[key, value]`.
  */
 function parseMember(piece: JsonPiece, note: FieldWarner): ParsedRecord {
   const parts = splitMember(piece.text)

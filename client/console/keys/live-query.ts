@@ -12,7 +12,7 @@ const STEP_MS_MAX = 50
 /** A running query. It yields a partial result after each request, and finally returns the complete result. */
 export type Steps<T> = AsyncGenerator<T, T, undefined>
 
-/** Keeps a query's result up to date while it is on screen. Each run of the query can take many requests. */
+/** Keeps a query's result up to date while it is on screen. */
 export class LiveQuery<T> {
   /**
    * The query's result, or null until the first response. During a refresh, the old result stays visible until the new
