@@ -57,18 +57,18 @@ export class Truth {
    * The callbacks report back to the simulator:
    * - `sampleClocks` runs when a slot is chosen. It samples the machines' clocks for the timestamp checks.
    * - `membersChanged` runs when a slot adds or removes a member.
-   * - `observer` records that the run has covered a scenario, such as "expired key deleted".
+   * - `witness` records that the run has covered a scenario, such as "expired key deleted".
    */
   constructor(
     bounds: TruthBounds,
     sampleClocks: () => void,
     membersChanged: (before: Config, after: Config) => void = () => undefined,
-    observer: ConstructorParameters<typeof Decrees>[1] = () => undefined,
+    witness: ConstructorParameters<typeof Decrees>[1] = () => undefined,
   ) {
     this.#bounds = bounds
     this.#sampleClocks = sampleClocks
     this.#membersChanged = membersChanged
-    this.decrees = new Decrees(bounds, observer)
+    this.decrees = new Decrees(bounds, witness)
   }
 
   /** Number of chosen slots. */

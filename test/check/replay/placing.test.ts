@@ -86,12 +86,12 @@ function agrees(operations: readonly Operation[]): boolean {
   const last = Math.max(0, ...known.map(({ answer }) => answer.revision ?? 0))
   const floorOf = ({ invoked }: Operation): number =>
     Math.max(0, ...known.filter(({ completed }) => completed < invoked).map(({ answer }) => answer.revision ?? 0))
-  const toldBy = ({ answer }: Operation): string =>
+  const reportedReadsOf = ({ answer }: Operation): string =>
     JSON.stringify(Object.entries(answer.reads ?? {}).sort(([a], [b]) => (a < b ? -1 : 1)))
   const textIn = ({ program }: Operation): string => program?.text ?? ''
   const isReadOf = (operation: Operation, state: Contents): boolean => {
     const { readsJson, wrote } = run(textIn(operation), state)
-    return !wrote && readsJson === toldBy(operation)
+    return !wrote && readsJson === reportedReadsOf(operation)
   }
   const follow = (revision: number, state: Contents, unknown: readonly Operation[]): boolean => {
     if (revision > last) return true
@@ -101,7 +101,7 @@ function agrees(operations: readonly Operation[]): boolean {
     if (goOn(state, undefined, unknown)) return true
     for (const writer of here) {
       const { readsJson, after, wrote } = run(textIn(writer), state)
-      if (wrote && readsJson === toldBy(writer) && goOn(after, writer, unknown)) return true
+      if (wrote && readsJson === reportedReadsOf(writer) && goOn(after, writer, unknown)) return true
     }
     return unknown.some((placed) => {
       const { after, wrote } = run(textIn(placed), state)
