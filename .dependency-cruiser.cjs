@@ -30,7 +30,7 @@ const MAY_IMPORT = {
   'node/codec': NODE_BASICS,
   'node/access': ['proto', ...VALUES],
   'node/store': [...NODE_BASICS, 'node/access', 'node/core/{assert,invariants}.ts'],
-  'node/history': [...NODE_BASICS, 'type node/store/index.ts'],
+  'node/history': [...NODE_BASICS, 'node/store/index.ts'],
   'node/watch': ['proto', 'node/shared', 'node/{history,store}/index.ts'],
   'node/distance': [...NODE_BASICS, 'node/{exec,peer}/index.ts'],
   // Only the executor, the parser and the engine on PostgreSQL run programs. Only the engine runs the core.

@@ -1,14 +1,12 @@
 import type { EngineHost } from './engine/engine.ts'
 import { after, EVENT_LOOP, type EventLoop, restMs } from './shared/event-loop.ts'
-import { type Store, StoreError } from './store/index.ts'
+import { type Store, StoreError, TooManySnapshotsError } from './store/index.ts'
 
 /** What the engine's storage needs from its node. */
 export interface StorageOwner {
   isStopping(): boolean
   /** Reports a fatal error. */
   fail(why: string, error: unknown): void
-  /** Reports an unreadable record in the snapshot chunk that starts after `cursor`. */
-  onDamage(cursor: string): void
 }
 
 /** Encoded sizes of the snapshot chunks sent to other nodes. */
@@ -50,19 +48,24 @@ export function storageOf(
       const chunk = isUrgent
         ? store.chunk(above, cursor, sizes.urgentBytes)
         : throttled(loop, () => store.chunk(above, cursor, sizes.bytes))
-      chunk.then(done, (error: unknown) => failReading('reading a snapshot failed', error))
+      chunk.then(done, (error: unknown) =>
+        isDamage(error) ? done(null) : failReading('reading a snapshot failed', error),
+      )
     },
     storedChunk: ({ cursor, slotMin }, done) => {
       storedChunk(store, cursor, slotMin, sizes.bytes).then(done, (error: unknown) => {
-        const isDamaged = error instanceof StoreError && error.code === 'corrupt'
-        if (!isDamaged) failReading('the disk failed', error)
-        else if (!owner.isStopping()) owner.onDamage(cursor)
+        // The peer asks another member if it receives no response.
+        if (!isDamage(error) && !(error instanceof TooManySnapshotsError)) failReading('the disk failed', error)
       })
     },
     measure: (isSettled, done) => {
       store.measure(isSettled).then(done, (error: unknown) => failReading('the disk failed', error))
     },
   }
+}
+
+function isDamage(error: unknown): boolean {
+  return error instanceof StoreError && error.code === 'corrupt'
 }
 
 async function storedChunk(store: Store, cursor: string, slotMin: number, bytesMax: number) {

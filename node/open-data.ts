@@ -22,26 +22,33 @@ import {
 } from './store/index.ts'
 
 /**
- * Opens a server's store. Damaged data is treated like a lost disk: with `--join`, the damaged files are set aside and
- * the node rejoins the cluster with a new store. Without `--join`, this throws an error that explains how to recover.
+ * Opens a server's store. Data that is too damaged to open is treated like a lost disk: with `--join`, the node waits
+ * for `whenRebuildable`, sets the files aside, and rejoins the cluster with a new store.
+ * Without `--join`, this throws an error that explains how to recover.
  */
 export async function openData(
   settings: Settings & Extensions,
   log: ServerLog,
   onSync: (ms: number) => void,
   onDeleted: (failure: unknown) => void,
+  whenRebuildable: () => Promise<void>,
 ): Promise<Store> {
   const { dataDirectory, store, storage } = settings
   // Never replace a custom storage backend, because only the application that supplied it can clear it.
   if (storage !== undefined) return openOrReplace(() => openStore(storage), null, settings, log)
   if (store !== null) {
     const options = { onSync, warn: (message: string) => log.warn({}, message) }
-    const replace = () => replaceRedisData(store).then(() => '')
+    const replace = () =>
+      whenRebuildable()
+        .then(() => replaceRedisData(store))
+        .then(() => '')
     return openOrReplace(() => openRedisStore(store, options), replace, settings, log)
   }
   if (dataDirectory === null) return openMemoryStore()
-  const callbacks = { onConversion: logConversion(log), onCompaction: logCompaction(log), onSync, onDeleted }
+  const onRewrite = (fault: string) => log.error({ why: `it ${fault}` }, 'rewriting the damaged data file')
+  const callbacks = { onRewrite, onConversion: logConversion(log), onCompaction: logCompaction(log), onSync, onDeleted }
   const replace = async (): Promise<string> => {
+    await whenRebuildable()
     const kept = await setAside(dataDirectory)
     return `; the damaged files ${kept === null ? 'were deleted for lack of space' : `are now in ${kept}`}`
   }

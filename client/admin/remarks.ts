@@ -22,7 +22,7 @@ export function faultRemarks(node: StatusResponse): readonly { readonly other: s
     const what = recordsText(faults.filter((fault) => fault.other === other))
     const text =
       other === ''
-        ? `${address} cannot read ${what}, and no other node could supply a copy`
+        ? `${address} cannot read ${what}, and no other node has supplied a copy`
         : `${address} and ${other} hold different data: ${what}`
     return { other, text }
   })

@@ -44,6 +44,8 @@ export interface NodeStatus extends Pick<OwnStatus, CopiedField> {
   readonly held: OwnStatus['held'] | null
   /** When the node last checked its data against other nodes, in ms since 1970. Null before the first check. */
   readonly comparedMs: number | null
+  /** How long the node expects a check of all its data to take, in ms. Null if unknown. */
+  readonly comparisonMs: number | null
   /**
    * The hexadecimal SHA-256 hash of the node's data, and the slot at which the hash was computed. Null unless the
    * status was requested with the `hash` option and the node returned a hash.
@@ -71,7 +73,7 @@ export function statusOf(servers: readonly ServerStatus[]): ClusterStatus {
 
 function toNodeStatus(server: ServerStatus & { readonly reached: true }, highest: number): NodeStatus {
   const { address, status, unhashed } = server
-  const { programs, comparedMs, stateHash } = status
+  const { programs, comparedMs, comparisonMs, stateHash } = status
   return {
     address,
     reached: true,
@@ -92,6 +94,7 @@ function toNodeStatus(server: ServerStatus & { readonly reached: true }, highest
     held: heldOf(status.held),
     faults: faultsOf(status),
     comparedMs: comparedMs === 0 ? null : comparedMs,
+    comparisonMs: comparisonMs === 0 ? null : comparisonMs,
     state: stateHash.length === 0 ? null : { hash: stateHash.toString('hex'), slot: status.hashSlot },
     ...(unhashed === undefined ? {} : { unhashed }),
   }

@@ -263,6 +263,7 @@ describe('client status', () => {
       membersSettled: true,
       change: undefined,
       faults: [],
+      comparisonMs: 0,
       comparedMs: 0,
       peers: [],
       process: undefined,

@@ -132,6 +132,7 @@ const STATUS: StatusResponse = {
   membersSettled: true,
   change: undefined,
   faults: [],
+  comparisonMs: 0,
   comparedMs: 0,
   peers: [],
   process: undefined,

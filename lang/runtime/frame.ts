@@ -335,7 +335,8 @@ export class Frame implements CallContext {
   #write(key: string, value: Value, at: number, lifetime: Lifetime): void {
     const own = this.writes.get(key)
     if (own === undefined && !this.#keys.has(key)) this.#charge(costs.untouched)
-    const { before } = this.#lookUp(key)
+    const isLost = this.#view.isLost?.(key) === true
+    const before = isLost ? undefined : this.#lookUp(key).before
     const { keysMax, entryBytes } = this.#writeLimit
     if (own !== undefined) {
       const bytes = valueBytes(own.value)
@@ -343,7 +344,7 @@ export class Frame implements CallContext {
       this.#patchBytes -= Buffer.byteLength(key) + entryBytes + bytes
     }
     // The key did not exist before the transaction, so drop any pending write instead of recording a deletion.
-    if (value === null && before === undefined) {
+    if (value === null && before === undefined && !isLost) {
       this.writes.delete(key)
       return
     }

@@ -36,6 +36,8 @@ export interface ProgramView {
    * null.
    */
   get(key: string): ViewEntry | undefined
+  /** Whether the key's entry is permanently unreadable. `get` then throws, but a program may overwrite or delete the key. */
+  isLost?(key: string): boolean
   /** Lazily iterates over the entries in the range. The implementation must skip tombstones, and must do so cheaply. */
   scan(...range: ScanRange): Iterable<readonly [key: string, entry: ViewEntry]>
   /**

@@ -57,7 +57,7 @@ interface DirectCall extends Pick<TrackedCall, 'hasEnded' | 'refuse'> {
 
 /**
  * Checks access tokens in one place for all services, so that new methods are protected automatically. Pass the gate to
- * the server, and call `open` before the server listens.
+ * the server, and call `open` once there is a node. Until then, the gate rejects all clients.
  */
 export class Gate {
   readonly #log: AdminLog
@@ -156,11 +156,15 @@ export class Gate {
   #admit(call: TrackedCall, untilMs: number, enter: (holder: Holder) => void): void {
     if (call.hasEnded) return
     const { caller } = call
-    const holder = this.#gatekeeper?.holderOf(caller) ?? null
+    const gatekeeper = this.#gatekeeper
+    if (gatekeeper === null) return call.refuse(NO_NODE)
+    const holder = gatekeeper.holderOf(caller)
     if (holder !== null) return enter(holder)
     if (caller.hash === '') return call.refuse(NO_TOKEN)
     if (performance.now() >= untilMs)
-      return call.refuse(this.#gatekeeper?.leader === null ? UNVERIFIABLE_TOKEN : INVALID_TOKEN)
+      return call.refuse(
+        gatekeeper.leader === null || gatekeeper.isDamaged === true ? UNVERIFIABLE_TOKEN : INVALID_TOKEN,
+      )
     setTimeout(() => this.#admit(call, untilMs, enter), POLL_MS)
   }
 
@@ -274,6 +278,10 @@ class GuardedCall extends ServerInterceptingCall implements TrackedCall {
   }
 }
 
+const NO_NODE: Refusal = {
+  code: status.UNAVAILABLE,
+  details: 'This node cannot open its data, and is waiting to be rebuilt.',
+}
 const NO_TOKEN: Refusal = {
   code: status.UNAUTHENTICATED,
   details: 'This cluster can only be used with an access token.',

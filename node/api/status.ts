@@ -171,6 +171,8 @@ export interface NodeStatus {
   readonly faults: readonly DataFault[]
   /** When the last full data comparison finished, in ms since 1970; 0 if there has been none since the node started. */
   readonly comparedMs: number
+  /** The expected duration of a full data comparison, in ms. Damage to a row that is never read is found within this time. */
+  readonly comparisonMs: number
   /**
    * The cluster's members; empty while the cluster is being formed. A node that is not a member reports the members of
    * the cluster that it has contacted.

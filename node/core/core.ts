@@ -8,6 +8,7 @@ import {
   onPreVoteReply,
   onPromise,
   onUnreachable,
+  onUnserved,
   tickElection,
 } from './election.ts'
 import { assertStep, progressOf } from './invariants.ts'
@@ -151,6 +152,7 @@ function handleEvent(step: Step, event: Event): void {
     case 'tick': {
       state.tick += 1
       state.collectMax = event.collectMax ?? Number.POSITIVE_INFINITY
+      state.isDamaged = event.isDamaged === true
       if (state.phase.type === 'leading') tickLeader(step, state.phase)
       if (state.phase.type === 'leading') tickRotation(step, state.phase)
       if (state.phase.type === 'leading') tickRounds(step, state.phase)
@@ -174,6 +176,8 @@ function handleEvent(step: Step, event: Event): void {
     }
     case 'reconfigure':
       return onReconfigure(step, event.config)
+    case 'unserved':
+      return onUnserved(step, event.node)
     case 'unreachable':
       return onUnreachable(step, event.node)
     case 'handoff':

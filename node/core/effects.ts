@@ -6,9 +6,11 @@ export type Event =
   | { readonly type: 'message'; readonly message: Message }
   /**
    * One unit of time has passed. If set, `collectMax` is the highest slot whose tombstones may be dropped. A
-   * reconnecting watcher needs the newer tombstones to learn what was deleted.
+   * reconnecting watcher needs the newer tombstones to learn what was deleted. For `isDamaged`, see `State`.
    */
-  | { readonly type: 'tick'; readonly collectMax?: number }
+  | { readonly type: 'tick'; readonly collectMax?: number; readonly isDamaged?: boolean }
+  /** A damaged row has prevented this node from sending a snapshot chunk to `node`. */
+  | { readonly type: 'unserved'; readonly node: NodeId }
   /**
    * Proposes a batch for the next slot. Allowed only while `Core.canPropose` is true. If `votesToAll` is set, followers
    * send their votes to all members. This takes more messages, but followers learn sooner that the slot is chosen.

@@ -88,6 +88,8 @@ export type MessageBody =
        * changes.
        */
       readonly configVersion: number
+      /** Whether the sender has unrepaired damage. */
+      readonly isDamaged?: boolean | undefined
     }
   /**
    * Sends the latest configuration to a node that may have missed a membership change. This is how a removed node
@@ -130,6 +132,8 @@ export type MessageBody =
        * The value is a slot number: the response should reflect all decrees up to that slot.
        */
       readonly compares?: number
+      /** If set, the sender asks for copies of these damaged rows. This is also handled outside the core. */
+      readonly rows?: readonly string[]
     }
   /** Ends the series of `chosen` messages that answers a `syncRequest`. `complete` is the last slot in the series. */
   | { readonly type: 'syncEnd'; readonly nonce: number; readonly complete: number }

@@ -34,7 +34,7 @@ export function tickRotation(step: Step, phase: Leading): void {
   const { state, options } = step
   if (phase.stage !== 'established') return
   if (phase.handoff === null) {
-    if (isLeaving(step, phase)) return beginHandoff(step, phase)
+    if (isLeaving(step, phase) || state.isDamaged) return beginHandoff(step, phase)
     const isDue = options.rotateTicks > 0 && state.tick - phase.since >= options.rotateTicks
     if (isDue && [...phase.followers.values()].every((follower) => isStable(step, follower))) beginHandoff(step, phase)
     return
@@ -87,16 +87,20 @@ export function continueHandoff(step: Step, phase: Leading): void {
 
 /**
  * Picks the next member in round-robin order that is alive, caught up and quick to vote. If `wanted` is given, only
- * that member is considered. A member that has just come back online is picked only as a last resort.
+ * that member is considered. A member that has just come back online is picked only as a last resort. A damaged
+ * member is picked only if this node is leaving the cluster.
  */
 function pickSuccessor(step: Step, phase: Leading, wanted: NodeId | undefined): NodeId | null {
   const { state, options } = step
   const ids = phase.ruling.members.map((member) => member.id)
   const own = ids.indexOf(state.id)
+  // A damaged leader may be unable to serve a snapshot, so its successor must be able to catch up from decrees.
+  const lagMax = state.isDamaged ? Math.min(state.recent.size, LAG_SLOTS_MAX) : LAG_SLOTS_MAX
   let returned: NodeId | null = null
   for (const id of [...ids.slice(own + 1), ...ids.slice(0, own)]) {
     const follower = phase.followers.get(id)
     if (follower === undefined || (wanted !== undefined && id !== wanted)) continue
+    if (follower.isDamaged === true && !isLeaving(step, phase)) continue
     const isLive = isResponsive(step, follower) && follower.round > 0
     // Tolerate a higher vote latency if the successor was explicitly requested. Otherwise, a leader that is far from
     // all other members could never hand off, because they would all look slow.
@@ -104,7 +108,7 @@ function pickSuccessor(step: Step, phase: Leading, wanted: NodeId | undefined): 
     // Ignore stale latency measurements. Members do not vote while the cluster is idle, so one slow vote could
     // otherwise disqualify a member forever.
     const isSlow = follower.voteTicks > ticksMax && !isLongAgo(step, follower.timedAt)
-    if (!isLive || isSlow || follower.lag > LAG_SLOTS_MAX) continue
+    if (!isLive || isSlow || follower.lag > lagMax) continue
     if (!hasJustReturned(step, follower)) return id
     returned ??= id
   }

@@ -79,6 +79,7 @@ export function onHeartbeat(step: Step, from: NodeId, message: Body<'heartbeat'>
     applied: state.marks.applied,
     collects: true,
     configVersion: state.config.version,
+    isDamaged: state.isDamaged || undefined,
   })
 }
 
@@ -92,6 +93,7 @@ export function onHeartbeatAck(step: Step, from: NodeId, message: Body<'heartbea
   const chosenThen = phase.roundChosen.get(message.round)
   follower.round = message.round
   follower.complete = message.complete
+  follower.isDamaged = message.isDamaged === true
   follower.configVersion = message.configVersion
   follower.lag = chosenThen === undefined ? Number.POSITIVE_INFINITY : Math.max(0, chosenThen - message.complete)
   const own = phase.inFlight?.slot ?? phase.chosen

@@ -64,6 +64,8 @@ export interface State {
    * tick. The deadline prevents this node from blocking elections forever. The value is 0 if no deadline is set.
    */
   deferUntil: number
+  /** Whether this node has damaged rows. It still votes, but leads only if no sound node can. */
+  isDamaged: boolean
 
   /**
    * Tombstones up to this slot may be dropped, because every member has written those deletions to disk. Members that
@@ -195,6 +197,8 @@ export interface Follower {
   complete: number
   /** The member's lag at last contact, in slots. */
   lag: number
+  /** Whether the member reported unrepaired damage in its latest heartbeat response. */
+  isDamaged?: boolean
   /**
    * The latency of the member's latest vote, in ticks. The leader avoids handing off to slow members. After a failed
    * handoff, we set this to Infinity so that the member counts as slow.
@@ -284,6 +288,7 @@ export function createState(id: NodeId, restored: DurableState, options: CoreOpt
     skipPreVote: false,
     failedElections: 0,
     deferUntil: 0,
+    isDamaged: false,
     collectable: restored.marks.floor,
     collectMax: Number.POSITIVE_INFINITY,
     collectors: new Set(),

@@ -1,6 +1,6 @@
 import { ACCESS_KEY, type Caller, type Holder, isValid, Tokens, UNRESTRICTED_HOLDER } from '../access/index.ts'
 import { type Config, membersAndLearner, type NodeId } from '../core/index.ts'
-import type { ReadView } from '../store/index.ts'
+import { type ReadView, unlessDamaged } from '../store/index.ts'
 
 /**
  * Decides who may use this node. The decision is based on the decrees that the node has merged, so it may be slightly
@@ -47,7 +47,13 @@ export class AccessControl {
 
   /** Authenticates a caller (see `Gatekeeper.holderOf`). `nowMs` is the current time in ms since 1970. */
   holderOf(caller: Caller, config: Config | null, nowMs: number): Holder | null {
-    const tokens = this.#wasSecured === null ? this.#latestTokens() : this.#tokens
+    // While the tokens' entry is damaged, we use the cached tokens. If there are none, only an admin secret is valid.
+    const latest = () =>
+      unlessDamaged(
+        () => this.#latestTokens(),
+        () => this.#tokens ?? new Tokens([]),
+      )
+    const tokens = this.#wasSecured === null ? latest() : this.#tokens
     if (tokens === null) return this.#wasSecured === true ? null : UNRESTRICTED_HOLDER
     const token = tokens.of(caller)
     if (token !== undefined) return isValid(token, () => nowMs) ? token : null

@@ -13,7 +13,7 @@ export interface Merged {
  *
  * - `difference`: one of the two nodes holds wrong data.
  * - `pending`: one node may simply be behind, so we ignore the mismatch in this scan.
- * - `unclear`: our row is unreadable, or one node has no row and may have just deleted it. `recheckMismatch` decides
+ * - `unclear`: one node has no row and may have just deleted it. `recheckMismatch` decides
  *   once the nodes have caught up.
  */
 export type Verdict = 'difference' | 'pending' | 'unclear'
@@ -30,7 +30,6 @@ export type Verdict = 'difference' | 'pending' | 'unclear'
  * A tombstone counts as a missing row, because nodes drop tombstones at different times.
  */
 export function classifyMismatch({ own, deleted, other }: Slots, merged: Merged): Verdict {
-  if (own === null) return 'unclear'
   if (own === 0) return other <= merged.own && deleted <= merged.other ? 'unclear' : 'pending'
   if (other === 0) return own <= merged.other ? 'unclear' : 'pending'
   const isMergedHere = own > other || other <= merged.own
@@ -42,11 +41,9 @@ export function classifyMismatch({ own, deleted, other }: Slots, merged: Merged)
  * The result of rechecking a row whose first verdict was `unclear`.
  *
  * - `difference`: one of the two nodes holds wrong data.
- * - `restorable`: this node's row is unreadable, and the other node has a correct copy.
- * - `damaged`: this node's row is unreadable, and the other node has no copy.
  * - `pending`: the mismatch may be due to a decree that only one node has merged.
  */
-export type RecheckVerdict = 'difference' | 'restorable' | 'damaged' | 'pending'
+export type RecheckVerdict = 'difference' | 'pending'
 
 /**
  * Rechecks a row for which `classifyMismatch` returned `unclear`. `bound` is the highest slot that could have been
@@ -54,17 +51,9 @@ export type RecheckVerdict = 'difference' | 'restorable' | 'damaged' | 'pending'
  *
  * If the row exists on only one node, that node may simply have a delete left to merge. The mismatch is real if the row
  * is unchanged after the node has caught up to `bound`.
- *
- * If our row is unreadable, we can restore it from the peer once both nodes have caught up to `bound`. The peer's copy
- * must be no newer than `bound`. Restoring cannot overwrite newer data: if we had merged a newer write, our row would
- * be readable again.
  */
 export function recheckMismatch(before: Slots, now: Slots, merged: Merged, bound: number): RecheckVerdict {
   if (before.own !== now.own) return 'pending'
-  if (now.own === null) {
-    if (Math.min(merged.own, merged.other) < bound || now.other > bound) return 'pending'
-    return now.other === 0 ? 'damaged' : 'restorable'
-  }
   const isSettled = bound <= (now.own === 0 ? merged.other : merged.own)
   return before.other === now.other && isSettled ? 'difference' : 'pending'
 }

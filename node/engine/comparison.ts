@@ -1,9 +1,10 @@
 import type { Config, Core, Member, Message, MessageBody, NodeId } from '../core/index.ts'
 import type { PingMessage } from '../peer/index.ts'
+import { TICK_MS } from '../shared/tick.ts'
 import type { ComparisonResult, UnequalRow } from '../store/index.ts'
 import { ChosenBound } from './chosen-bound.ts'
 import { classifyMismatch, type Merged, recheckMismatch } from './comparison-rules.ts'
-import { Faults, type RecordFault, recordAt } from './faults.ts'
+import { Faults, type RecordFault } from './faults.ts'
 import type { EngineHost, EngineOptions } from './host.ts'
 
 type State = Core['state']
@@ -12,6 +13,9 @@ type Request = Extract<MessageBody, { type: 'syncRequest' }>
 
 /** By default, the comparison pauses for one second after each chunk. */
 const CHUNK_INTERVAL_TICKS = 100
+/** In a large store, the pause shrinks so that a full pass takes an hour. The lower bound limits the CPU time. */
+const PASS_TICKS = 3_600_000 / TICK_MS
+const CHUNK_INTERVAL_TICKS_MIN = 10
 /**
  * The timeout for a chunk request, as a multiple of the interval between chunks. The timeout is generous because the
  * peer may have to write a checkpoint before responding.
@@ -26,7 +30,7 @@ const RECHECK_INTERVAL_FACTOR = 20
 const RECHECK_TICKS_MAX = 1_000
 /** If a chunk contains more than this many rows, we pause proportionally longer to make up for the extra work. */
 const ROWS_PER_INTERVAL = 1_000
-/** The chunk size that a node uses when it has no peers and only checks its own records for damage. */
+/** The approximate size of a chunk. A node also verifies this much of its own storage per interval. */
 const CHUNK_BYTES = 64 * 1024
 /** Lowest nonce for comparison requests. The consensus core uses smaller nonces, so the two never collide. */
 const NONCE_MIN = 2 ** 52
@@ -44,8 +48,7 @@ export interface ComparisonHost extends Pick<EngineHost, 'nowMs' | 'wallClockMs'
    * never waits.
    */
   isMerging?(): boolean
-  /** Calls `done` once the current state is in the on-disk tables. */
-  checkpoint(done: () => void): void
+  usedBytes(): number
 }
 
 /** A request for a chunk. */
@@ -57,7 +60,7 @@ interface PendingRequest {
 
 /**
  * A chunk that we will compare again once both nodes have caught up. While either node lags, we cannot distinguish a
- * lost row from a recently deleted one, and we cannot safely repair a row from the peer's copy.
+ * lost row from a recently deleted one.
  */
 interface Recheck {
   readonly member: Member
@@ -73,8 +76,8 @@ interface Recheck {
 }
 
 /**
- * Compares all of this node's data with another member's data in the background, one chunk at a time. Also repairs this
- * node's damaged records. See `comparison-rules.ts` for the rules.
+ * Compares all of this node's data with another member's data in the background, one chunk at a time. Also searches this
+ * node's storage for damage, which `Repair` then handles. See `comparison-rules.ts` for the rules.
  */
 export class Comparison {
   readonly #options: ComparisonOptions
@@ -88,8 +91,6 @@ export class Comparison {
   #nonce: number
   /** Start of the next chunk. */
   #cursor = ''
-  /** The start cursors of chunks with a damaged record. We check these chunks ahead of the regular scan. */
-  #priorityChunks: string[] = []
   #isPriorityChunk = false
   /** Number of members skipped because they did not respond. */
   #skippedMembers = 0
@@ -97,9 +98,10 @@ export class Comparison {
   /** A chunk that arrived while the store was applying a decree. It is compared when the store has finished. */
   #postponed: { readonly from: NodeId; readonly chunk: Chunk } | null = null
   #recheck: Recheck | null = null
-  /** The earliest tick at which a missing row may trigger another `Recheck`. Damaged rows bypass this rate limit. */
+  /** The earliest tick at which a missing row may trigger another `Recheck`. */
   #recheckDueAt = 0
   #comparedMs = 0
+  #scrubAt = 0
 
   constructor(options: ComparisonOptions, host: ComparisonHost) {
     this.#options = options
@@ -119,8 +121,25 @@ export class Comparison {
     return this.#comparedMs
   }
 
+  /** The expected duration of a full comparison, in ms. */
+  get passMs(): number {
+    return this.#chunks * this.#intervalTicks * TICK_MS
+  }
+
+  get #chunks(): number {
+    return Math.ceil(this.#host.usedBytes() / CHUNK_BYTES)
+  }
+
+  get #intervalTicks(): number {
+    return Math.min(this.#restTicks, Math.max(CHUNK_INTERVAL_TICKS_MIN, Math.floor(PASS_TICKS / this.#chunks)))
+  }
+
   tick(state: State): void {
     this.#ticks += 1
+    if (this.#ticks >= this.#scrubAt) {
+      this.#scrubAt = this.#ticks + this.#intervalTicks
+      this.#options.merged.damage.integrity?.scrub(CHUNK_BYTES)
+    }
     if (this.#host.isMerging?.() === true) return
     if (this.#postponed !== null) this.#onChunk(this.#postponed.from, this.#postponed.chunk, state)
     if (this.#ticks < this.#dueAt) return
@@ -140,14 +159,6 @@ export class Comparison {
   /** Handles a ping response. The responses determine which slot this node must reach before a `Recheck`. */
   onPong(ping: PingMessage): void {
     if (this.#recheck !== null) this.#bound.onPong(ping)
-  }
-
-  /**
-   * Called when this node finds a damaged record. `cursor` is the start of the affected chunk. That chunk is then
-   * checked without waiting for the regular scan.
-   */
-  onDamagedChunk(cursor: string): void {
-    if (!this.#priorityChunks.includes(cursor)) this.#priorityChunks.push(cursor)
   }
 
   /** Handles a message if it belongs to a comparison. Returns false for any other message. */
@@ -175,7 +186,7 @@ export class Comparison {
     if (this.#postponed !== null) return true
     this.#pendingRequest = null
     const compared = this.#options.merged.compare(chunk.chunk, asked.behind, chunk.cursor)
-    this.#dueAt = this.#ticks + this.#restTicks * Math.max(1, (compared?.count ?? 0) / ROWS_PER_INTERVAL)
+    this.#dueAt = this.#ticks + this.#intervalTicks * Math.max(1, (compared?.count ?? 0) / ROWS_PER_INTERVAL)
     if (compared === null) this.#skipMember()
     else this.#onCompared(asked, compared, { own: state.marks.complete, other: chunk.upTo }, state.config)
     return true
@@ -183,10 +194,16 @@ export class Comparison {
 
   #onCompared(
     { member, behind }: PendingRequest,
-    { unequal, through }: ComparisonResult,
+    { unequal, damaged, through }: ComparisonResult,
     merged: Merged,
     config: Config,
   ): void {
+    const { damage } = this.#options.merged
+    for (const { at, row } of damaged) {
+      damage.note(at)
+      // A member that runs 0.2.0 or earlier supplies copies only in this way.
+      if (row !== undefined) damage.repairExactly(at, row)
+    }
     const recheck = this.#recheck
     this.#recheck = null
     this.#faults.clearRepaired({ behind, through }, member.id, new Set(unequal.map(({ at }) => at)))
@@ -197,9 +214,9 @@ export class Comparison {
     const judged = unequal.map((row) => ({ row, verdict: classifyMismatch(row, merged) }))
     const differing = judged.filter(({ verdict }) => verdict === 'difference')
     this.#faults.record(differing.map(({ row: { at } }) => ({ at, other: member, cursor: behind })))
-    const mayRecheck = ({ own }: UnequalRow): boolean => own === null || this.#ticks >= this.#recheckDueAt
+    const mayRecheck = this.#ticks >= this.#recheckDueAt
     const unclear = judged.flatMap(({ row, verdict }) => {
-      return verdict === 'unclear' && mayRecheck(row) ? [[row.at, row] as const] : []
+      return verdict === 'unclear' && mayRecheck ? [[row.at, row] as const] : []
     })
     if (unclear.length === 0) return this.#endChunk(through)
     this.#recheckDueAt = this.#ticks + RECHECK_INTERVAL_FACTOR * this.#restTicks
@@ -224,27 +241,14 @@ export class Comparison {
       if (before === undefined || bound === null) continue
       const verdict = recheckMismatch(before, row, merged, bound)
       if (verdict === 'difference') faults.push({ at: row.at, other: member, cursor: behind })
-      if (verdict === 'damaged') faults.push({ at: row.at, other: null, cursor: behind })
-      if (verdict === 'restorable' && row.row !== null) this.#restore(row.at, row.row, member)
     }
     this.#faults.record(faults)
   }
 
-  #restore(at: string, row: Uint8Array, { address }: Member): void {
-    const { merged, log } = this.#options
-    merged.restore(at, row)
-    const fields = { ...recordAt(at), peer: address }
-    this.#host.checkpoint(() => log.warn(fields, 'a damaged record was replaced with a copy from a peer'))
-  }
-
   /** Checks the next chunk for unreadable records. Used in a single-node cluster, which has no peer to compare with. */
   #checkLocalChunk(): void {
-    const behind = this.#beginChunk()
-    const { at: damaged, cursor } = this.#options.merged.damaged(behind, CHUNK_BYTES)
-    this.#dueAt = this.#ticks + this.#restTicks
-    this.#faults.clearRepaired({ behind, through: cursor }, null, new Set(damaged))
-    this.#faults.record(damaged.map((at) => ({ at, other: null, cursor: behind })))
-    this.#endChunk(cursor)
+    this.#dueAt = this.#ticks + this.#intervalTicks
+    this.#endChunk(this.#options.merged.check(this.#beginChunk(), CHUNK_BYTES))
   }
 
   #requestChunk(member: Member, behind: string, slotMin: number): void {
@@ -260,7 +264,7 @@ export class Comparison {
    * scan, so that the scan keeps moving.
    */
   #beginChunk(): string {
-    const detour = this.#isPriorityChunk ? undefined : (this.#priorityChunks.shift() ?? this.#faults.next()?.cursor)
+    const detour = this.#isPriorityChunk ? undefined : this.#faults.next()?.cursor
     this.#isPriorityChunk = detour !== undefined
     return detour ?? this.#cursor
   }

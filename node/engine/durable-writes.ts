@@ -26,6 +26,11 @@ export class DurableWrites {
     this.#complete = marks.complete
   }
 
+  /** A number that increases with the node's durable promises and votes, and never decreases. */
+  get progress(): number {
+    return this.#promised.counter + this.#vote.slot
+  }
+
   /** Called when the storage reports that the writes identified by `token` are durable. */
   add(token: number, writes: readonly Write[]): void {
     assert(token === this.#token + 1, 'writes become durable in order', { token, previous: this.#token })

@@ -1,6 +1,7 @@
 import type { ParseOutcome } from '../../lang/index.ts'
 import type { ModuleRequest } from '../../proto/wire/modules.ts'
 import type { Caller, Holder } from '../access/index.ts'
+import { failed } from '../codec/result.ts'
 import {
   type Backing,
   type Config,
@@ -22,13 +23,15 @@ import {
   type RestoreChunk,
   type TokenRequest,
 } from '../exec/index.ts'
-import type { FormMessage, PeerMessage, PingMessage } from '../peer/index.ts'
+import type { FormMessage, PeerMessage, PingMessage, Standing } from '../peer/index.ts'
+import { StoreError } from '../store/index.ts'
 import type { Watches } from '../watch/index.ts'
 import { AccessControl } from './access-control.ts'
 import { Addresses } from './addresses.ts'
 import { Capacity } from './capacity.ts'
 import { ClusterTime } from './cluster-time.ts'
 import { Comparison } from './comparison.ts'
+import { Continuity } from './continuity.ts'
 import { DurableWrites } from './durable-writes.ts'
 import { EventLog } from './event-log.ts'
 import { Founding } from './founding.ts'
@@ -38,6 +41,7 @@ import { changeText, decideMemberChange, type MemberAnswer, type MemberRequest, 
 import { Newcomers } from './newcomers.ts'
 import { PeerStatusExchange } from './peer-status.ts'
 import { Proposing } from './proposing.ts'
+import { Repair } from './repair.ts'
 import { Watching } from './watching.ts'
 
 export type { ChunkRequestNotice, EngineHost, EngineOptions } from './host.ts'
@@ -80,6 +84,10 @@ export class Engine {
   readonly #peerStatus: PeerStatusExchange
   readonly #keepAlive: KeepAlive
   readonly #durable: DurableWrites
+  readonly #repair: Repair
+  readonly #continuity = new Continuity()
+  /** The slot for which another member has chosen a different decree, if any. See `#halt`. */
+  #forkedSlot: number | null = null
   readonly #events: Event[] = []
   #core: Core | null = null
   #config: Config | null = null
@@ -121,11 +129,16 @@ export class Engine {
         nowMs: () => host.nowMs(),
         wallClockMs,
         storedChunk: (request, done) => host.storedChunk(request, (piece) => this.#guarded(() => done(piece))),
-        checkpoint: (done) => host.measure(true, done),
+        usedBytes: () => this.capacity.usage.usedBytes,
         isMerging: () => options.view.isMerging === true,
         send: (to, body) => this.#send(to, body),
       },
     )
+    this.#repair = new Repair(options, {
+      send: (to, body) => this.#send(to, body),
+      checkpoint: (done) => host.measure(true, done),
+    })
+    for (const chosen of options.restored.recent) this.#continuity.add(chosen)
     const soon = (run: () => void): void => host.soon(() => this.#guarded(run))
     this.#watching = new Watching(options, () => this.#core?.state ?? null, {
       soon,
@@ -203,6 +216,11 @@ export class Engine {
     return this.#leader(this.#core?.state.leader ?? null)
   }
 
+  /** Whether this node cannot supply a full and trustworthy copy of the data. */
+  get isDamaged(): boolean {
+    return this.#repair.isDamaged || this.#forkedSlot !== null
+  }
+
   /** The watches that clients have opened on this node. */
   get watches(): Watches {
     return this.#watching.watches
@@ -256,7 +274,8 @@ export class Engine {
    * the engine calls `wake`.
    */
   get restTicks(): number {
-    let ticks = this.#core === null || this.#isStepping || this.watches.size > 0 ? 1 : this.#core.restTicks
+    let ticks =
+      this.#core === null || this.#isStepping || this.watches.size > 0 || this.isDamaged ? 1 : this.#core.restTicks
     // Guard the call, because `isQuiet` reads the store and can throw if the store is damaged.
     if (ticks > 1) this.#guarded(() => (ticks = this.#executor.isQuiet ? ticks : 1))
     return Math.min(REST_TICKS_MAX, ticks)
@@ -268,17 +287,19 @@ export class Engine {
     this.capacity.tick()
     this.#executor.shortage = this.capacity.shortage
     if (this.#founding !== null && this.#ticks % ANNOUNCE_TICKS === 0) this.#founding.announce()
+    if (this.#forkedSlot !== null && this.#ticks % ANNOUNCE_TICKS === 0) this.#announceFork()
     if (this.#core === null) return
     if (this.#ticks % ANNOUNCE_TICKS === 0) this.#newcomers.announceMove()
     if (this.#core.role === 'leader') this.time.recordAvailable()
     this.#guarded(() => this.#executor.expire(this.#host.nowMs()))
-    this.#step({ type: 'tick', collectMax: this.#watching.collectMax(this.#core.state) })
+    this.#step({ type: 'tick', collectMax: this.#watching.collectMax(this.#core.state), isDamaged: this.isDamaged })
     this.#tickDistances()
     if (this.#core === null) return
     const core = this.#core
     this.#log.tick(core.state)
     this.#guarded(() => {
       this.comparison.tick(core.state)
+      this.#repair.tick(core.state)
       this.#watching.tick(core)
     })
     this.#executor.isWatched = this.#watching.isWatched
@@ -307,6 +328,10 @@ export class Engine {
 
   /** Submits a client's request for execution. `respond` is called once, possibly before this call returns. */
   submit(request: Request, respond: Respond): void {
+    if (this.#forkedSlot !== null) {
+      const message = `the members disagree about slot ${this.#forkedSlot}, so this node has stopped serving`
+      return respond({ ...failed('internal', message), outcome: 'unknown' })
+    }
     this.#wake()
     const answer = this.#distances.timing.isOn
       ? this.#distances.timing.trackRequest(request, respond, this.#nowMs)
@@ -357,10 +382,45 @@ export class Engine {
 
   receive(message: PeerMessage): void {
     this.#guarded(() => {
+      if (message.type !== 'form' && message.standing !== undefined) {
+        this.#checkStanding(message.type === 'core' ? message.message : message.ping, message.standing)
+      }
       if (message.type === 'core') this.#receive(message.message)
       else if (message.type === 'ping') this.#receivePing(message.ping)
       else this.#receiveForm(message.form)
     })
+  }
+
+  /** Stops this node if a peer's message proves that acknowledged state was lost. See `Continuity`. */
+  #checkStanding({ cluster, from, to }: Omit<Message, 'body'>, standing: Standing): void {
+    if (cluster !== this.#core?.state.config.cluster || to !== this.#options.id || !this.#host.holdsStorage()) return
+    const finding = this.#continuity.check(from, standing, this.#durable.progress)
+    if (finding === null) return
+    const peer = this.#addresses.of(from) ?? from
+    if (finding === 'forked') return this.#halt(standing.slot, peer)
+    const message = `The data of this node is damaged or is an older copy: it lacks votes that ${peer} has seen.`
+    throw new StoreError('corrupt', message)
+  }
+
+  /**
+   * Stops voting and serving, because there are two histories. The process keeps running, so that the other members
+   * find out too, and so that the operator can back up each history.
+   */
+  #halt(slot: number, peer: string): void {
+    this.#options.log.error({ slot, peer }, 'this node and a peer disagree about a chosen slot; no longer serving')
+    this.#forkedSlot = slot
+    this.end()
+    this.#announceFork()
+  }
+
+  #announceFork(): void {
+    const config = this.#config
+    if (config === null) return
+    // Any message will do, because its standing names the slot.
+    for (const { id: to } of config.members.filter(({ id }) => id !== this.#options.id)) {
+      const message = { cluster: config.cluster, from: this.#options.id, to, body: { type: 'config', config } } as const
+      this.#post(to, { type: 'core', message })
+    }
   }
 
   #receive(message: Message): void {
@@ -371,6 +431,7 @@ export class Engine {
     // A heartbeat alone does not prove that the cluster is available. A new leader cannot serve clients until its first
     // proposal is chosen. Until then, its heartbeats carry `chosen: 0`.
     if (body.type === 'heartbeat' && body.chosen > 0) this.time.recordAvailable()
+    if (this.#core !== null && this.#repair.receive(message, this.#core.state)) return
     if (this.#core !== null && this.comparison.receive(message, this.#core.state)) return
     this.#step({ type: 'message', message })
   }
@@ -512,6 +573,7 @@ export class Engine {
 
   /** Passes an event to the consensus core. If another event is still being handled, the new one waits in a queue. */
   #step(event: Event): void {
+    if (this.#hasEnded) return
     this.#events.push(event)
     if (this.#isStepping) return
     this.#isStepping = true
@@ -536,6 +598,7 @@ export class Engine {
       })
       this.#executor.merged(this.#core?.state.marks.applied ?? 0)
       this.#watching.wrote(writes)
+      for (const write of writes) if (write.type === 'merge') this.#continuity.add(write)
     }
     for (const message of send) {
       this.#durable.assertCovers(message.body)
@@ -617,8 +680,10 @@ export class Engine {
 
   #serve(request: ChunkRequestNotice): void {
     const isUrgent = request.to === this.#core?.state.leader
-    this.#host.serve(request, isUrgent, ({ chunk, cursor }) => {
+    this.#host.serve(request, isUrgent, (piece) => {
       if (this.#core === null) return
+      if (piece === null) return this.#step({ type: 'unserved', node: request.to })
+      const { chunk, cursor } = piece
       const { to, nonce, after, upTo } = request
       // We have dropped the tombstones up to slot `floor`, so a receiver that is behind that slot could miss deletions.
       // Send the latest `floor`, because it may have advanced while we were reading the chunk.
@@ -635,8 +700,11 @@ export class Engine {
   }
 
   /** Sends a message if the receiver's address is known. */
-  #post(to: NodeId, message: PeerMessage): void {
+  #post(to: NodeId, message: Exclude<PeerMessage, { type: 'form' }>): void {
     const address = this.#addresses.of(to)
-    if (address !== undefined) this.#host.send(address, message)
+    if (address === undefined) return
+    const slot = this.#forkedSlot ?? this.#core?.state.marks.complete ?? 0
+    const standing = this.#continuity.standingFor(to, this.#durable.progress, slot)
+    this.#host.send(address, Object.assign(message, { standing }))
   }
 }

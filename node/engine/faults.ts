@@ -3,14 +3,14 @@ import type { Member, NodeId } from '../core/index.ts'
 import type { Log } from './event-log.ts'
 
 /** Maximum number of faults that are remembered. */
-const FAULTS_MAX = 100
+export const FAULTS_MAX = 100
 
-/** An entry or session whose local copy is unreadable or differs from a peer's copy. */
+/** An entry or session whose local copy differs from a peer's copy. */
 export interface RecordFault {
   /** The entry's key or the session's name, encoded as a cursor (see `recordAt`). */
   readonly at: string
-  /** The peer that disagrees with this node about the record, or null if the local copy is unreadable. */
-  readonly other: Member | null
+  /** The peer that disagrees with this node about the record. */
+  readonly other: Member
   /** The start of the row range that contains the record. A recheck of the record begins here. */
   readonly cursor: string
 }
@@ -23,7 +23,7 @@ export interface RowRange {
 }
 
 /**
- * The inconsistent or damaged records that `Comparison` has found. Each fault is logged once, and is remembered until
+ * The inconsistent records that `Comparison` has found. Each fault is logged once, and is remembered until
  * the record is repaired.
  */
 export class Faults {
@@ -39,38 +39,34 @@ export class Faults {
     return [...this.#faults.values()]
   }
 
-  /** Remembers and logs the damaged or inconsistent records that were found while comparing one range of rows. */
+  /** Remembers and logs the inconsistent records that were found while comparing one range of rows. */
   record(faults: readonly RecordFault[]): void {
-    const isNew = (fault: RecordFault): boolean => !this.#faults.has(nameOf(fault))
-    for (const isDifference of [true, false]) {
-      const added = faults.filter((fault) => (fault.other !== null) === isDifference && isNew(fault))
-      const [first] = added
-      if (first === undefined || this.#faults.size >= FAULTS_MAX) continue
-      const fields = { ...recordAt(first.at), ...(added.length === 1 ? {} : { further: added.length - 1 }) }
-      if (first.other === null) this.#log.error(fields, 'a record is damaged, and no other node could supply a copy')
-      else this.#log.error({ ...fields, peer: first.other.address }, 'this node and a peer hold different data')
-      for (const fault of added.slice(0, FAULTS_MAX - this.#faults.size)) this.#faults.set(nameOf(fault), fault)
-    }
+    const added = faults.filter((fault) => !this.#faults.has(nameOf(fault)))
+    const [first] = added
+    if (first === undefined || this.#faults.size >= FAULTS_MAX) return
+    const fields = { ...recordAt(first.at), ...(added.length === 1 ? {} : { further: added.length - 1 }) }
+    this.#log.error({ ...fields, peer: first.other.address }, 'this node and a peer hold different data')
+    for (const fault of added.slice(0, FAULTS_MAX - this.#faults.size)) this.#faults.set(nameOf(fault), fault)
   }
 
   /**
    * Clears the faults that have been repaired in the given range of rows. `unequal` lists the rows that are still
-   * inconsistent or damaged. `other` is the peer that the rows were compared with, or null in a single-node cluster.
+   * inconsistent. `other` is the peer that the rows were compared with.
    */
-  clearRepaired({ behind, through }: RowRange, other: NodeId | null, unequal: ReadonlySet<string>): void {
+  clearRepaired({ behind, through }: RowRange, other: NodeId, unequal: ReadonlySet<string>): void {
     for (const [name, fault] of this.#faults) {
-      if (fault.other !== null && fault.other.id !== other) continue
+      if (fault.other.id !== other) continue
       const isCovered = compareKeys(fault.at, behind) > 0 && (through === '' || compareKeys(fault.at, through) <= 0)
       if (!isCovered || unequal.has(fault.at)) continue
       this.#faults.delete(name)
-      this.#log.info(recordAt(fault.at), 'inconsistent or damaged data has been repaired')
+      this.#log.info(recordAt(fault.at), 'inconsistent data has been repaired')
     }
   }
 
   /** Forgets the faults that involve former members. */
   forgetRemovedMembers(members: readonly Member[]): void {
     for (const [name, { other }] of this.#faults) {
-      if (other !== null && !members.some(({ id }) => id === other.id)) this.#faults.delete(name)
+      if (!members.some(({ id }) => id === other.id)) this.#faults.delete(name)
     }
   }
 
@@ -82,7 +78,7 @@ export class Faults {
 }
 
 function nameOf({ at, other }: RecordFault): string {
-  return `${other?.id ?? ''} ${at}`
+  return `${other.id} ${at}`
 }
 
 /** Decodes a snapshot cursor, which is a one-letter prefix followed by an entry's key or a session's name. */

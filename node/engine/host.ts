@@ -26,15 +26,16 @@ export interface EngineHost {
   /** Sends a message, which may be lost. */
   send(address: string, message: PeerMessage): void
   /**
-   * Reads a snapshot chunk and passes it to `done` asynchronously. The snapshot includes every write so far.
+   * Reads a snapshot chunk and passes it to `done` asynchronously. The snapshot includes every write so far. The
+   * chunk is null if one of its rows is damaged.
    *
    * The host may throttle these reads to avoid slowing down clients, unless `isUrgent` is set. A chunk for a new leader
    * is urgent, because clients must wait until the leader has caught up.
    */
-  serve(request: ChunkRequestNotice, isUrgent: boolean, done: (piece: ChunkRead) => void): void
+  serve(request: ChunkRequestNotice, isUrgent: boolean, done: (piece: ChunkRead | null) => void): void
   /**
    * Reads a chunk of the on-disk data, so that members can compare their copies. Calls `done` asynchronously with the
-   * chunk, which reflects all slots <= `piece.upTo`. If a row is unreadable, calls `Comparison.onDamagedChunk` instead.
+   * chunk, which reflects all slots <= `piece.upTo`. If the chunk cannot be read now, `done` is not called.
    */
   storedChunk(
     request: { readonly cursor: string; readonly slotMin: number },

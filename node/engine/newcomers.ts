@@ -12,6 +12,7 @@ interface Cluster {
   /** Null until the cluster is formed. */
   readonly config: Config | null
   readonly core: Core | null
+  readonly isDamaged: boolean
   changeMembers(request: MemberRequest): MemberAnswer
 }
 
@@ -70,7 +71,16 @@ export class Newcomers {
 
   #announceTo(to: string, id: NodeId | null, more: Pick<FormMessage, 'joins' | 'refusal'>): void {
     const { id: from, address, addresses } = this.#options
-    this.#send(to, { to: id, from, address, addresses, pledge: null, formed: this.#cluster.config, ...more })
+    this.#send(to, {
+      to: id,
+      from,
+      address,
+      addresses,
+      pledge: null,
+      formed: this.#cluster.config,
+      ...(this.#cluster.isDamaged && { isDamaged: true }),
+      ...more,
+    })
   }
 
   /**

@@ -3,7 +3,7 @@ import { TimeBudget } from '../../proto/util/time-budget.ts'
 import { MARKED_MS } from '../../proto/wire/entries-format.ts'
 import type { ModuleRequest } from '../../proto/wire/modules.ts'
 import type { Caller } from '../access/index.ts'
-import type { ReadView } from '../store/index.ts'
+import { DamagedRowError, type ReadView, unlessDamaged } from '../store/index.ts'
 import { changeTokens } from './change-tokens.ts'
 import { Compiler, type Programs } from './compiler.ts'
 import { DecreeTime } from './decree-time.ts'
@@ -24,14 +24,19 @@ import { upgradeLegacyEtcdRequest } from './released-etcd.ts'
 import { failed, type Request, type Respond, type TokenRequest } from './requests.ts'
 import { type RestoreChunk, restoreChunk, undoRestore } from './restore.ts'
 import { isRestoreInProgress } from './restore-record.ts'
-import { requestBytes } from './run.ts'
+import { lostRowFailure, requestBytes } from './run.ts'
 import { NotParsed, StoredPrograms } from './stored-programs.ts'
 import { Term } from './term.ts'
 import { WaitingRoom } from './waiting-room.ts'
 
+/** The interval between attempts to execute a request that needs a damaged row. */
+const DAMAGE_RETRY_MS = 30
+
 type Mode =
   | { readonly type: 'follower'; readonly leader: Leader | null }
   | { readonly type: 'candidate' }
+  /** The node has won an election, but a row that every request needs is damaged, e.g. the access tokens. */
+  | { readonly type: 'stalled'; readonly slot: number; readonly reproposed: Uint8Array | null; isEstablished: boolean }
   | { readonly type: 'leading'; readonly term: Term }
 
 /**
@@ -60,7 +65,7 @@ export class Executor {
   readonly #queue: WorkQueue
   /**
    * Requests that accessed an owner key (such as a lease) while it was being deleted. They wait here until the owner
-   * and all its attached keys are gone.
+   * and all its attached keys are gone. Requests that need a damaged row also wait here, for a repair or a new leader.
    */
   readonly #blocked: WorkQueue
   readonly #preparation: Preparation
@@ -69,6 +74,8 @@ export class Executor {
   /** The latest monotonic time passed to any call. */
   #nowMs = Number.NEGATIVE_INFINITY
   #isDraining = false
+  /** When to retry the requests that wait for a repair. Infinity if there are none. */
+  #retryAtMs = Number.POSITIVE_INFINITY
   #isWatched = false
   readonly #expiry = new SessionExpiry()
   readonly #time = new DecreeTime()
@@ -182,22 +189,19 @@ export class Executor {
    * redirect the request.
    */
   restore(piece: RestoreChunk | null, respond: Respond, nowMs: number): void {
-    const term = this.#termOrRedirect(respond, nowMs)
-    if (term === null) return
-    if (piece === null) undoRestore(term, respond, this.#changeContext(term))
-    else restoreChunk(term, piece, respond, this.#changeContext(term))
+    this.#administer(respond, nowMs, (term, context) =>
+      piece === null ? undoRestore(term, respond, context) : restoreChunk(term, piece, respond, context),
+    )
   }
 
   /** Lists or changes the access tokens (see `changeTokens`). Followers redirect the request. */
   changeTokens(request: TokenRequest, caller: Caller | undefined, respond: Respond, nowMs: number): void {
-    const term = this.#termOrRedirect(respond, nowMs)
-    if (term !== null) changeTokens(term, request, caller, respond, this.#changeContext(term))
+    this.#administer(respond, nowMs, (term, context) => changeTokens(term, request, caller, respond, context))
   }
 
   /** Lists, fetches, deploys or removes stored modules (see `manageModules`). Followers redirect the request. */
   manageModules(request: ModuleRequest, caller: Caller | undefined, respond: Respond, nowMs: number): void {
-    const term = this.#termOrRedirect(respond, nowMs)
-    if (term !== null) manageModules(term, request, caller, respond, this.#changeContext(term))
+    this.#administer(respond, nowMs, (term, context) => manageModules(term, request, caller, respond, context))
   }
 
   /**
@@ -261,7 +265,15 @@ export class Executor {
   leading(slot: number, reproposed: Uint8Array | null, nowMs: number): void {
     this.#nowMs = Math.max(this.#nowMs, nowMs)
     if (this.#mode.type === 'leading') this.#endTerm(this.#mode.term, null)
-    const term = new Term(this.#view, slot, reproposed, this.#nowMs)
+    const term = unlessDamaged(
+      () => new Term(this.#view, slot, reproposed, this.#nowMs),
+      (error) => error,
+    )
+    if (term instanceof DamagedRowError) {
+      this.#mode = { type: 'stalled', slot, reproposed, isEstablished: false }
+      if (term.isLost) for (const { respond } of this.#queue.takeAll()) this.#rejectLost(respond, term)
+      return
+    }
     term.layers.isWatched = this.#isWatched
     this.#mode = { type: 'leading', term }
     this.#unblock()
@@ -273,6 +285,7 @@ export class Executor {
    * must not call this method until that decree has been chosen in the current ballot.
    */
   established(): void {
+    if (this.#mode.type === 'stalled') this.#mode.isEstablished = true
     const term = this.#term
     if (term === null || term.established) return
     term.established = true
@@ -391,6 +404,7 @@ export class Executor {
   expire(nowMs: number): void {
     this.#nowMs = Math.max(this.#nowMs, nowMs)
     if (!this.#room.isEmpty) this.#expireWaiting()
+    this.#retryAfterDamage()
     const term = this.#term
     if (term === null) return this.#time.observe(this.#view.timeMs, this.#nowMs)
     this.#budget.resume()
@@ -402,7 +416,21 @@ export class Executor {
     // recovers. Deletions that have already started (`markedOwners`) are not paused.
     const isRenewing = this.#host.servedMs() < this.#options.renewalMs
     const dueMs = isRenewing ? (term.layers.markedOwners.size > 0 ? MARKED_MS : null) : timeMs
-    term.keyExpiry.findExpired(this.#view, isRestoring ? null : dueMs)
+    unlessDamaged(
+      () => term.keyExpiry.findExpired(this.#view, isRestoring ? null : dueMs),
+      () => undefined,
+    )
+  }
+
+  #retryAfterDamage(): void {
+    const mode = this.#mode
+    if (mode.type === 'stalled') {
+      this.leading(mode.slot, mode.reproposed, this.#nowMs)
+      if (mode.isEstablished) this.established()
+    }
+    if (this.#nowMs < this.#retryAtMs) return
+    this.#retryAtMs = Number.POSITIVE_INFINITY
+    this.#unblock()
   }
 
   /**
@@ -488,6 +516,11 @@ export class Executor {
         this.#preparation.park(work, error.text, error.job)
         return null
       }
+      if (error instanceof DamagedRowError) {
+        if (error.isLost) this.#rejectLost(work.respond, error)
+        else this.#retryAtMs = Math.min(this.#retryAtMs, this.#nowMs + DAMAGE_RETRY_MS)
+        return error.isLost ? null : this.#blocked
+      }
       if (!(error instanceof Interrupted)) throw error
       return error instanceof OwnerBeingDeleted ? this.#blocked : this.#queue
     }
@@ -544,13 +577,20 @@ export class Executor {
     for (const { respond } of others) this.#redirect(respond, leader)
   }
 
-  /** Returns the current term. If this node is not the leader, redirects the request and returns null. */
-  #termOrRedirect(respond: Respond, nowMs: number): Term | null {
+  /** Runs an administrative request, or redirects it. `act` must finish reading the store before it changes the batch. */
+  #administer(respond: Respond, nowMs: number, act: (term: Term, context: ChangeContext) => void): void {
     this.#nowMs = Math.max(this.#nowMs, nowMs)
     const mode = this.#mode
-    if (mode.type === 'leading') return mode.term
-    this.#redirect(respond, mode.type === 'follower' ? mode.leader : null)
-    return null
+    if (mode.type !== 'leading') return this.#redirect(respond, mode.type === 'follower' ? mode.leader : null)
+    unlessDamaged(
+      () => act(mode.term, this.#changeContext(mode.term)),
+      (error) => (error.isLost ? this.#rejectLost(respond, error) : this.#redirect(respond, null)),
+    )
+  }
+
+  /** Rejects a request without recording the failure, so another attempt may have run or may still run. */
+  #rejectLost(respond: Respond, error: DamagedRowError): void {
+    this.#answer({ respond, response: { ...lostRowFailure(error, !this.#view.isSecured), outcome: 'unknown' } })
   }
 
   /**

@@ -1,5 +1,5 @@
 import { isOfKind } from '../codec/session-name.ts'
-import type { ReadView } from '../store/index.ts'
+import { type ReadView, unlessDamaged } from '../store/index.ts'
 import { type Layers, sessionBytes } from './layers.ts'
 import type { ExecutorOptions } from './options.ts'
 import { isRestoreInProgress, type Restore } from './restore-record.ts'
@@ -86,7 +86,11 @@ export class SessionExpiry {
     for (let id = this.#idleIds.at(-1); id !== undefined && left > 0; id = this.#idleIds.at(-1)) {
       if (building.bytes + sessionBytes(id) > options.batchBytesMax) return
       this.#idleIds.pop()
-      const session = view.session(id)
+      // A lost session cannot have been used since `findIdle` examined it.
+      const session = unlessDamaged(
+        () => view.session(id),
+        ({ isLost }) => (isLost ? { timeMs: 0 } : undefined),
+      )
       if (session === undefined || hasPendingChanges(layers, id)) continue
       if (id === restore?.session && isRestoreInProgress(restore)) continue
       if (building.timeMs - session.timeMs <= idleTimeoutMs(id, options)) continue

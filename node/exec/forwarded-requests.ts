@@ -1,5 +1,5 @@
 import { isOfKind } from '../codec/session-name.ts'
-import type { ReadView } from '../store/index.ts'
+import { type ReadView, unlessDamaged } from '../store/index.ts'
 import { withScopedSession } from './own-session.ts'
 import type { Request, Respond } from './requests.ts'
 import { decodeResult, isKnownComplete } from './results.ts'
@@ -44,7 +44,11 @@ export class ForwardedRequests {
   learned(): void {
     for (const waiting of this.#waiting) {
       const { session, number } = waiting.request
-      const encoded = this.#view.session(session)?.results.get(number)
+      // If our copy of the session is damaged, the client still receives the leader's response.
+      const encoded = unlessDamaged(
+        () => this.#view.session(session)?.results.get(number),
+        () => undefined,
+      )
       if (encoded === undefined) continue
       this.#waiting.delete(waiting)
       const result = decodeResult(encoded)

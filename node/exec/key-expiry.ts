@@ -1,5 +1,5 @@
 import type { TimeBudget } from '../../proto/util/time-budget.ts'
-import type { ReadView } from '../store/index.ts'
+import { DamagedRowError, type ReadView, unlessDamaged } from '../store/index.ts'
 import { Interrupted } from './heads.ts'
 import type { Layers } from './layers.ts'
 import type { ExecutorOptions } from './options.ts'
@@ -70,7 +70,7 @@ export class KeyExpiry {
     try {
       deleteExpired(layers, dueMs, revision, options, budget.renew())
     } catch (error) {
-      if (!(error instanceof Interrupted)) throw error
+      if (!(error instanceof Interrupted || error instanceof DamagedRowError)) throw error
     }
     if (building.revision === revision) building.count += 1
     return markedBefore.some((owner) => !markedOwners.has(owner))
@@ -94,7 +94,12 @@ function deleteExpired(
     return changed !== undefined && (changed.expiresMs === undefined || changed.expiresMs > dueMs)
   }
   for (const key of view.expiring(dueMs, isOutdated)) {
-    const toDelete = ownedBy(key, layers, ownedMax)
+    const toDelete = unlessDamaged(
+      () => ownedBy(key, layers, ownedMax),
+      () => null,
+    )
+    // An owner must outlive its keys, so its deletion waits until a damaged key has been repaired.
+    if (toDelete === null) continue
     // An expired key, such as a lease, may own more keys than one decree can delete. In that case, keep the expired key
     // for now, so that a later decree finds it again and finishes the job.
     if (toDelete.size <= ownedMax) toDelete.add(key)

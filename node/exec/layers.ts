@@ -280,6 +280,10 @@ export class Layers implements ProgramView {
     return this.changed(key) ?? this.view.get(key)
   }
 
+  isLost(key: string): boolean {
+    return this.view.isLost?.(key) === true && this.changed(key) === undefined
+  }
+
   /** Like `get`, for a caller that does not need the value. See `Heads`. */
   head(key: string): PatchEntry | undefined {
     return this.changed(key) ?? this.heads.get(key)
@@ -308,6 +312,7 @@ export class Layers implements ProgramView {
       revision: this.revision,
       get: (key) => (guard.mayRead(key) ? this.get(key) : this.head(key)),
       scan: (...range) => this.scan(...range),
+      isLost: (key) => this.isLost(key),
       owned: this.owned,
     }
   }

@@ -141,11 +141,11 @@ export function undoRestore(term: Term, respond: Respond, { batchBytesMax }: Lim
   }
   const { building } = layers
   if (building.bytes + bytes > batchBytesMax) return answer(BATCH_FULL)
+  if (layers.get(RESTORED_ACCESS_KEY)?.value) keys.push(RESTORED_ACCESS_KEY)
   building.revision += 1
   building.bytes += bytes
   // Historical reads must not see a partly restored store. Clearing `isWhole` discards the history before this batch.
   building.isWhole = false
-  if (layers.get(RESTORED_ACCESS_KEY)?.value) keys.push(RESTORED_ACCESS_KEY)
   for (const key of keys) layers.put(key, { revision: building.revision, version: 0, value: null })
   const restored = keys.length < UNDO_KEYS_PER_STEP ? 0 : Math.max(0, latest.restored - keys.length)
   term.restore = recordRestore(building, latest, { ...latest, restored, undoing: true })

@@ -12,7 +12,7 @@ import {
 import { toEncoded } from '../codec/encoded-value.ts'
 import { withSubject } from '../codec/result.ts'
 import { reasonOf } from '../shared/reason.ts'
-import { StoreError } from '../store/index.ts'
+import { DamagedRowError, StoreError } from '../store/index.ts'
 import { Interrupted } from './heads.ts'
 import { type Failure, failed, type Request, type Result } from './requests.ts'
 import { entryBytes } from './size.ts'
@@ -57,10 +57,17 @@ export function run(
     const result = withRunNotes({ type: 'committed', revision, reads, value, complete: true }, ran)
     return { result, writes, bytes, deferred: ran.deferred }
   } catch (error) {
-    // A store failure is not a program result: a node that cannot read its data must exit.
+    if (error instanceof DamagedRowError && error.isLost)
+      return runWithoutWrites(lostRowFailure(error, options.guard === undefined))
+    // Any other store failure is not a program result, because the program could succeed on another node.
     if (error instanceof StoreError || error instanceof Interrupted) throw error
     return runWithoutWrites(failureOf(error))
   }
+}
+
+/** The failure for a request that needs a lost row. A restricted caller must not learn the row's key. */
+export function lostRowFailure({ message }: DamagedRowError, mayNameKey: boolean): Failure {
+  return failed('internal', mayNameKey ? message : 'a record that the request needs is damaged on every node')
 }
 
 function withRunNotes(result: Result, { notes }: RunResult): Result {

@@ -2,7 +2,7 @@ import type { RowsQuery } from '../../proto/gen/decree/v1/store.ts'
 import { SlicedWork } from '../../proto/util/sliced-work.ts'
 import type { WorkClock } from '../../proto/util/time-budget.ts'
 import { type Failure, failed } from '../codec/result.ts'
-import type { ReadView } from '../store/index.ts'
+import { type ReadView, unlessDamaged } from '../store/index.ts'
 import { type Page, PageReader } from './page-reader.ts'
 import { PastState } from './past-state.ts'
 import type { HistoryWindow } from './window.ts'
@@ -132,7 +132,12 @@ export class History {
     this.#active += 1
     const progress: Progress = { reader: null }
     const slice = (): number => {
-      const result = this.#failureOf(read) ?? this.#step(read.query, progress)
+      const result =
+        this.#failureOf(read) ??
+        unlessDamaged(
+          () => this.#step(read.query, progress),
+          ({ isLost }) => (isLost ? LOST : 'waiting'),
+        )
       if (result === 'later') {
         this.#work.add(slice)
         return STEP_UNITS
@@ -181,6 +186,7 @@ interface Progress {
 }
 
 const OVERLOADED: Failure = { ...failed('overloaded', 'too many reads are in progress'), retryAfterMs: 100 }
+const LOST = failed('internal', 'a record that the request needs is damaged on every node')
 const TIMED_OUT = failed('timeout', 'the deadline passed before this node had read the entries')
 
 export function futureRevision(revision: number, current: number): Failure {

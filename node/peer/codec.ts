@@ -29,10 +29,10 @@ export function encodePeerMessage(message: PeerMessage): WireMessage {
   }
   if (message.type === 'ping') {
     const { cluster, from, to } = message.ping
-    return { cluster, from, to, body: encodePing(message.ping) }
+    return { cluster, from, to, standing: message.standing, body: encodePing(message.ping) }
   }
   const { cluster, from, to, body } = message.message
-  return { cluster, from, to, body: encodeBody(body) }
+  return { cluster, from, to, standing: message.standing, body: encodeBody(body) }
 }
 
 /**
@@ -49,13 +49,23 @@ export function decodePeerMessage(wire: WireMessage): PeerMessage {
   }
   if (wire.cluster === '') throw new ProtocolError(`A message from node ${from} has no cluster id.`)
   const to = decodeNodeId(wire.to, 'receiver')
-  const { body } = wire
+  const { cluster, body, standing } = wire
+  const message = decodeAddressed(cluster, from, to, body)
+  return standing === undefined ? message : Object.assign(message, { standing })
+}
+
+function decodeAddressed(
+  cluster: string,
+  from: NodeId,
+  to: NodeId,
+  body: Exclude<WireBody, { $case: 'form' }>,
+): PeerMessage {
   if (body.$case === 'ping') {
     const { sentAtUs } = body.value
-    return { type: 'ping', ping: { cluster: wire.cluster, from, to, sentAtUs, clockMs: 0, answer: null } }
+    return { type: 'ping', ping: { cluster, from, to, sentAtUs, clockMs: 0, answer: null } }
   }
-  if (body.$case === 'pong') return { type: 'ping', ping: decodePong(wire.cluster, from, to, body.value) }
-  return { type: 'core', message: { cluster: wire.cluster, from, to, body: decodeBody(body) } }
+  if (body.$case === 'pong') return { type: 'ping', ping: decodePong(cluster, from, to, body.value) }
+  return { type: 'core', message: { cluster, from, to, body: decodeBody(body) } }
 }
 
 function encodePing(ping: PingMessage): WireBody {
@@ -114,6 +124,7 @@ function encodeForm(form: FormMessage): WireForm {
     formed: form.formed === null ? undefined : encodeConfig(form.formed),
     joins: form.joins,
     refusal: form.refusal ?? '',
+    isDamaged: form.isDamaged,
   }
 }
 
@@ -127,6 +138,7 @@ function decodeForm(from: string, to: string | null, wire: WireForm): FormMessag
     pledge: wire.pledge === undefined ? null : decodeConfig(wire.pledge, 'pledge'),
     formed: wire.formed === undefined ? null : decodeConfig(wire.formed, 'formed configuration'),
     joins: wire.joins,
+    ...(wire.isDamaged === true && { isDamaged: true }),
     ...(wire.refusal === '' ? {} : { refusal: wire.refusal.slice(0, PEER_TEXT_LENGTH_MAX) }),
   }
 }
@@ -165,7 +177,7 @@ function encodeBody(body: MessageBody): WireBody {
     case 'chosen':
       return { $case: 'chosen', value: { slot: body.slot, decree: encodeDecree(body.decree) } }
     case 'syncRequest':
-      return { $case: 'syncRequest', value: { ...body, compares: body.compares } }
+      return { $case: 'syncRequest', value: { ...body, compares: body.compares, rows: [...(body.rows ?? [])] } }
     case 'syncEnd':
       return { $case: 'syncEnd', value: body }
     case 'syncChunk':
@@ -210,9 +222,13 @@ function decodeBody(body: Exclude<WireBody, { $case: 'form' | 'ping' | 'pong' }>
     case 'chosen':
       return { type: 'chosen', slot: decodeSlot(body.value.slot), decree: decodeDecree(body.value.decree) }
     case 'syncRequest': {
-      const { compares, ...asked } = body.value
+      const { compares, rows, ...asked } = body.value
       const request = { type: 'syncRequest', ...asked, cursor: decodeCursor(asked.cursor) } as const
-      return compares === undefined ? request : { ...request, compares }
+      return {
+        ...request,
+        ...(compares !== undefined && { compares }),
+        ...(rows.length > 0 && { rows: rows.map(decodeCursor) }),
+      }
     }
     case 'syncEnd':
       return { type: 'syncEnd', ...body.value }

@@ -1,4 +1,4 @@
-import type { Pong } from '../../proto/gen/decree/v1/peer.ts'
+import type { Pong, Standing } from '../../proto/gen/decree/v1/peer.ts'
 import type { FormAnnouncement, Message, NodeId } from '../core/index.ts'
 
 /** The message that nodes exchange to form or join a cluster. It is used for both requests and replies. */
@@ -7,6 +7,8 @@ export interface FormMessage extends FormAnnouncement {
   readonly to: NodeId | null
   /** Why the receiver cannot join the cluster yet. Set only when a join request is rejected. */
   readonly refusal?: string
+  /** Set in a reply if the sender has unrepaired damage. */
+  readonly isDamaged?: true
 }
 
 /**
@@ -32,8 +34,8 @@ export interface PingMessage extends PeerReport {
 
 export type PeerMessage =
   | { readonly type: 'form'; readonly form: FormMessage }
-  | { readonly type: 'core'; readonly message: Message }
-  | { readonly type: 'ping'; readonly ping: PingMessage }
+  | { readonly type: 'core'; readonly message: Message; readonly standing?: Standing }
+  | { readonly type: 'ping'; readonly ping: PingMessage; readonly standing?: Standing }
 
 export interface PeerEvents {
   received(message: PeerMessage): void

@@ -249,6 +249,7 @@ export class PostgresEngine implements ApiHandler, AdminHandler, Gatekeeper {
       },
       faults: [],
       comparedMs: 0,
+      comparisonMs: 0,
       members: [{ id, address }],
       membersVersion: 0,
       areMembersSettled: true,

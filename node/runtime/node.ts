@@ -102,7 +102,6 @@ export class Node implements ApiHandler {
     const storage = storageOf(store, {
       isStopping: () => this.stopping,
       fail: (why, error) => this.#fail(why, error),
-      onDamage: (cursor) => this.engine.comparison.onDamagedChunk(cursor),
     })
     const { restored, view, merged } = store
     this.engine = new Engine(

@@ -3,15 +3,15 @@ import type { HeldStatus, NodeStatus } from '../api/index.ts'
 import { GRANTS_KEY, SUMMARY_PREFIX } from '../codec/modules.ts'
 import type { Config } from '../core/index.ts'
 import type { Engine } from '../engine/engine.ts'
-import { recordAt } from '../engine/faults.ts'
+import { FAULTS_MAX, recordAt } from '../engine/faults.ts'
 import { TICK_MS } from '../shared/tick.ts'
 import { VERSION } from '../shared/version.ts'
-import { hashState, type ReadView, type Store } from '../store/index.ts'
+import { damageIn, hashState, type ReadView, type Store, unlessDamaged } from '../store/index.ts'
 import { ownMemoryBytes } from './process-memory.ts'
 
 /**
  * Returns a node's status, except for the `process` field. Computes a hash of the stored state only if `wantsHash` is
- * true.
+ * true and all rows are readable.
  */
 export async function statusOf(
   engine: Engine,
@@ -21,7 +21,7 @@ export async function statusOf(
 ): Promise<Omit<NodeStatus, 'process'>> {
   const { core, config } = engine
   const state = core?.state
-  const hashed = wantsHash ? await hashState(store) : null
+  const hashed = wantsHash ? await hashState(store).catch(nullIfDamaged) : null
   const others = config?.members.filter((member) => member.id !== id) ?? []
   return {
     version: VERSION,
@@ -37,7 +37,7 @@ export async function statusOf(
     clockAheadMs: engine.time.aheadMs,
     timeAheadMs: engine.timeAheadMs,
     held: usageStatusOf(engine, store.view, Date.now()),
-    ...comparisonStatusOf(engine),
+    ...comparisonStatusOf(engine, store),
     members: (config ?? engine.outside)?.members ?? [],
     membersVersion: config?.version ?? 0,
     areMembersSettled: config !== null && (state?.settledVersion ?? 0) >= config.version,
@@ -59,7 +59,12 @@ function usageStatusOf(engine: Engine, view: ReadView, nowMs: number): HeldStatu
   const { usage, warning, ownShortage } = engine.capacity
   return {
     ...view.held,
-    entries: view.held.entries - countHiddenEntries(view),
+    entries:
+      view.held.entries -
+      unlessDamaged(
+        () => countHiddenEntries(view),
+        () => 0,
+      ),
     usedBytes: usage.usedBytes,
     fileBytes: usage.fileBytes,
     memoryBytes: ownMemoryBytes(),
@@ -71,9 +76,25 @@ function usageStatusOf(engine: Engine, view: ReadView, nowMs: number): HeldStatu
 }
 
 /** Returns the status fields for the consistency check, in which members compare their data with each other. */
-function comparisonStatusOf({ comparison }: Engine): Pick<NodeStatus, 'faults' | 'comparedMs'> {
-  const faults = comparison.faults.map(({ at, other }) => ({ ...recordAt(at), other: other?.address ?? null }))
-  return { faults, comparedMs: comparison.comparedMs }
+function comparisonStatusOf(
+  { comparison }: Engine,
+  store: Store,
+): Pick<NodeStatus, 'faults' | 'comparedMs' | 'comparisonMs'> {
+  const faults: NodeStatus['faults'][number][] = comparison.faults.map(({ at, other }) => ({
+    ...recordAt(at),
+    other: other.address,
+  }))
+  for (const at of store.merged.damage.rows()) {
+    if (faults.length >= FAULTS_MAX) break
+    faults.push({ ...recordAt(at), other: null })
+  }
+  return { faults, comparedMs: comparison.comparedMs, comparisonMs: comparison.passMs }
+}
+
+/** The status reports damage in `faults`, so damage must not make the whole request fail. */
+function nullIfDamaged(error: unknown): null {
+  if (damageIn(error) === null) throw error
+  return null
 }
 
 function collectionDelayOf({ core, config }: Engine, nowMs: number): HeldStatus['delay'] {

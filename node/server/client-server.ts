@@ -1,5 +1,6 @@
 import { setTimeout as pause } from 'node:timers/promises'
 import { promisify } from 'node:util'
+import { AdminService, StoreService } from '../../proto/gen/decree/v1/store.ts'
 import type { ThreadCall } from '../../proto/wire/thread-call.ts'
 import type { Gatekeeper } from '../access/index.ts'
 import {
@@ -87,6 +88,14 @@ export class ClientServer {
       log.warn({}, 'without TLS, anyone who can reach this node can read and change all data')
     }
     return countClients
+  }
+
+  /** Starts listening without a node. Clients are told that this server is unavailable, so that they use another. */
+  async listenForPeers({ address, connectionsMax, protection }: ListenOptions): Promise<void> {
+    // The gate is not open, so it rejects these calls. Unknown methods would look like an incompatible version.
+    for (const service of [StoreService, AdminService]) this.server.addService(service, {})
+    manageConnections(this.server, connectionsMax, () => undefined, protection)
+    await listen(this.server, address)
   }
 
   /** Makes health checks report that clients should use another server. */

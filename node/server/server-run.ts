@@ -19,6 +19,7 @@ import { type Frontends, startFrontends } from './http-thread.ts'
 import type { ServerLog } from './log.ts'
 import { processStatus } from './process-status.ts'
 import { configureTls } from './protect.ts'
+import { waitUntilRebuildable } from './rebuild.ts'
 import { SyncTimes } from './sync-times.ts'
 
 /** How often a starting server checks for a leader, in ms. */
@@ -115,7 +116,19 @@ export class ServerRun {
       syncs.add(ms)
       metrics?.measurements.sync(ms)
     }
-    const store = await openData(settings, log, onSync, (failure) => this.#onFilesDeleted(failure))
+    const peersOf = ({ server }: ClientServer) =>
+      this.#connectPeers(() => grpcPeers(server, credentials, protection?.isOptional === false))
+    const whenRebuildable = async (): Promise<void> => {
+      const waiting = new ClientServer(log)
+      const { peers, close } = await peersOf(waiting)
+      try {
+        await waitUntilRebuildable(settings, peers, () => waiting.listenForPeers(listenOptions), log)
+      } finally {
+        await close()
+        await waiting.close()
+      }
+    }
+    const store = await openData(settings, log, onSync, (failure) => this.#onFilesDeleted(failure), whenRebuildable)
     // Close the store explicitly, because `node.stop` leaves it open if the node has failed.
     releases.push(() => store.close())
     if (this.#id !== null && store.restored.identity !== this.#id) {
@@ -126,7 +139,8 @@ export class ServerRun {
     const clients = new ClientServer(log)
     const { server } = clients
     releases.push(() => clients.release())
-    const peers = await this.#connectPeers(() => grpcPeers(server, credentials, protection?.isOptional === false))
+    const { peers, close } = await peersOf(clients)
+    releases.push(close)
     let countClients = () => 0
     const node = await Node.start({
       address: settings.address,
@@ -265,12 +279,11 @@ export class ServerRun {
   }
 
   /** Returns the peer transport. Uses the application's custom network if there is one, and otherwise calls `fallback`. */
-  async #connectPeers(fallback: () => PeerTransportFactory): Promise<PeerTransportFactory> {
+  async #connectPeers(
+    fallback: () => PeerTransportFactory,
+  ): Promise<{ peers: PeerTransportFactory; close(): unknown }> {
     const { network, address } = this.#settings
-    if (network === undefined) return fallback()
-    const connected = await connectPeers(network, address)
-    this.#cleanups.push(() => connected.close())
-    return connected.peers
+    return network === undefined ? { peers: fallback(), close: () => undefined } : connectPeers(network, address)
   }
 
   #onFatal(why: string, error: unknown, isRemoved: boolean): void {

@@ -14,21 +14,21 @@ export type LocalRows = Readonly<Record<Table, Pick<MergedTable<{ readonly slot:
 export interface UnequalRow {
   /** A snapshot cursor that identifies the row's table and key. */
   readonly at: string
-  /**
-   * The slot in which this node's row was written. The value is 0 for a missing or deleted row, and null for an
-   * unreadable row.
-   */
-  readonly own: number | null
+  /** The slot in which this node's row was written, or 0 if the row is missing or deleted. */
+  readonly own: number
   /** The slot of this node's tombstone; 0 if there is none. */
   readonly deleted: number
   /** The slot in which the other node's row was written, or 0 if the row is missing or deleted. */
   readonly other: number
-  /** The other node's encoded row, or null if the row is missing or deleted. */
-  readonly row: Uint8Array | null
 }
 
-export interface ComparisonResult {
-  readonly unequal: readonly UnequalRow[]
+interface Findings {
+  readonly unequal: UnequalRow[]
+  /** The rows that this node cannot read, each with the other node's copy, if any. */
+  readonly damaged: { readonly at: string; readonly row: Uint8Array | undefined }[]
+}
+
+export interface ComparisonResult extends Findings {
   /** The cursor at which the comparison ended. Empty if the comparison reached the last row. */
   readonly through: string
   /** Number of this node's rows that were compared. */
@@ -54,16 +54,16 @@ export function compareRows(
   const { format, entries, sessions } = EncodedChunk.decode(chunk)
   if (!isKnownFormat(format)) return null
   const ranges = rangesOf({ behind, through, upTo: 0 })
-  const unequal: UnequalRow[] = []
+  const found: Findings = { unequal: [], damaged: [] }
   let sum = 0
   for (const [table, rows] of [['entries', entries] as const, ['sessions', sessions] as const]) {
     const range = ranges[table]
     if (range === null) continue
-    const { count, last } = compareTable(table, own[table], rows, range, unequal)
+    const { count, last } = compareTable(table, own[table], rows, range, found)
     sum += count
-    if (count >= COMPARED_ROWS_MAX) return { unequal, through: cursorOf({ table, key: last }), count: sum }
+    if (count >= COMPARED_ROWS_MAX) return { ...found, through: cursorOf({ table, key: last }), count: sum }
   }
-  return { unequal, through, count: sum }
+  return { ...found, through, count: sum }
 }
 
 /**
@@ -75,7 +75,7 @@ function compareTable(
   own: LocalRows[Table],
   chunk: EncodedChunk['entries'],
   { behind, through }: KeyRange,
-  found: UnequalRow[],
+  found: Findings,
 ): { readonly count: number; readonly last: string } {
   const others = new Map(chunk.map(({ key, row }) => [key, row]))
   let last = ''
@@ -86,45 +86,35 @@ function compareTable(
       for (const other of others.keys()) if (compareKeys(other, last) > 0) others.delete(other)
       break
     }
-    found.push(...unequal(table, key, row, others.get(key)))
+    compareRow(table, key, row, others.get(key), found)
     others.delete(key)
     last = key
     count += 1
   }
-  for (const [key, row] of others) found.push(...unequal(table, key, own.unstored(key), row))
+  for (const [key, row] of others) compareRow(table, key, own.unstored(key), row, found)
   return { count, last }
 }
 
-/**
- * Compares a local row with the other node's version. Returns one `UnequalRow` if they differ, or an empty array if
- * they match. `own` is undefined if there is no local row, and null if the row is unreadable.
- */
-function unequal(
+/** Compares a local row with the other node's version, and adds a mismatch to `found`. A missing row is undefined. */
+function compareRow(
   table: Table,
   key: string,
-  own: Uint8Array | null | undefined,
+  own: Uint8Array | undefined,
   other: Uint8Array | undefined,
-): readonly UnequalRow[] {
+  found: Findings,
+): void {
   // Fast path: nearly all rows are byte-for-byte identical.
-  if (own && other !== undefined && Buffer.compare(own, other) === 0) return EQUAL
-  const here = own ? normalizeRow(table, own) : own
-  if (here && other !== undefined && here.equals(normalizeRow(table, other) ?? other)) return EQUAL
-  const isHere = here ? !isDeadRow(table, here) : here === null
+  if (own !== undefined && other !== undefined && Buffer.compare(own, other) === 0) return
+  const at = cursorOf({ table, key })
+  const here = own && normalizeRow(table, own)
+  if (here === null) return void found.damaged.push({ at, row: other })
+  if (here !== undefined && other !== undefined && here.equals(normalizeRow(table, other) ?? other)) return
+  const isHere = here !== undefined && !isDeadRow(table, here)
   const isThere = other !== undefined && !isDeadRow(table, other)
-  if (!isHere && !isThere) return EQUAL
-  const slot = here ? slotOf(here) : 0
-  return [
-    {
-      at: cursorOf({ table, key }),
-      own: here === null ? null : isHere ? slot : 0,
-      deleted: isHere ? 0 : slot,
-      other: isThere ? slotOf(other) : 0,
-      row: isThere ? other : null,
-    },
-  ]
+  if (!isHere && !isThere) return
+  const slot = here === undefined ? 0 : slotOf(here)
+  found.unequal.push({ at, own: isHere ? slot : 0, deleted: isHere ? 0 : slot, other: isThere ? slotOf(other) : 0 })
 }
-
-const EQUAL: readonly UnequalRow[] = []
 
 /** Whether the row can be decoded. */
 export function isReadable(table: Table, row: Uint8Array): boolean {

@@ -4,7 +4,7 @@ import { EVENT_LOOP, type EventLoop } from '../shared/event-loop.ts'
 import { reasonOf } from '../shared/reason.ts'
 import { type ChunkRead, readChunk } from './chunk.ts'
 import { positionOf } from './cursor.ts'
-import { closedError, RewrittenError, StoreError, unreadable, WriteError } from './errors.ts'
+import { closedError, RewrittenError, StoreError, TooManySnapshotsError, unreadable, WriteError } from './errors.ts'
 import type { MergedRows } from './merged-rows.ts'
 import { Recorder, type RecorderOptions } from './recorder.ts'
 import { type StoreSnapshot, takeSnapshot } from './snapshot.ts'
@@ -30,6 +30,8 @@ export interface DurableStoreOptions extends RecorderOptions {
 }
 
 const SAVE_RETRY_DELAY_MS = 10_000
+/** Each open snapshot can occupy one of lmdb's 126 readers, and ordinary reads need one too. */
+const SNAPSHOTS_MAX = 100
 
 /**
  * Opens a store on top of `storage`. The storage is closed together with the store, or immediately if opening fails.
@@ -184,6 +186,10 @@ export class DurableStore {
     if (this.#closing !== null) throw closedError(this.#place)
     const { ledger } = this.recorder
     const take = (): StoreSnapshot => {
+      if (this.#snapshots.size >= SNAPSHOTS_MAX)
+        throw new TooManySnapshotsError(
+          `${SNAPSHOTS_MAX} snapshots of this node's data are being read; try again later`,
+        )
       const read = <T>(work: Pausable<T>): Promise<T> => this.#read(work)
       const taken: StoreSnapshot = takeSnapshot(this.#storage.tables, ledger, read, () => this.#snapshots.delete(taken))
       this.#snapshots.add(taken)

@@ -1,12 +1,12 @@
 import type { ScanRange } from '../../lang/index.ts'
-import { isModuleKey } from '../../proto/wire/entries-format.ts'
+import { isModuleKey, MARKED_MS } from '../../proto/wire/entries-format.ts'
 import { ACCESS_KEY } from '../access/index.ts'
 import type { Marks } from '../core/index.ts'
 import { Gaps, scanLive } from '../shared/gaps.ts'
 import type { Keyed } from '../shared/merge-scans.ts'
 import { Expiries } from './expiries.ts'
 import type { MergeObserver } from './merge-observer.ts'
-import { MergedTable, type RowKind } from './merged-table.ts'
+import { MergedTable, type RowKind, UNKNOWN_SLOT } from './merged-table.ts'
 import { decodeEntry, decodeEntryMetadata, type Entry, encodeEntry, lifetimeOf } from './rows.ts'
 import type { NodeState } from './state.ts'
 import type { Tables } from './tables.ts'
@@ -14,7 +14,7 @@ import type { Tables } from './tables.ts'
 const KIND: RowKind<Entry> = {
   table: 'entries',
   deleted: 'deletedEntries',
-  name: (key) => `the entry of ${JSON.stringify(key)}`,
+  unknown: { slot: UNKNOWN_SLOT, revision: 0, version: 0, value: true },
   isDead: ({ value }) => value === null,
   dead: ({ slot, revision }) => ({ slot, revision, version: 0, value: null }),
   encode: encodeEntry,
@@ -47,6 +47,7 @@ export class Entries extends MergedTable<Entry> {
   override set(key: string, row: Entry, before: Entry | undefined): void {
     super.set(key, row, before)
     this.noteFeatures(key, row)
+    if (row.value !== null) this.#gaps.fill(key)
     const [earlier, later] = [lifetimeOf(before), lifetimeOf(row)]
     if (earlier !== undefined || later !== undefined) this.expiries.changed(key, earlier, later, row.slot)
   }
@@ -65,7 +66,11 @@ export class Entries extends MergedTable<Entry> {
     try {
       for (const [key, expiresMs] of this.expiries.until(timeMs)) {
         if (isSkipped?.(key) === true) continue
-        if (this.get(key, decodeEntryMetadata)?.expiresMs === expiresMs) yield key
+        const entry = this.getIncludingDeleted(key, decodeEntryMetadata)
+        if (entry?.slot === UNKNOWN_SLOT) {
+          // A damaged key can expire after its repair. But readers must know which owners are being deleted.
+          if (timeMs === MARKED_MS) throw this.damageAt(key)
+        } else if (entry?.expiresMs === expiresMs) yield key
         else leftOver.push([key, expiresMs])
       }
     } finally {
@@ -74,9 +79,13 @@ export class Entries extends MergedTable<Entry> {
   }
 
   /** Live entries in the range, in key order or in reverse. See `ReadView.scan`. */
-  scanLiving(range: ScanRange, isReplaced?: (key: string) => boolean): IterableIterator<Keyed<Entry>> {
-    const substitute = isReplaced && ((key: string) => (isReplaced(key) ? PLACEHOLDER : undefined))
-    return scanLive(this.#gaps, range, (part) => this.scan(part, substitute))
+  *scanLiving(range: ScanRange, isReplaced?: (key: string) => boolean): IterableIterator<Keyed<Entry>> {
+    const substitute =
+      isReplaced && ((key: string) => (isReplaced(key) && !this.damaged.has(key) ? PLACEHOLDER : undefined))
+    for (const found of scanLive(this.#gaps, range, (part) => this.scan(part, substitute))) {
+      if (found[1].slot === UNKNOWN_SLOT) throw this.damageAt(found[0])
+      yield found
+    }
   }
 
   /**
@@ -84,9 +93,18 @@ export class Entries extends MergedTable<Entry> {
    * identical, because only one decree is chosen per slot and a decree writes each key only once.
    *
    * If the arriving entry wins, the old entry is first passed to `observer`.
+   *
+   * A damaged entry has no known slot. It is replaced only if `isNewest` guarantees that no later write was merged.
    */
-  merge(key: string, arriving: Entry, observer?: MergeObserver): void {
+  merge(key: string, arriving: Entry, observer?: MergeObserver, isNewest = false): void {
     const held = this.getIncludingDeleted(key, observer?.isOpen === true ? decodeEntry : decodeEntryMetadata)
+    if (held?.slot === UNKNOWN_SLOT) {
+      observer?.close()
+      if (isNewest) return this.set(key, arriving, held)
+      this.noteFeatures(key, arriving)
+      this.expiries.changed(key, undefined, lifetimeOf(arriving), arriving.slot)
+      return this.setUnknown(key, held)
+    }
     if (held !== undefined && held.slot >= arriving.slot) {
       // Update the expiry index even if the entry is already stored. A checkpoint interrupted by a crash may have
       // written the entry but not its index row.
@@ -95,6 +113,5 @@ export class Entries extends MergedTable<Entry> {
     }
     observer?.replacing(key, held)
     this.set(key, arriving, held)
-    if (arriving.value !== null) this.#gaps.fill(key)
   }
 }

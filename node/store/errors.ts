@@ -1,4 +1,5 @@
 import { reasonOf } from '../shared/reason.ts'
+import type { Table } from './tables.ts'
 
 /**
  * Why a store cannot be opened or read:
@@ -20,6 +21,47 @@ export class StoreError extends Error {
   }
 }
 
+/** One row cannot be read. The store keeps working, and has recorded the row for repair. */
+export class DamagedRowError extends StoreError {
+  /** Whether no member has a copy of the row, so that waiting for a repair is pointless. */
+  readonly isLost: boolean
+
+  constructor(place: string, table: Table, key: Uint8Array, isLost = false) {
+    const remedy = table === 'entries' ? '; write or delete the key, or restore it from a backup' : ''
+    const more = isLost ? `, and no other node has a copy${remedy}` : ''
+    super('corrupt', `The record of ${describeRow(table, Buffer.from(key))} in ${place} is damaged${more}.`)
+    this.isLost = isLost
+  }
+}
+
+/** Returns the result of `read`, or of `instead` if `read` needs a damaged row. */
+export function unlessDamaged<T, U>(read: () => T, instead: (error: DamagedRowError) => U): T | U {
+  try {
+    return read()
+  } catch (thrown) {
+    if (thrown instanceof DamagedRowError) return instead(thrown)
+    throw thrown
+  }
+}
+
+function describeRow(table: Table, key: Buffer): string {
+  switch (table) {
+    case 'state':
+      return 'the node’s own state'
+    case 'journal':
+      return key.length === BigUint64Array.BYTES_PER_ELEMENT ? `slot ${key.readBigUInt64BE()}` : 'the accepted decree'
+    case 'entries':
+    case 'deletedEntries':
+    case 'expiries':
+      return `the entry of ${JSON.stringify(key.toString())}`
+    case 'sessions':
+    case 'deletedSessions':
+      return `the session ${key}`
+    default:
+      return table satisfies never
+  }
+}
+
 /**
  * Thrown when a write has failed or may not be durable. The message explains why in one sentence. The store accepts no
  * further writes.
@@ -33,6 +75,9 @@ export class WriteError extends Error {
  * so the store copied their contents to new files. Reopen the store to resume writing.
  */
 export class RewrittenError extends WriteError {}
+
+/** Thrown if the limit on open snapshots is reached. The store is unaffected. */
+export class TooManySnapshotsError extends Error {}
 
 /** Wraps a read error in a StoreError whose message begins with `what`. */
 export function unreadable(what: string, thrown: unknown): StoreError {

@@ -3,7 +3,15 @@ export { createStorage } from './backend-storage.ts'
 export type { ChunkRead } from './chunk.ts'
 export type { ComparisonResult, UnequalRow } from './compare-rows.ts'
 export { type DurableStore as Store, openStore } from './durable-store.ts'
-export { RewrittenError, StoreError, type StoreErrorCode, WriteError } from './errors.ts'
+export {
+  DamagedRowError,
+  RewrittenError,
+  StoreError,
+  type StoreErrorCode,
+  TooManySnapshotsError,
+  unlessDamaged,
+  WriteError,
+} from './errors.ts'
 export { damageIn, markDamaged, setAside, wasSetAside } from './lmdb/damage.ts'
 export type { OnCompaction, OnConversion } from './lmdb/progress.ts'
 export { lmdbStorage, openLmdbStore } from './lmdb/store.ts'

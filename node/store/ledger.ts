@@ -9,6 +9,7 @@ import { reasonOf } from '../shared/reason.ts'
 import { type Chunk, decodeChunk } from './chunk.ts'
 import { CollectedRevision } from './collected.ts'
 import { coveredBy, rangesOf } from './cursor.ts'
+import { Damage } from './damage.ts'
 import { Entries } from './entries.ts'
 import { unreadable, WriteError } from './errors.ts'
 import type { MergeObserver } from './merge-observer.ts'
@@ -59,11 +60,15 @@ export class Ledger {
   readonly #collected: CollectedRevision
   readonly #state: { -readonly [name in keyof NodeState]: NodeState[name] }
   #observer: MergeObserver | undefined
+  readonly #damage: Damage
+  /** The slots of the pending patches that were newer than everything in the store when they arrived. */
+  readonly #newestSlots = new Set<number>()
   /** The patches of chosen decrees that have not been merged into the rows yet. See `mergePending`. */
   readonly #pending = new PendingPatches({
     entry: (slot, key, entry) => {
       const isLeftToSync = entry.value !== null && coveredBy(this.#state.sync, slot)('entries', key)
-      if (!isLeftToSync) this.#entries.merge(key, toStoredEntry(slot, entry), this.#observer)
+      if (!isLeftToSync)
+        this.#entries.merge(key, toStoredEntry(slot, entry), this.#observer, this.#newestSlots.has(slot))
     },
     session: (slot, timeMs, id, { dropped, acked, results }) => {
       const isLeftToSync = !dropped && coveredBy(this.#state.sync, slot)('sessions', id)
@@ -97,6 +102,15 @@ export class Ledger {
     this.#entries = new Entries(tables, state.marks, state)
     this.#sessions = new Sessions(tables, state.marks)
     this.#collected = new CollectedRevision(state.collectedRevision, state.revision)
+    this.#damage = new Damage({
+      entries: this.#entries,
+      sessions: this.#sessions,
+      journal: this.#journal,
+      state: this.#state,
+      integrity: tables.integrity,
+      mergePending: () => this.mergePending(),
+    })
+    for (const at of state.damaged) this.#damage.note(at)
     if (log !== null) for (const record of read(log)) this.#replay(record)
     this.mergePending()
     const { identity, pledge, config, promised, marks, sync } = this.#state
@@ -114,6 +128,7 @@ export class Ledger {
       (observer) => {
         this.#observer = observer
       },
+      this.#damage,
     )
     const [entries, pending, current] = [this.#entries, this.#pending, this.#state]
     this.view = {
@@ -121,6 +136,7 @@ export class Ledger {
         this.#pending.mergeEntry(key)
         return this.#entries.get(key)
       },
+      isLost: (key) => entries.lost.size > 0 && settled().#entries.lost.has(key),
       scan: (prefix, from, to = '', isReverse = false, isReplaced) =>
         settled().#entries.scanLiving([prefix, from, to, isReverse], isReplaced),
       session: (id) => {
@@ -166,8 +182,7 @@ export class Ledger {
   /**
    * Applies the writes so that they are visible in `view`, and returns the log record that makes them durable.
    *
-   * If any write cannot be decoded, throws a WriteError and applies none of them. May also throw the same errors as
-   * `mergePending`.
+   * If any write cannot be decoded, throws a WriteError and applies none of them.
    */
   apply(writes: readonly (Write | IdentityWrite)[]): Uint8Array {
     // Decode everything before the first change, so that a write in an unknown format changes nothing.
@@ -198,13 +213,12 @@ export class Ledger {
    *
    * Merging is deferred to reduce response latency, so the rows may be out of date. Call this method before a scan or
    * any other multi-row read.
-   *
-   * Throws a StoreError `corrupt` if a row on disk is unreadable. That error is fatal for the store.
    */
   mergePending(budget?: Pick<TimeBudget, 'isSpent' | 'charge'>): boolean {
     if (this.#pending.isEmpty) return true
     this.#pending.merge(budget)
     if (!this.#pending.isEmpty) return false
+    this.#newestSlots.clear()
     this.#collect()
     this.#observer?.settled()
     return true
@@ -213,7 +227,13 @@ export class Ledger {
   /** The number of changed rows waiting for the next checkpoint. Excludes patches that have not been merged yet. */
   get changes(): number {
     const { changes: expiries } = this.#entries.expiries
-    return this.#entries.changes + this.#sessions.changes + this.#journal.changes + expiries
+    return (
+      this.#entries.changes +
+      this.#sessions.changes +
+      this.#journal.changes +
+      expiries +
+      Number(this.#damage.wantsCheckpoint)
+    )
   }
 
   /**
@@ -230,12 +250,13 @@ export class Ledger {
    */
   freeze(log: StoreLog): Checkpoint {
     this.mergePending()
+    this.#damage.wantsCheckpoint = false
     const { complete } = this.#state.marks
     const [entries, sessions] = [this.#entries.freeze(complete), this.#sessions.freeze(complete)]
     const [journal, expiries] = [this.#journal.freeze(), this.#entries.expiries.freeze()]
     const { revision: collectedRevision } = this.#collected
     const { expiries: ends, had } = this.#entries
-    const state = { ...this.#state, ...had, expires: ends.isUsed, collectedRevision }
+    const state = { ...this.#state, ...had, expires: ends.isUsed, collectedRevision, damaged: [...this.#damage.rows()] }
     return {
       size: entries.size + sessions.size + journal.size + expiries.size,
       changes: chain(entries.changes, sessions.changes, journal.changes, expiries.changes),
@@ -285,6 +306,7 @@ export class Ledger {
     if ('patch' in prepared) {
       const { slot, decree } = prepared.write
       this.#pending.add(slot, prepared.patch)
+      if (prepared.patch.revision > this.#state.revision) this.#newestSlots.add(slot)
       this.#observer?.chosen(slot, prepared.patch, decree.body.length)
       this.#advance(prepared.patch.revision, prepared.patch.timeMs)
       for (const [key, entry] of prepared.patch.entries) this.#entries.noteFeatures(key, entry)

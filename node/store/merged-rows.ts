@@ -2,6 +2,7 @@ import { MARKED_MS } from '../../proto/wire/entries-format.ts'
 import type { Keyed } from '../shared/merge-scans.ts'
 import { type ComparisonResult, compareRows, isReadable } from './compare-rows.ts'
 import { cursorOf, positionOf } from './cursor.ts'
+import type { Damage } from './damage.ts'
 import type { Entries } from './entries.ts'
 import type { MergeObserver } from './merge-observer.ts'
 import type { Sessions } from './sessions.ts'
@@ -23,8 +24,9 @@ export type MergedRows = ReturnType<typeof mergedRows>
  * Creates a `MergedRows`. The store applies writes lazily, so the `tables` callback must apply any pending writes
  * before returning.
  */
-export function mergedRows(tables: () => Tables, observe: (observer: MergeObserver) => void) {
+export function mergedRows(tables: () => Tables, observe: (observer: MergeObserver) => void, damage: Damage) {
   return {
+    damage,
     /** Registers an observer to be notified of changes to the entries. There can be only one observer. */
     observe,
     /**
@@ -60,29 +62,21 @@ export function mergedRows(tables: () => Tables, observe: (observer: MergeObserv
     },
     /**
      * Checks about `bytesMax` bytes of rows for damage, starting after `cursor`. Pass an empty cursor to start at the
-     * first row. Returns the positions of the unreadable rows, and the cursor for the next call. The returned cursor is
-     * empty once all rows have been checked.
+     * first row. Returns the cursor for the next call, which is empty once all rows have been checked.
      */
-    damaged: (cursor: string, bytesMax: number): { readonly at: readonly string[]; readonly cursor: string } => {
+    check: (cursor: string, bytesMax: number): string => {
       const position = positionOf(cursor)
       const own = tables()
-      const at: string[] = []
       let bytes = 0
       for (const table of ['entries', 'sessions'] as const) {
         if (table === 'entries' && position.table === 'sessions') continue
         for (const [key, row] of own[table].stored(table === position.table ? position.key : '')) {
-          const place = cursorOf({ table, key })
-          if (row === null || !isReadable(table, row)) at.push(place)
-          bytes += key.length + (row?.length ?? 0)
-          if (bytes >= bytesMax) return { at, cursor: place }
+          if (!isReadable(table, row)) own[table].noteDamage(key)
+          bytes += key.length + row.length
+          if (bytes >= bytesMax) return cursorOf({ table, key })
         }
       }
-      return { at, cursor: '' }
-    },
-    /** Replaces an unreadable row with another node's copy. The next checkpoint writes it to disk. */
-    restore: (at: string, row: Uint8Array): void => {
-      const { table, key } = positionOf(at)
-      tables()[table].restore(key, row)
+      return ''
     },
   }
 }

@@ -3,10 +3,9 @@ import { compareKeys } from '../../lang/values.ts'
 import type { Marks } from '../core/index.ts'
 import { Fifo } from '../shared/fifo.ts'
 import { type Keyed, mergeScans } from '../shared/merge-scans.ts'
-import { reasonOf } from '../shared/reason.ts'
 import { successorKey } from '../shared/sorted-keys.ts'
 import type { KeyRange } from './cursor.ts'
-import { StoreError } from './errors.ts'
+import { DamagedRowError, StoreError } from './errors.ts'
 import { type Frozen, Overlay } from './overlay.ts'
 import { type FrozenRows, type Row, scanBack, type Tables, textOf } from './tables.ts'
 import { Tombstones } from './tombstones.ts'
@@ -16,8 +15,8 @@ export interface RowKind<T> {
   readonly table: 'entries' | 'sessions'
   /** The table that holds the tombstones for `table`. */
   readonly deleted: 'deletedEntries' | 'deletedSessions'
-  /** The row's name in error messages, such as `the entry of "a"`. */
-  name(key: string): string
+  /** A live row with the slot `UNKNOWN_SLOT`, which stands in for a damaged row. */
+  readonly unknown: T
   /** Whether the row is a tombstone. */
   isDead(row: T): boolean
   /** The tombstone that replaces a live row. */
@@ -27,7 +26,14 @@ export interface RowKind<T> {
   decode(bytes: Uint8Array): T
 }
 
-type TableDisk = Pick<Tables, 'place' | 'get' | 'scan' | 'scanBack' | 'count'>
+type TableDisk = Pick<Tables, 'place' | 'get' | 'scan' | 'scanBack' | 'count' | 'integrity'>
+
+/** The slot of a row or tombstone whose content is unknown because of damage. */
+export const UNKNOWN_SLOT = -1
+/** The slot of a placeholder that deletes a damaged row from the disk without leaving a tombstone. */
+const ABSENT_SLOT = -2
+/** The encoding of a row whose content is unknown. */
+const UNKNOWN_BYTES = new Uint8Array()
 
 /**
  * A table that is built by merging the chosen decrees. The store has one for entries and one for sessions. Changes are
@@ -35,11 +41,13 @@ type TableDisk = Pick<Tables, 'place' | 'get' | 'scan' | 'scanBack' | 'count'>
  *
  * A deleted row leaves a tombstone, so that merging an older write cannot bring the row back. The tombstone is kept
  * until no member needs it (see `collect`).
+ *
+ * Reading a damaged row throws a DamagedRowError, until a newer write or `repair` replaces the row.
  */
 export class MergedTable<T extends { readonly slot: number }> {
   readonly #tables: TableDisk
   readonly #tombstones: Tombstones
-  readonly #kind: RowKind<T>
+  readonly kind: RowKind<T>
   readonly #overlay: Overlay<T>
   /** Tombstones created since the latest checkpoint began, roughly in slot order. */
   #dead = new Fifo<{ readonly slot: number; readonly key: string }>()
@@ -58,12 +66,16 @@ export class MergedTable<T extends { readonly slot: number }> {
   storedThrough: number
   /** The value that `storedThrough` will have once the running checkpoint completes. */
   #frozenComplete = 0
+  /** The keys whose row or tombstone is known to be damaged. */
+  readonly damaged = new Set<string>()
+  /** The damaged keys of which no member has a copy, each with the cluster time at which that was established. */
+  readonly lost = new Map<string, number>()
 
   constructor(tables: TableDisk, kind: RowKind<T>, { complete, applied, floor }: Marks) {
     this.storedThrough = complete
     this.#tables = tables
     this.#tombstones = new Tombstones(tables, kind.deleted, applied)
-    this.#kind = kind
+    this.kind = kind
     this.#overlay = new Overlay(kind.isDead)
     this.living = tables.count(kind.table)
     this.#floor = floor
@@ -74,33 +86,73 @@ export class MergedTable<T extends { readonly slot: number }> {
     return this.#dead.length + (this.#deadAtCheckpointStart ?? this.#tombstones.size)
   }
 
-  /**
-   * Returns the key's live row, if any. Pass a custom `decode` to skip parts of a stored row. Throws a StoreError with
-   * code `corrupt` if the row cannot be read.
-   */
-  get(key: string, decode = this.#kind.decode): T | undefined {
-    const held = this.#overlay.get(key)
-    if (held !== undefined) return this.#kind.isDead(held) ? undefined : held
-    const bytes = this.#tables.get(this.#kind.table, Buffer.from(key))
-    return bytes === undefined ? undefined : this.#read(key, bytes, decode)
+  /** Returns the key's live row, if any. Pass a custom `decode` to skip parts of a stored row. */
+  get(key: string, decode = this.kind.decode): T | undefined {
+    const held = this.#overlay.get(key) ?? this.#load(key, false, decode)
+    if (held?.slot === UNKNOWN_SLOT) throw this.damageAt(key)
+    return held === undefined || this.kind.isDead(held) ? undefined : held
   }
 
   /**
    * Like `get`, but also returns tombstones. A merge needs them to tell whether an incoming row is older than a
-   * deletion.
+   * deletion. A damaged row is returned with the slot `UNKNOWN_SLOT`.
    */
-  getIncludingDeleted(key: string, decode = this.#kind.decode): T | undefined {
-    const held = this.#overlay.get(key)
-    if (held !== undefined) return held
-    const bytes = this.#tables.get(this.#kind.table, Buffer.from(key)) ?? this.#tombstones.get(key)
-    return bytes === undefined ? undefined : this.#read(key, bytes, decode)
+  getIncludingDeleted(key: string, decode = this.kind.decode): T | undefined {
+    const held = this.#overlay.get(key) ?? this.#load(key, false, decode) ?? this.#load(key, true, decode)
+    return held?.slot === ABSENT_SLOT ? undefined : held
+  }
+
+  #load(key: string, isTombstone: boolean, decode: RowKind<T>['decode']): T | undefined {
+    const { table, unknown, dead } = this.kind
+    let bytes: Uint8Array | undefined
+    try {
+      bytes = isTombstone ? this.#tombstones.get(key) : this.#tables.get(table, Buffer.from(key))
+    } catch (thrown) {
+      bytes = unknownIfCorrupt(thrown)
+    }
+    return bytes === undefined ? undefined : (this.#read(key, bytes, decode) ?? (isTombstone ? dead(unknown) : unknown))
+  }
+
+  protected damageAt(key: string): DamagedRowError {
+    return new DamagedRowError(this.#tables.place, this.kind.table, Buffer.from(key), this.lost.has(key))
+  }
+
+  /** Records that the key's row on disk is damaged. That is irrelevant if there is a newer row in memory. */
+  noteDamage(key: string): void {
+    if (this.#overlay.get(key) === undefined) this.damaged.add(key)
+  }
+
+  /**
+   * Records that a write could not be merged into a damaged row. The next checkpoint replaces the row with an empty
+   * one, so that the outdated content cannot be mistaken for a repair.
+   */
+  protected setUnknown(key: string, before: T): void {
+    this.set(key, this.kind.unknown, before)
+    this.damaged.add(key)
+  }
+
+  /** Replaces a damaged row or tombstone. `row` is undefined if the key should have neither. */
+  repair(key: string, row: T | undefined): void {
+    const { dead, unknown } = this.kind
+    this.set(key, row ?? { ...dead(unknown), slot: ABSENT_SLOT }, this.getIncludingDeleted(key))
+  }
+
+  /** Whether `bytes` is exactly the row or tombstone that was stored for a damaged key. */
+  isCopy(key: string, bytes: Uint8Array): boolean {
+    const held = this.getIncludingDeleted(key)
+    if (held === undefined || bytes.length === 0 || this.#overlay.get(key) !== undefined) return false
+    const { isDead, table, deleted } = this.kind
+    return this.#tables.integrity?.isCopy(isDead(held) ? deleted : table, Buffer.from(key), bytes) === true
   }
 
   /** Writes a row. `before` must be the key's current row, as returned by `getIncludingDeleted`. */
   set(key: string, row: T, before: T | undefined): void {
-    const wasLiving = before !== undefined && !this.#kind.isDead(before)
-    const isLiving = !this.#kind.isDead(row)
-    this.#overlay.set(key, row, wasLiving)
+    const wasLiving = before !== undefined && !this.kind.isDead(before)
+    const isLiving = !this.kind.isDead(row)
+    const wasDamaged = this.damaged.size > 0 && this.damaged.delete(key)
+    if (wasDamaged) this.lost.delete(key)
+    // Treat a damaged tombstone like a stored row, so that the next checkpoint is certain to replace it.
+    this.#overlay.set(key, row, wasLiving || wasDamaged)
     if (isLiving !== wasLiving) this.living += isLiving ? 1 : -1
     if (isLiving) return
     if (row.slot > this.#floor) this.#dead.push({ slot: row.slot, key })
@@ -118,14 +170,14 @@ export class MergedTable<T extends { readonly slot: number }> {
 
   /**
    * Yields the rows in `range`. A deleted row shows up as undefined until a checkpoint removes it from disk. The scan
-   * is lazy, so do not call `set` while iterating. Throws a StoreError with code `corrupt` if a row is unreadable.
+   * is lazy, so do not call `set` while iterating. A damaged row is yielded with the slot `UNKNOWN_SLOT`.
    *
    * If `substitute` returns a placeholder for a key, the scan yields the placeholder instead of reading the row from
    * disk.
    */
   scan(range: ScanRange, substitute?: (key: string) => T | undefined): IterableIterator<Keyed<T | undefined>> {
     return mergeScans<T | undefined>(
-      [this.#overlay.living(...range), this.#stored(range, this.#kind.decode, substitute)],
+      [this.#overlay.living(...range), this.#stored(range, this.kind.decode, () => this.kind.unknown, substitute)],
       range[3],
     )
   }
@@ -134,20 +186,24 @@ export class MergedTable<T extends { readonly slot: number }> {
    * Like `scan`, but extracts only what the caller needs from each row, e.g. a timestamp. `ofRow` extracts it from a
    * row in memory, and `ofBytes` from an encoded row on disk.
    */
-  protected scanParts<R>(from: string, ofRow: (row: T) => R, ofBytes: (bytes: Uint8Array) => R) {
+  protected scanParts<R>(from: string, ofRow: (row: T, key: string) => R, ofBytes: (bytes: Uint8Array) => R) {
     const living = this.#overlay.living('', from)
     const parts = function* (): Iterable<Keyed<R | undefined>> {
-      for (const [key, row] of living) yield [key, ofRow(row)]
+      for (const [key, row] of living) yield [key, ofRow(row, key)]
     }
-    return mergeScans<R | undefined>([parts(), this.#stored(['', from], ofBytes)])
+    return mergeScans<R | undefined>([
+      parts(),
+      this.#stored(['', from], ofBytes, (key) => ofRow(this.kind.unknown, key)),
+    ])
   }
 
   *#stored<R>(
     [prefix, from, to = '', isReverse = false]: ScanRange,
     read: (bytes: Uint8Array) => R,
+    unknown: (key: string) => R,
     substitute?: (key: string) => R | undefined,
   ): IterableIterator<Keyed<R | undefined>> {
-    const { table } = this.#kind
+    const { table } = this.kind
     const rows = isReverse
       ? scanBack(this.#tables, table, Buffer.from(prefix), Buffer.from(to))
       : this.#tables.scan(table, Buffer.from(prefix), Buffer.from(from))
@@ -156,7 +212,7 @@ export class MergedTable<T extends { readonly slot: number }> {
       const key = textOf(row.key)
       if (last !== '' && compareKeys(key, last) < 0 === isReverse) return
       if (this.#overlay.get(key) !== undefined) yield [key, undefined]
-      else yield [key, substitute?.(key) ?? this.#read(key, row.value, read)]
+      else yield [key, substitute?.(key) ?? this.#read(key, bytesOf(row), read) ?? unknown(key)]
     }
   }
 
@@ -169,58 +225,60 @@ export class MergedTable<T extends { readonly slot: number }> {
    * Yields the encoded rows and tombstones whose keys start with `prefix`, in key order. If `from` is not empty, the
    * scan starts at that key. The scan is lazy, so do not call `set` while iterating.
    */
-  encodedRows(prefix: string, from: string): IterableIterator<Keyed<Uint8Array>> {
-    const { table, encode } = this.#kind
-    const encoded = function* (rows: Iterable<Keyed<T>>): Iterable<Keyed<Uint8Array>> {
-      for (const [key, row] of rows) yield [key, encode(row)]
-    }
+  *encodedRows(prefix: string, from: string): IterableIterator<Keyed<Uint8Array>> {
     const sources = [
-      encoded(this.#overlay.living(prefix, from)),
-      encoded(this.#overlay.dead(prefix, from)),
-      this.#unchanged(this.#tables.scan(table, Buffer.from(prefix), Buffer.from(from))),
+      this.#encoded(this.#overlay.living(prefix, from)),
+      this.#encoded(this.#overlay.dead(prefix, from)),
+      this.#unchanged(this.#tables.scan(this.kind.table, Buffer.from(prefix), Buffer.from(from))),
       this.#unchanged(this.#tombstones.scan(prefix, from)),
     ]
-    return mergeScans(sources)
+    for (const row of mergeScans(sources)) {
+      if (row[1].length === 0) throw this.damageAt(row[0])
+      yield row
+    }
   }
 
-  /** Returns the key's latest row or tombstone in the on-disk encoding. Throws the same errors as `get`. */
+  *#encoded(rows: Iterable<Keyed<T>>): Iterable<Keyed<Uint8Array>> {
+    for (const [key, row] of rows) if (row.slot !== ABSENT_SLOT) yield [key, this.#encode(row)]
+  }
+
+  #encode(row: T): Uint8Array {
+    return row.slot === UNKNOWN_SLOT ? UNKNOWN_BYTES : this.kind.encode(row)
+  }
+
+  /** Returns the key's latest row or tombstone in the on-disk encoding. */
   encodedRow(key: string): Uint8Array | undefined {
     const held = this.getIncludingDeleted(key)
-    return held === undefined ? undefined : this.#kind.encode(held)
+    if (held?.slot === UNKNOWN_SLOT) throw this.damageAt(key)
+    return held === undefined ? undefined : this.kind.encode(held)
   }
 
   /**
    * Walks the keys on disk for an integrity check. Only keys greater than `after` are visited, so pass an empty string
    * to visit them all.
    *
-   * Yields each key's latest encoded row, which may be an update or a tombstone that is still in memory. Yields null
-   * for a damaged row instead of throwing.
+   * Yields each key's latest encoded row, which may be an update or a tombstone that is still in memory. The bytes of
+   * a damaged row cannot be decoded.
    */
-  *stored(after: string): Iterable<Keyed<Uint8Array | null>> {
-    for (const row of this.#tables.scan(this.#kind.table, new Uint8Array(), Buffer.from(successorKey(after)))) {
+  *stored(after: string): Iterable<Keyed<Uint8Array>> {
+    for (const row of this.#tables.scan(this.kind.table, new Uint8Array(), Buffer.from(successorKey(after)))) {
       const key = textOf(row.key)
       const held = this.#overlay.get(key)
-      yield [key, held === undefined ? readableValue(row) : this.#kind.encode(held)]
+      if (held?.slot !== ABSENT_SLOT) yield [key, held === undefined ? bytesOf(row) : this.#encode(held)]
     }
   }
 
-  /** Like `encodedRow`, for a key that is known to have no live row on disk. */
+  /** Like `stored`, for one key that has no live row on disk. */
   unstored(key: string): Uint8Array | undefined {
-    const held = this.#overlay.get(key)
-    return held === undefined ? this.#tombstones.get(key) : this.#kind.encode(held)
-  }
-
-  /** Replaces an unreadable row. The next checkpoint writes the replacement. */
-  restore(key: string, bytes: Uint8Array): void {
-    const row = this.#read(key, bytes, this.#kind.decode)
-    this.set(key, row, row)
+    const held = this.getIncludingDeleted(key)
+    return held === undefined ? undefined : this.#encode(held)
   }
 
   *#unchanged(rows: Iterable<Row>): Iterable<Keyed<Uint8Array>> {
     for (const row of rows) {
       const name = textOf(row.key)
       // Reading `row.value` verifies a checksum, so avoid it for rows that have a newer version in memory.
-      if (this.#overlay.get(name) === undefined) yield [name, row.value]
+      if (this.#overlay.get(name) === undefined) yield [name, bytesOf(row)]
     }
   }
 
@@ -236,13 +294,16 @@ export class MergedTable<T extends { readonly slot: number }> {
    *   row's slot.
    */
   dropAbsent({ behind: after, through, upTo }: KeyRange, rows: readonly Keyed<T>[]): void {
-    const slots = new Map(rows.flatMap(([key, row]) => (this.#kind.isDead(row) ? [] : [[key, row.slot]])))
+    const slots = new Map(rows.flatMap(([key, row]) => (this.kind.isDead(row) ? [] : [[key, row.slot]])))
     const absent: Keyed<T>[] = []
     for (const [key, row] of this.scan(['', successorKey(after)])) {
       if (through !== null && compareKeys(key, through) > 0) break
-      if (row !== undefined && row.slot <= upTo && (slots.get(key) ?? 0) < row.slot) absent.push([key, row])
+      if (row !== undefined && row.slot <= upTo && (slots.get(key) ?? ABSENT_SLOT) < row.slot) absent.push([key, row])
     }
-    for (const [key, row] of absent) this.set(key, this.#kind.dead(row), row)
+    for (const [key, row] of absent) {
+      if (row.slot === UNKNOWN_SLOT) this.setUnknown(key, row)
+      else this.set(key, this.kind.dead(row), row)
+    }
   }
 
   /**
@@ -269,13 +330,13 @@ export class MergedTable<T extends { readonly slot: number }> {
   }
 
   *#changesOf(rows: Frozen<T>['inOrder'], floor: number): FrozenRows['changes'] {
-    const { table, encode, isDead } = this.#kind
+    const { table, encode, isDead } = this.kind
     // `floor` determines which tombstones can be dropped, and was captured when the checkpoint started. Do not use
     // `this.#floor`, because any increase since then could be lost in a crash.
     const sweepable = Math.min(floor, this.storedThrough)
     for (const { key, value, isStored } of rows) {
       const isLiving = !isDead(value)
-      if (isLiving || isStored) yield { table, key: Buffer.from(key), value: isLiving ? encode(value) : null }
+      if (isLiving || isStored) yield { table, key: Buffer.from(key), value: isLiving ? this.#encode(value) : null }
       const isNeeded = !isLiving && value.slot > floor
       const tombstone = this.#tombstones.change(key, isNeeded ? encode(value) : null, value.slot)
       if (tombstone !== null) yield tombstone
@@ -289,13 +350,15 @@ export class MergedTable<T extends { readonly slot: number }> {
     this.#deadAtCheckpointStart = null
   }
 
-  #read<R>(key: string, bytes: Uint8Array, read: (bytes: Uint8Array) => R): R {
+  /** Decodes a stored row. Returns undefined if the row is damaged. */
+  #read<R>(key: string, bytes: Uint8Array, read: (bytes: Uint8Array) => R): R | undefined {
     try {
-      return read(bytes)
-    } catch (thrown) {
-      const where = `${this.#kind.name(key)} in ${this.#tables.place}`
-      throw new StoreError('corrupt', `The record of ${where} cannot be read: ${reasonOf(thrown)}.`, thrown)
+      if (bytes.length > 0) return read(bytes)
+    } catch {
+      // On storage without checksums, a decoding error is the only symptom of damage.
     }
+    this.damaged.add(key)
+    return undefined
   }
 }
 
@@ -311,12 +374,15 @@ const SWEEP_WEIGHT = 10
  */
 const DELETED_ROW_WEIGHT = 9
 
-/** Returns the row's value, or null if the value is damaged. */
-function readableValue(row: Row): Uint8Array | null {
+function bytesOf(row: Row): Uint8Array {
   try {
     return row.value
   } catch (thrown) {
-    if (thrown instanceof StoreError && thrown.code === 'corrupt') return null
-    throw thrown
+    return unknownIfCorrupt(thrown)
   }
+}
+
+function unknownIfCorrupt(thrown: unknown): Uint8Array {
+  if (thrown instanceof StoreError && thrown.code === 'corrupt') return UNKNOWN_BYTES
+  throw thrown
 }

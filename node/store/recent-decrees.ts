@@ -3,6 +3,7 @@ import { encoded } from '../../proto/wire/encode.ts'
 import { decodeAccepted, decodeDecree, encodeDecree } from '../codec/records.ts'
 import type { Accepted, ChosenDecree, Decree } from '../core/index.ts'
 import { partitionPoint } from '../shared/sorted-keys.ts'
+import { unlessDamaged } from './errors.ts'
 import type { FrozenRows, RowChange, Snapshot } from './tables.ts'
 
 /**
@@ -34,9 +35,13 @@ export class RecentDecrees {
    */
   constructor(snapshot: Snapshot, mark: AcceptedMark | undefined) {
     const apart = snapshot.get('journal', ACCEPTED_KEY)
-    for (const { key, value } of snapshot.rows('journal', new Uint8Array())) {
-      if (key.length !== SLOT_BYTES) continue
-      const slot = Number(Buffer.from(key).readBigUInt64BE())
+    for (const row of snapshot.rows('journal', new Uint8Array())) {
+      const value = unlessDamaged(
+        () => row.value,
+        () => this.dropDamaged(row.key),
+      )
+      if (row.key.length !== SLOT_BYTES || value === undefined) continue
+      const slot = Number(Buffer.from(row.key).readBigUInt64BE())
       const decree = decode(value, slot)
       this.#restored.set(slot, decree)
       this.#chosen.push(slot)
@@ -89,6 +94,11 @@ export class RecentDecrees {
       // This decree has not been written to the table, so just cancel the pending write.
       else this.#changed.delete(slot)
     }
+  }
+
+  /** Schedules the deletion of a damaged row. Chosen decrees are only a cache, so they need no repair. */
+  dropDamaged(key: Uint8Array): undefined {
+    if (key.length === SLOT_BYTES) this.#changed.set(Number(Buffer.from(key).readBigUInt64BE()), null)
   }
 
   /** Number of slots that have changed since the last `freeze`. */

@@ -1,15 +1,16 @@
+import { isOfKind } from '../codec/session-name.ts'
 import type { Marks } from '../core/index.ts'
 import type { Keyed } from '../shared/merge-scans.ts'
 import { successorKey } from '../shared/sorted-keys.ts'
 import { mergeSession } from './merge.ts'
-import { MergedTable, type RowKind } from './merged-table.ts'
+import { MergedTable, type RowKind, UNKNOWN_SLOT } from './merged-table.ts'
 import { decodeSession, encodeSession, type Session, timeOf } from './rows.ts'
 import type { Tables } from './tables.ts'
 
 const KIND: RowKind<Session> = {
   table: 'sessions',
   deleted: 'deletedSessions',
-  name: (id) => `the session ${id}`,
+  unknown: { slot: UNKNOWN_SLOT, timeMs: 0, dropped: false, acked: 0, results: new Map() },
   isDead: ({ dropped }) => dropped,
   dead: ({ slot, timeMs }) => ({ slot, timeMs, dropped: true, acked: 0, results: new Map() }),
   encode: encodeSession,
@@ -41,6 +42,9 @@ export class Sessions extends MergedTable<Session> {
 
   merge(id: string, arriving: Session): void {
     const held = this.getIncludingDeleted(id)
+    // A session's row combines many updates, so only a deletion can replace a damaged row.
+    const replacesRow = arriving.dropped && (isOfKind('client', id) || this.lost.has(id))
+    if (held?.slot === UNKNOWN_SLOT && !replacesRow) return this.setUnknown(id, held)
     const merged = mergeSession(id, held, arriving)
     if (merged !== held) this.set(id, merged, held)
   }
@@ -55,6 +59,18 @@ export class Sessions extends MergedTable<Session> {
    * get all sessions. For a deleted session that is still on disk, the time is `undefined`.
    */
   times(after: string): Iterable<Keyed<number | undefined>> {
-    return this.scanParts(successorKey(after), ({ timeMs }) => timeMs, timeOf)
+    return this.scanParts(
+      successorKey(after),
+      ({ slot, timeMs }, id) => (slot === UNKNOWN_SLOT ? this.#assumedTime(id) : timeMs),
+      timeOf,
+    )
+  }
+
+  /**
+   * The time by which a damaged session expires. A lost client session expires immediately, so that its client opens a
+   * new one. Other lost sessions must last as long as usual, because a retry would otherwise run again.
+   */
+  #assumedTime(id: string): number {
+    return this.lost.has(id) && isOfKind('client', id) ? 0 : (this.lost.get(id) ?? Number.POSITIVE_INFINITY)
   }
 }

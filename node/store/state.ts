@@ -42,6 +42,8 @@ export interface NodeState
     Pick<ReadView, 'revision' | 'timeMs' | 'expires' | 'isSecured' | 'isTracked' | 'hasModules'> {
   /** Tombstones up to this revision may have been dropped. See `CollectedRevision`. */
   readonly collectedRevision: number
+  /** The rows that are known to be damaged, as snapshot cursors. */
+  readonly damaged: readonly string[]
 }
 
 const EMPTY_STATE: NodeState = {
@@ -58,9 +60,10 @@ const EMPTY_STATE: NodeState = {
   isTracked: false,
   hasModules: false,
   collectedRevision: 0,
+  damaged: [],
 }
 
-/** The key of the only row in the table `state`. */
+/** The key of the node's state record in the table `state`. */
 export const STATE_KEY = Buffer.from('state')
 
 /** Identifies the store's write-ahead log and the position where recovery starts. */
@@ -87,6 +90,7 @@ export function stateChange(state: NodeState, accepted: Accepted | null, log: St
     store: asBuffer(log.storeId),
     log: log.position,
     collectedRevision: state.collectedRevision,
+    damaged: [...state.damaged],
     expires: format > EXPIRING_FORMAT && expires,
     secured: format > SECURED_FORMAT && isSecured,
     tracked: format > TRACKED_FORMAT ? isTracked : undefined,
@@ -109,7 +113,7 @@ function formatOf({ expires, isSecured, isTracked, hasModules }: NodeState): num
  * throws a plain Error.
  */
 export function readState(
-  snapshot: Snapshot,
+  snapshot: Pick<Snapshot, 'get'>,
   place: string,
 ): { readonly state: NodeState; readonly accepted: AcceptedMark | undefined; readonly log: StoreLog | null } {
   const bytes = snapshot.get('state', STATE_KEY)
@@ -141,6 +145,7 @@ export function readState(
       isTracked: format === TRACKED_FORMAT || record.tracked === true,
       hasModules: format === MODULES_FORMAT,
       collectedRevision,
+      damaged: record.damaged,
     },
     accepted,
     log: decodeLog(record),

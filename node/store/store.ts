@@ -5,11 +5,13 @@ import type { StorageUsage } from './storage.ts'
 
 /**
  * A read-only view of the entries and sessions, as programs see them. It includes writes that are not yet durable. All
- * reads are synchronous.
+ * reads are synchronous. A read that needs a damaged row throws a DamagedRowError.
  */
 export interface ReadView {
   /** Returns the key's entry, or undefined if the key does not exist. */
   get(key: string): Entry | undefined
+  /** Whether the key's entry is damaged on every member. */
+  isLost?(key: string): boolean
   /**
    * Lazily yields the entries whose keys start with `prefix`, in code point order or in reverse. `from` is the
    * inclusive lower bound and `to` is the exclusive upper bound. An empty bound is ignored.

@@ -112,6 +112,22 @@ export interface Tables {
    */
   commit(changes: readonly RowChange[], done: (failure: unknown) => void): void
   snapshot(): Snapshot
+  /** Present if the tables verify their rows. Custom storage does not need to provide it. */
+  readonly integrity?: Integrity
+}
+
+/** The damage detection of tables that verify their rows. */
+export interface Integrity {
+  /** Called whenever a row fails verification. The store sets this callback. */
+  onDamage: (table: Table, key: Uint8Array) => void
+  /** Verifies the next `bytesMax` bytes of rows, starting over after the last row. */
+  scrub(bytesMax: number): void
+  /** Whether `value` is exactly what the row should contain. */
+  isCopy(table: Table, key: Uint8Array, value: Uint8Array): boolean
+  /** Whether damage was found, and `scrub` has not verified all rows since. */
+  readonly isSuspect: boolean
+  /** Whether the file's structure is being checked or rebuilt, which may make damaged rows readable again. */
+  readonly isMending: boolean
 }
 
 /** Scans in descending key order. Uses `Tables.scanBack` if available, and otherwise reverses a forward scan. */
@@ -144,7 +160,11 @@ export type Rows = Pick<Snapshot, 'rows'>
  * Yields all rows with keys greater than `after`, in key order. The rows are yielded in chunks, so that the caller can
  * pause between chunks.
  */
-export function* walk(snapshot: Rows, table: Table, after: Uint8Array): Generator<readonly Row[]> {
+export function* walk<T = Table>(
+  snapshot: { rows(table: T, after: Uint8Array): Iterable<Row> },
+  table: T,
+  after: Uint8Array,
+): Generator<readonly Row[]> {
   let next: Uint8Array | null = after
   while (next !== null) {
     const rows: Row[] = []

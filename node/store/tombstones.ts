@@ -1,4 +1,5 @@
 import { successorKey } from '../shared/sorted-keys.ts'
+import { unlessDamaged } from './errors.ts'
 import { slotOf } from './rows.ts'
 import { type Row, type RowChange, type Table, type Tables, walk } from './tables.ts'
 
@@ -57,7 +58,10 @@ export class Tombstones {
    * @param slot The slot in which the key was modified.
    */
   change(key: string, value: Uint8Array | null, slot: number): RowChange | null {
-    const isHeld = this.get(key) !== undefined
+    const isHeld = unlessDamaged(
+      () => this.get(key) !== undefined,
+      () => true,
+    )
     if (value === null && !isHeld) return null
     if (value !== null) {
       this.#writtenSlotMax = Math.max(this.#writtenSlotMax, slot)
@@ -84,7 +88,9 @@ export class Tombstones {
     const isDue =
       this.#sweepProgress !== null || floor >= this.#newest || this.size >= 2 * this.#sizeAfterSweep + SWEPT_MIN
     if (this.size === 0 || !isDue) return
-    const source = { rows: (_: Table, after: Uint8Array) => this.scan('', successorKey(Buffer.from(after).toString())) }
+    const source = {
+      rows: (_: Table, after: Uint8Array) => readable(this.scan('', successorKey(Buffer.from(after).toString()))),
+    }
     const round = this.#sweepProgress ?? { after: NOTHING, newest: 0 }
     let left = EXAMINED_MAX
     for (const rows of walk(source, this.#table, round.after)) {
@@ -111,3 +117,15 @@ export class Tombstones {
 }
 
 const NOTHING = new Uint8Array()
+
+/** Skips damaged tombstones. Their slots are unknown, so they must be repaired before they can be dropped. */
+function* readable(rows: Iterable<Row>): Iterable<Row> {
+  for (const row of rows)
+    if (
+      unlessDamaged(
+        () => row.value,
+        () => null,
+      ) !== null
+    )
+      yield row
+}

@@ -2,6 +2,7 @@ import { WatchResponseTag } from '../../proto/gen/decree/v1/store.tags.ts'
 import type { SlicedWork } from '../../proto/util/sliced-work.ts'
 import { encodedBy } from '../../proto/wire/encode.ts'
 import { LIMITS } from '../shared/limits.ts'
+import { unlessDamaged } from '../store/index.ts'
 import { type EncodedBatches, encodeRefusal } from './batch.ts'
 import type { WatchOptions } from './options.ts'
 import type { Watch } from './watch.ts'
@@ -51,7 +52,11 @@ interface OpenWatch<W> {
 export class WatchStream<W extends StreamedWatch = Watch> {
   readonly #hub: StreamHub<W>
   readonly #work: SlicedWork
-  readonly #slice = (units: number): number => this.#runSlice(units)
+  readonly #slice = (units: number): number =>
+    unlessDamaged(
+      () => this.#runSlice(units),
+      () => this.#endAfterDamage(),
+    )
   readonly #call: WatchCall
   readonly #open = new Map<number, OpenWatch<W>>()
   /** Watches that may have something to send, in round-robin order. */
@@ -133,6 +138,12 @@ export class WatchStream<W extends StreamedWatch = Watch> {
   requestProgress(): void {
     this.#isProgressDue = true
     if (this.#hasRoom) this.#work.add(this.#slice)
+  }
+
+  /** Makes the client resume its watches on another node. */
+  #endAfterDamage(): number {
+    this.refuse('A record that a watch needs is damaged on this node.')
+    return READ_UNITS
   }
 
   #runSlice(units: number): number {

@@ -91,6 +91,10 @@ export class SimFiles {
           user.act(() => (failure === null ? done() : failed(failure)))
         }, 1)
       },
+      writeUnsynced: (segment, offset, bytes) => {
+        if (!this.#isClosed && isHeld())
+          this.#writes.push({ segment, offset, bytes, landed: () => undefined, isDirty: true })
+      },
       create: (segment, head, bytes, done) => {
         take((failure) => {
           if (this.#isClosed) return
@@ -120,6 +124,7 @@ export class SimFiles {
       list: () => this.#list(),
       read: (segment) => this.#file(segment),
       write: refuse,
+      writeUnsynced: refuse,
       create: refuse,
       remove: refuse,
     }

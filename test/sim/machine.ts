@@ -559,7 +559,6 @@ export class Machine {
     const owner = {
       isStopping: () => this.#isStopping,
       fail: (_: string, error: unknown) => this.#ifAlive(generation, () => this.#diskFailed(error)),
-      onDamage: (cursor: string) => this.#failRun(`${this.name} found corrupt data after ${cursor}`),
     }
     const storage = storageOf(store, owner, this.#loopOf(generation), { bytes: chunkBytes, urgentBytes: chunkBytes })
     const alive =

@@ -22,10 +22,10 @@ function unreadableDataFinding(address: string, text: string, view: View): Findi
     code: 'data-damaged',
     nodes: [address],
     observed: `${text}.`,
-    effect: 'The node exits when a program needs this data.',
+    effect: 'Programs that need this data fail unless another node can read it.',
     remedy: isAlone
-      ? 'Its disk or memory is probably faulty. It is the only node, so restore the latest backup on another machine.'
-      : `Its disk or memory is probably faulty. Check them. Then rebuild the node: ${REBUILD_STEPS}.`,
+      ? 'Its disk or memory is probably faulty. Save the readable data with `backup --skip-damaged`, and write or delete the damaged keys.'
+      : 'Its disk or memory is probably faulty. Start all members, so that the node can fetch a copy. If no member has one, write or delete the damaged keys.',
   }
 }
 

@@ -10,6 +10,7 @@ import {
   storageRemarks,
   timeFault,
 } from '../../admin/remarks.ts'
+import { durationText } from '../../admin/words.ts'
 import { type Row, table } from '../table.ts'
 
 const STORAGE_COLUMNS = ['data', 'keys', 'tombstones', 'sessions', 'expired', 'in use', 'on disk', 'memory']
@@ -33,7 +34,7 @@ export function statusTable(servers: readonly ServerStatus[], isVerbose = false)
   const details = [table(STORAGE_COLUMNS, servers.flatMap(storageRow)), table(CACHE_COLUMNS, servers.flatMap(cacheRow))]
   return [
     ...table(hasHashes ? [...columns, 'state'] : columns, rows),
-    ...(isVerbose ? details.flat() : []),
+    ...(isVerbose ? [...details.flat(), ...comparisonRemark(servers)] : []),
     ...servers.flatMap((server) => (server.reached ? faultRemarks(server.status) : [])).map(({ text }) => text),
     ...servers.flatMap(deletedFilesFault).map(({ text }) => `${text}; run client doctor`),
     ...storageRemarks(servers),
@@ -43,6 +44,11 @@ export function statusTable(servers: readonly ServerStatus[], isVerbose = false)
     ...(change === undefined ? [] : [`${changeText(change)}${progress && ` (${progress})`}`]),
     assessHealth(servers).summary,
   ].join('\n')
+}
+
+function comparisonRemark(servers: readonly ServerStatus[]): readonly string[] {
+  const ms = Math.max(0, ...servers.map((server) => (server.reached ? server.status.comparisonMs : 0)))
+  return ms === 0 ? [] : [`a background check of all data takes about ${durationText(ms)}`]
 }
 
 function row(server: ServerStatus, highest: number, joining: string | undefined, isVerbose: boolean): Row {

@@ -98,6 +98,7 @@ export const STATUS = {
         held: OBJECT_OR_NONE,
         faults: { type: 'array', items: { type: 'object', additionalProperties: true } },
         comparedMs: NUMBER_OR_UNKNOWN,
+        comparisonMs: NUMBER_OR_UNKNOWN,
         state: OBJECT_OR_NONE,
       }),
     },

@@ -41,6 +41,7 @@ export const STATUS: NodeStatus = {
     { key: 'a', other: '127.0.0.1:50052' },
     { session: 's1', other: null },
   ],
+  comparisonMs: 0,
   comparedMs: 1_700_000_000_000,
   members: [{ id: '000000000000000a', address: '127.0.0.1:50051' }],
   cluster: 'c',

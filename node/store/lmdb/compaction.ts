@@ -69,7 +69,7 @@ export function finishCopy(directory: string): void {
   }
 }
 
-/** Atomically replaces the data file with the copy. The data file must not be open. */
+/** Atomically replaces the data file with the copy. The old file must not be written afterwards. */
 export function installCopy(directory: string): void {
   renameSync(copyPath(directory), join(directory, DATA_FILE))
   syncDirectory(directory)

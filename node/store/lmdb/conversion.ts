@@ -1,10 +1,10 @@
 import { State as WireState } from '../../../proto/gen/decree/v1/record.ts'
+import { type FileTable, sealedRow, verifyChecksum } from '../checked/checksum.ts'
 import { diskSpaceAt } from '../directory.ts'
-import { StoreError } from '../errors.ts'
+import { DamagedRowError, StoreError } from '../errors.ts'
 import { isDeadRow } from '../rows.ts'
 import { STATE_KEY, STORE_FORMAT } from '../state.ts'
-import { TABLES, type Table } from '../tables.ts'
-import { appendChecksum, verifyChecksum, verifyOrThrow } from './checksum.ts'
+import { TABLES } from '../tables.ts'
 import type { OnConversion } from './progress.ts'
 import type { Convert, LmdbTables } from './tables.ts'
 
@@ -24,11 +24,7 @@ export function conversionOf(tables: LmdbTables, onConversion: OnConversion): Co
   const stored = tables.stored('state', STATE_KEY)
   if (stored === undefined || verifyChecksum('state', STATE_KEY, stored) !== null) return null
   const state = tryDecodeState(stored)
-  if (state?.format !== OLDER_FORMAT) {
-    // The row is valid in neither the current format nor the old one. Let `verifyOrThrow` report the corruption.
-    verifyOrThrow(tables.place, 'state', STATE_KEY, stored)
-    return null
-  }
+  if (state?.format !== OLDER_FORMAT) throw new DamagedRowError(tables.place, 'state', STATE_KEY)
   const all = TABLES.reduce((sum, table) => sum + tables.count(table), 0)
   let done = 0
   return (from, rows) => {
@@ -37,7 +33,7 @@ export function conversionOf(tables: LmdbTables, onConversion: OnConversion): Co
     return rows.map(({ key, value }) => {
       const table = tableOf(from, value)
       const converted = from === 'state' ? WireState.encode({ ...state, format: STORE_FORMAT }).finish() : value
-      return { table, key, value: appendChecksum(table, key, converted) }
+      return sealedRow(table, key, converted)
     })
   }
 }
@@ -52,7 +48,7 @@ function tryDecodeState(bytes: Uint8Array): WireState | null {
 }
 
 /** Returns the destination table for a row that is being converted. Tombstones move to separate tables. */
-function tableOf(from: Table, value: Uint8Array): Table {
+function tableOf(from: FileTable, value: Uint8Array): FileTable {
   if (from === 'entries' && isDeadRow(from, value)) return 'deletedEntries'
   if (from === 'sessions' && isDeadRow(from, value)) return 'deletedSessions'
   return from

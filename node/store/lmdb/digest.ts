@@ -1,16 +1,13 @@
-import { createReadStream, existsSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { createReadStream, existsSync, readFileSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
 import { crc32 } from 'node:zlib'
 import { reasonOf } from '../../shared/reason.ts'
 import { syncDirectory } from '../directory.ts'
 import { StoreError } from '../errors.ts'
-import { beginCopy, COPY_DIRECTORY, DATA_FILE, removeCopy } from './compaction.ts'
+import { COPY_DIRECTORY, DATA_FILE } from './compaction.ts'
 
-// LMDB pages have no checksums, and a damaged page can cause missing rows or a crash. A node therefore writes a digest
-// of the whole data file at shutdown and verifies it at startup.
-//
-// Older Decree versions change the data file without updating the digest. To avoid a stale digest after a downgrade, we
-// keep the digest in `COPY_DIRECTORY`, which those versions delete at startup.
+// Releases up to 0.2.0 have no manifest, but write a digest of the whole data file at shutdown. Verifying the digest
+// ensures that the first manifest is built from undamaged rows.
 
 const DIGEST_FILE = 'digest'
 
@@ -23,23 +20,6 @@ const SUMMED_BYTES = 12
 
 /** Size of each read. Reading overlaps with computing the CRC-32 of the previous chunk. */
 const READ_BYTES = 2 ** 20
-
-/** Time limit for computing a digest, in ms. If it is exceeded, the node shuts down without writing a digest. */
-const DIGEST_MS_MAX = 5_000
-
-/**
- * Writes the digest of the data file, which must be closed. If this takes too long or the disk is full, no digest is
- * written. The next startup then skips the digest check, as it does after a crash.
- */
-export async function writeDigest(directory: string): Promise<void> {
-  try {
-    const digest = await digestOf(join(directory, DATA_FILE), performance.now() + DIGEST_MS_MAX)
-    // There is no need to sync the file. If a power failure damages the digest, the next startup ignores it.
-    if (digest !== null) writeFileSync(join(beginCopy(directory), DIGEST_FILE), digest)
-  } catch {
-    removeCopy(directory)
-  }
-}
 
 /**
  * Verifies the data file against its digest, and then durably deletes the digest. Does nothing if there is no digest.
@@ -62,7 +42,7 @@ export async function checkDigest(directory: string): Promise<void> {
 
 async function isDigestOf(path: string, digest: Buffer): Promise<boolean> {
   try {
-    return (await digestOf(path))?.equals(digest) === true
+    return (await digestOf(path)).equals(digest)
   } catch (thrown) {
     throw new StoreError('unusable', `${path} cannot be read: ${reasonOf(thrown)}.`, thrown)
   }
@@ -72,11 +52,9 @@ function isIntact(digest: Buffer): boolean {
   return digest.length === DIGEST_BYTES && digest.readUInt32LE(SUMMED_BYTES) === crc32(digest.subarray(0, SUMMED_BYTES))
 }
 
-/** Computes a file's digest. Returns null if the deadline passes first. */
-async function digestOf(path: string, deadlineMs = Number.POSITIVE_INFINITY): Promise<Buffer | null> {
+async function digestOf(path: string): Promise<Buffer> {
   let [bytes, sum] = [0, 0]
   for await (const chunk of createReadStream(path, { highWaterMark: READ_BYTES }) as AsyncIterable<Buffer>) {
-    if (performance.now() > deadlineMs) return null
     bytes += chunk.length
     sum = crc32(chunk, sum)
   }

@@ -9,18 +9,21 @@ import { fstatSync, readSync } from 'node:fs'
 const PAGE_BYTES_MIN = 4096
 const PAGE_BYTES_MAX = 65_536
 
+/** lmdb maps this much of the file at most. A much larger mapping would not fit into the address space. */
+const MAP_BYTES_MAX = 2n ** 44n
+
 /** Flags in the header of a page. */
-const BRANCH = 1
-const LEAF = 2
+export const BRANCH = 1
+export const LEAF = 2
 const META = 8
 
 const MAGIC = 0xbeefc0de
 const VERSION = 2
 
 /** The root page number that denotes an empty tree. */
-const NO_PAGE = 2n ** 64n - 1n
+export const NO_PAGE = 2n ** 64n - 1n
 /** Number of meta pages at the start of the file. */
-const META_PAGES = 2
+export const META_PAGES = 2
 
 /**
  * Returns null if lmdb can safely open the data file. Otherwise, returns a phrase such as "is truncated", which
@@ -37,13 +40,12 @@ export function checkMetaPages(descriptor: number): string | null {
     return `is in version ${first.version} of lmdb's format; this node reads version ${VERSION}`
   }
   const { pageBytes } = first
-  const isPowerOfTwo = Number.isInteger(Math.log2(pageBytes))
-  if (!isPowerOfTwo || pageBytes < PAGE_BYTES_MIN || pageBytes > PAGE_BYTES_MAX) return DAMAGED
+  if (!isPageSize(pageBytes)) return DAMAGED
   const second = metaAt(descriptor, pageBytes)
   if (second === null) return `is truncated: it has only ${size} bytes`
   if (!areConsistent(first, second)) return DAMAGED
   const newest = first.commit > second.commit ? first : second
-  if ((newest.lastPage + 1n) * BigInt(pageBytes) > newest.mapBytes) return DAMAGED
+  if ((newest.lastPage + 1n) * BigInt(pageBytes) > newest.mapBytes || newest.mapBytes > MAP_BYTES_MAX) return DAMAGED
   for (const root of newest.roots) {
     if (root === NO_PAGE) continue
     if (root < META_PAGES || root > newest.lastPage) return DAMAGED
@@ -53,6 +55,18 @@ export function checkMetaPages(descriptor: number): string | null {
       return DAMAGED
   }
   return null
+}
+
+/** Returns the current meta page, or the other one if only that page is recognizable. */
+export function newestMeta(descriptor: number): Meta | null {
+  const recognize = (meta: Meta | null) => (meta?.mark === MAGIC && isPageSize(meta.pageBytes) ? meta : null)
+  const first = recognize(metaAt(descriptor, 0))
+  const second = recognize(metaAt(descriptor, first?.pageBytes ?? PAGE_BYTES_MIN))
+  return second === null || (first !== null && first.commit > second.commit) ? first : second
+}
+
+function isPageSize(bytes: number): boolean {
+  return Number.isInteger(Math.log2(bytes)) && bytes >= PAGE_BYTES_MIN && bytes <= PAGE_BYTES_MAX
 }
 
 const DAMAGED = 'is damaged: its first pages are inconsistent'
@@ -74,11 +88,11 @@ function areConsistent(first: Meta, second: Meta): boolean {
   )
 }
 
-const HEADER_BYTES = 24
-const FLAGS_OFFSET = 18
+export const HEADER_BYTES = 24
+export const FLAGS_OFFSET = 18
 const META_BYTES = 144
 
-type Meta = NonNullable<ReturnType<typeof metaAt>>
+export type Meta = NonNullable<ReturnType<typeof metaAt>>
 
 /** Parses the meta page at `position`. Returns null if the page is truncated. */
 function metaAt(descriptor: number, position: number) {
@@ -94,13 +108,16 @@ function metaAt(descriptor: number, position: number) {
     treeFlags: bytes.readUInt16LE(52),
     /** Root page numbers of the free-page list and the table catalog. */
     roots: [bytes.readBigUInt64LE(88), bytes.readBigUInt64LE(136)],
+    /** The records that describe those two trees. */
+    freeList: bytes.subarray(48, 96),
+    catalog: bytes.subarray(96, 144),
     lastPage: bytes.readBigUInt64LE(144),
     commit: bytes.readBigUInt64LE(152),
   }
 }
 
 /** Reads exactly `length` bytes at `position`. Returns null if the file is too short. */
-function read(descriptor: number, position: number, length: number): Buffer | null {
-  const bytes = Buffer.alloc(length)
+export function read(descriptor: number, position: number, length: number): Buffer | null {
+  const bytes = Buffer.allocUnsafe(length)
   return readSync(descriptor, bytes, 0, length, position) === length ? bytes : null
 }

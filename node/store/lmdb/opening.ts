@@ -2,14 +2,14 @@ import { closeSync, constants, openSync } from 'node:fs'
 import { join } from 'node:path'
 import type { open } from 'lmdb'
 import { reasonOf } from '../../shared/reason.ts'
+import { FILE_TABLES, type FileTable } from '../checked/checksum.ts'
 import { diskSpaceAt, OWNER_ONLY_FILE } from '../directory.ts'
 import { StoreError, unreadable } from '../errors.ts'
-import { forEachTable, TABLES, type Table } from '../tables.ts'
+import type { Table } from '../tables.ts'
 import { beginCopy, finishCopy, installCopy, isCompactionDue, removeCopy } from './compaction.ts'
 import { checkSpaceForCopy, conversionOf } from './conversion.ts'
-import { throwIfTruncated, throwIfUnopenable } from './probe.ts'
 import type { OnCompaction, OnConversion } from './progress.ts'
-import { type Convert, type LmdbSnapshot, LmdbTables, type Root } from './tables.ts'
+import { type Convert, type LmdbSnapshot, LmdbTables, type Root, type StoredRows } from './tables.ts'
 
 const BINARY = { encoding: 'binary', keyEncoding: 'binary' } as const
 
@@ -24,7 +24,6 @@ export async function openLmdbTables(
   onCompaction: OnCompaction = () => undefined,
   onConversion: OnConversion = () => undefined,
 ): Promise<LmdbTables> {
-  throwIfUnopenable(directory)
   const tables = await openTables(directory)
   try {
     const convert = conversionOf(tables, onConversion)
@@ -87,24 +86,31 @@ async function copyTables(tables: LmdbTables, convert: Convert | null): Promise<
  * Copies a snapshot into a new data file, row by row. lmdb's built-in compacting copy cannot be used, because the
  * process crashes if the first commit to such a copy frees many pages.
  */
-async function copySnapshot(directory: string, snapshot: LmdbSnapshot, convert: Convert | null): Promise<void> {
+function copySnapshot(directory: string, snapshot: LmdbSnapshot, convert: Convert | null): Promise<void> {
+  return writeCopy(directory, (copy) => copy.copy(snapshot, convert))
+}
+
+/** Creates a new data file, which `fill` populates. Call `installCopy` afterwards. */
+export async function writeCopy(directory: string, fill: (copy: LmdbTables) => Promise<void>): Promise<void> {
   // Open the copy with syncing disabled. An unfinished copy is never used, so one sync at the end is enough.
   const copy = await openTables(beginCopy(directory), true)
   try {
-    await copy.copy(snapshot, convert)
+    await fill(copy)
   } finally {
     await copy.close()
   }
   finishCopy(directory)
 }
 
-async function openTables(directory: string, noSync = false): Promise<LmdbTables> {
+/** Opens an lmdb environment whose structure is known to be intact. */
+export async function openTables(directory: string, noSync = false): Promise<LmdbTables> {
   const root = openRoot(await loadOpen(directory), directory, noSync)
   try {
-    throwIfTruncated(root, directory)
     checkTableNames(root, directory)
-    const tables = forEachTable((table) => root.openDB<Uint8Array, Uint8Array>(table, BINARY))
-    return new LmdbTables(directory, root, tables)
+    const tables = Object.fromEntries(
+      FILE_TABLES.map((table) => [table, root.openDB<Uint8Array, Uint8Array>(table, BINARY)]),
+    )
+    return new LmdbTables(directory, root, tables as Record<FileTable, StoredRows>)
   } catch (thrown) {
     await root.close()
     throw unreadable(`The data file in ${directory}`, thrown)
@@ -134,7 +140,7 @@ function openRoot(openLmdb: typeof open, directory: string, noSync: boolean): Ro
     return openLmdb<Uint8Array, Uint8Array>({
       path: directory,
       noSubdir: false,
-      maxDbs: TABLES.length + 4,
+      maxDbs: FILE_TABLES.length + 4,
       // Disable `overlappingSync` so that a commit resolves only once it is durable. By default, lmdb resolves a commit
       // as soon as it is visible.
       overlappingSync: false,

@@ -13,3 +13,11 @@ export type OnCompaction = (reusableBytes: number, failure: unknown) => void
  * far, and `all` is the total.
  */
 export type OnConversion = (done: number, all: number) => void
+
+/** Callbacks for operations that copy the whole data file, and may therefore take a minute. */
+export interface DataFileEvents {
+  readonly onCompaction: OnCompaction
+  readonly onConversion: OnConversion
+  /** Called before a damaged file is rewritten. `fault` completes the sentence "The data file ...". */
+  readonly onRewrite: (fault: string) => void
+}

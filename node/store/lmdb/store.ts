@@ -23,11 +23,11 @@ import { DirectorySegmentFiles, isSegmentFile, isSpareFile, type OnSync, segment
 import { SEGMENT_LOG_DEFAULTS, type SegmentLogOptions, SegmentLogPlace } from '../wal/segments.ts'
 import { COPY_DIRECTORY, DATA_FILE, removeCopy } from './compaction.ts'
 import { DAMAGE_MARKER_FILE, throwIfMarkedDamaged } from './damage.ts'
-import { checkDigest, writeDigest } from './digest.ts'
-import { openLmdbTables, rewriteTables } from './opening.ts'
-import type { OnCompaction, OnConversion } from './progress.ts'
+import { openDataFile } from './data-file.ts'
+import { checkDigest } from './digest.ts'
+import { rewriteTables } from './opening.ts'
+import type { DataFileEvents } from './progress.ts'
 import { keepSaved, openSaved } from './saved.ts'
-import type { LmdbTables } from './tables.ts'
 
 /**
  * Opens a store in `directory`, creating the directory if necessary. The directory stays locked until the store is
@@ -60,10 +60,10 @@ async function openDirectory(
     // checking for free space.
     removeCopy(path)
     checkFreeSpace(path)
-    const tables = await openLmdbTables(path, options.onCompaction, options.onConversion)
     const fail = (failure: unknown): void => failed(hasData(path) ? failure : filesMovedError(path))
+    const data = await openDataFile(path, options, fail)
     const files = new DirectorySegmentFiles(path, fail, options.onSync, options.slowSyncMs)
-    return createOpenStorage(path, tables, lock, files, { ...SEGMENT_LOG_DEFAULTS, ...options })
+    return createOpenStorage(path, data, lock, files, { ...SEGMENT_LOG_DEFAULTS, ...options })
   } catch (thrown) {
     await lock.unlock()
     throw thrown
@@ -71,10 +71,7 @@ async function openDirectory(
 }
 
 /** Options for an lmdb store. Production code needs only the callbacks. The other options exist for tests. */
-export interface LmdbStoreOptions extends DurableStoreOptions, SegmentLogOptions {
-  readonly onCompaction: OnCompaction
-  /** Receives progress reports while the store is converted from an older format. A conversion may take a minute. */
-  readonly onConversion: OnConversion
+export interface LmdbStoreOptions extends DurableStoreOptions, SegmentLogOptions, DataFileEvents {
   readonly onSync: OnSync
   /** A disk sync counts as slow if it takes longer than this many ms. See `DiskSync`. */
   readonly slowSyncMs: number
@@ -85,19 +82,14 @@ export interface LmdbStoreOptions extends DurableStoreOptions, SegmentLogOptions
  */
 function createOpenStorage(
   path: string,
-  tables: LmdbTables,
+  { file, tables }: Awaited<ReturnType<typeof openDataFile>>,
   firstLock: Lock,
   files: DirectorySegmentFiles,
   options: SegmentLogOptions,
 ): OpenStorage {
   const data = join(path, DATA_FILE)
-  /**
-   * A descriptor that stays open until the storage closes. It lets us detect whether the data file has been deleted or
-   * moved, even when the file's path no longer exists.
-   */
-  const dataFile = openSync(data, 'r')
   /** Whether `stat` and `fstat` report the same inode for the data file. On some network file systems they do not. */
-  const hasStableInode = inodeOf(data) === fstatSync(dataFile).ino
+  const hasStableInode = inodeOf(data) === fstatSync(file.descriptor).ino
   let lock = firstLock
   /**
    * Whether this process has started to recreate the store's deleted files. If so, any data file in the directory was
@@ -110,12 +102,13 @@ function createOpenStorage(
    */
   const isDataFileInPlace = (): boolean => {
     const found = inodeOf(data)
-    if (found === undefined || found === fstatSync(dataFile).ino) return true
+    if (file.isBeingReplaced || found === undefined || found === fstatSync(file.descriptor).ino) return true
     return found !== null && !hasStableInode
   }
 
   const isDeleted = (): boolean =>
-    fstatSync(dataFile).nlink === 0 || (isDataFileInPlace() && (files.isDeleted() || !lock.isHeld()))
+    (!file.isBeingReplaced && fstatSync(file.descriptor).nlink === 0) ||
+    (isDataFileInPlace() && (files.isDeleted() || !lock.isHeld()))
 
   /**
    * Reacquires the directory lock if it was lost. Throws if another process is using the directory or has left its own
@@ -171,11 +164,10 @@ function createOpenStorage(
       closeSync(openSync(join(path, segmentFile(1)), 'a', OWNER_ONLY_FILE))
       await closed
       await lockAgain()
-      const snapshot = await checkpoint(() => tables.snapshot())
+      const { log, snapshot } = await checkpoint(() => ({ ...readState(tables, path), snapshot: file.snapshot() }))
       try {
-        const { log } = readState(snapshot, path)
         if (log !== null) await rewriteLog(log)
-        await rewriteTables(tables, snapshot)
+        await rewriteTables(file.lmdb, snapshot)
         if (log !== null) keepSaved(path, join(path, segmentFile(log.position.segment)), () => rewriteLog(log))
       } finally {
         snapshot.release()
@@ -187,12 +179,10 @@ function createOpenStorage(
       if (!isDataFileInPlace() && !isDeleted()) throw filesMovedError(path)
       return { ...fileSizes(), ...diskSpaceAt(path) }
     },
-    close: async (isComplete) => {
+    close: async () => {
       try {
         await files.close()
-        await tables.close()
-        closeSync(dataFile)
-        if (isComplete) await writeDigest(path)
+        await file.close()
       } finally {
         await lock.unlock()
       }

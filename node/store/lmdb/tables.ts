@@ -1,21 +1,11 @@
 import type { Database, RootDatabase, Transaction } from 'lmdb'
 import { nextTurn } from '../../../proto/util/timers.ts'
-import { LIMITS } from '../../shared/limits.ts'
 import { reasonOf } from '../../shared/reason.ts'
-import { prefixUpperBound } from '../../shared/sorted-keys.ts'
+import { FILE_TABLES, type FileChange, type FileRow, type FileTable } from '../checked/checksum.ts'
+import type { RowReader } from '../checked/tables.ts'
 import { diskFullHint } from '../directory.ts'
-import {
-  type Row,
-  type RowChange,
-  type Rows,
-  type Snapshot,
-  TABLES,
-  type Table,
-  type TableBytes,
-  type Tables,
-  walk,
-} from '../tables.ts'
-import { appendChecksum, ChecksummedRow, verifyOrThrow } from './checksum.ts'
+import { StoreError } from '../errors.ts'
+import { type Row, type TableBytes, walk } from '../tables.ts'
 
 /** The rows of a table as stored in lmdb, including their checksums. */
 export type StoredRows = Database<Uint8Array, Uint8Array>
@@ -35,38 +25,52 @@ interface TableStats {
 
 type Range = Parameters<StoredRows['getRange']>[0]
 
-/**
- * The tables in an lmdb environment. Each row is stored with a checksum. Reading a value verifies the checksum, and
- * throws a `corrupt` StoreError on a mismatch.
- */
-export class LmdbTables implements Tables {
+/** The tables in an lmdb environment. Nothing is verified here; see `CheckedTables`. */
+export class LmdbTables {
   readonly place: string
   readonly #root: Root
-  readonly #tables: Readonly<Record<Table, StoredRows>>
+  readonly #tables: Readonly<Record<FileTable, StoredRows>>
+  /** The read transactions of the snapshots that are still valid. */
+  readonly #readers = new Set<{ readonly transaction: Transaction }>()
 
-  constructor(directory: string, root: Root, tables: Readonly<Record<Table, StoredRows>>) {
+  constructor(directory: string, root: Root, tables: Readonly<Record<FileTable, StoredRows>>) {
     this.place = directory
     this.#root = root
     this.#tables = tables
   }
 
-  get(table: Table, key: Uint8Array): Uint8Array | undefined {
-    const sealed = this.#tables[table].getBinaryFast(key)
-    return sealed === undefined ? undefined : verifyOrThrow(this.place, table, key, sealed)
+  /** See `RowReader.get`. */
+  get(table: FileTable, key: Uint8Array, reader?: { readonly transaction: Transaction }): Uint8Array | undefined {
+    // lmdb's type declarations omit the second parameter.
+    const rows: { getBinaryFast(key: Uint8Array, options: unknown): Buffer | undefined } = this.#tables[table]
+    try {
+      return rows.getBinaryFast(key, reader)
+    } catch (thrown) {
+      if (!isDamage(thrown)) throw thrown
+      // lmdb rejects all further reads in this transaction, which snapshots may share.
+      this.#invalidateSnapshots()
+      this.#root.resetReadTxn()
+      return undefined
+    }
+  }
+
+  #invalidateSnapshots(): void {
+    for (const { transaction } of this.#readers) transaction.done()
+    this.#readers.clear()
   }
 
   /** A committed row as it is stored, including any checksum. */
-  stored(table: Table, key: Uint8Array): Uint8Array | undefined {
+  stored(table: FileTable, key: Uint8Array): Uint8Array | undefined {
     return this.#tables[table].get(key)
   }
 
-  count(table: Table): number {
+  count(table: FileTable): number {
     return this.#stats(table).entryCount
   }
 
   bytes(): TableBytes {
     let [used, all] = [0, 0]
-    for (const table of TABLES) {
+    for (const table of FILE_TABLES) {
       const { pageSize, treeBranchPageCount, treeLeafPageCount, overflowPages, lastPageNumber } = this.#stats(table)
       used += (treeBranchPageCount + treeLeafPageCount + overflowPages) * pageSize
       all = (lastPageNumber + 1) * pageSize
@@ -74,90 +78,42 @@ export class LmdbTables implements Tables {
     return { used, reusable: all - used }
   }
 
-  #stats(table: Table): TableStats {
+  #stats(table: FileTable): TableStats {
     return this.#tables[table].getStats() as TableStats
-  }
-
-  scan(table: Table, prefix: Uint8Array, from: Uint8Array): Iterable<Row> {
-    const start = Buffer.compare(from, prefix) > 0 ? from : prefix
-    return this.#scan(table, {
-      ...(start.length === 0 ? {} : { start }),
-      ...(prefix.length === 0 ? {} : { end: prefixUpperBound(prefix) }),
-    })
-  }
-
-  scanBack(table: Table, prefix: Uint8Array, to: Uint8Array): Iterable<Row> {
-    const end = prefix.length === 0 ? to : prefixUpperBound(prefix)
-    const start = to.length === 0 || Buffer.compare(end, to) < 0 ? end : to
-    return this.#scan(table, {
-      reverse: true,
-      ...(start.length === 0 ? {} : { start, exclusiveStart: true }),
-      ...(prefix.length === 0 ? {} : { end: prefix, inclusiveEnd: true }),
-    })
-  }
-
-  /**
-   * Scans a range of rows. lmdb's `getRange` copies every value, which is wasteful when the caller skips rows, e.g.
-   * those already deleted in memory. So after the first large value, we scan only the keys and fetch values on demand.
-   */
-  *#scan(table: Table, range: Range): Iterable<Row> {
-    const rows = this.#tables[table]
-    let large: Uint8Array | undefined
-    for (const { key, value } of rows.getRange(range)) {
-      // V8 keeps small byte arrays on the JavaScript heap, where they are slow to access from native code. Copying a
-      // small value into a `Buffer` makes the checksum faster to compute.
-      yield new ChecksummedRow(this.place, table, key, () =>
-        value.length <= ON_HEAP_BYTES_MAX ? Buffer.from(value) : value,
-      )
-      if (value.length < LARGE_ROW_BYTES) continue
-      large = key
-      break
-    }
-    if (large === undefined) return
-    for (const key of rows.getKeys({ ...range, start: large, exclusiveStart: true })) {
-      yield new ChecksummedRow(this.place, table, key, () => rows.getBinary(key) ?? NO_ROW)
-    }
-  }
-
-  *#rows(table: Table, range: Range): Iterable<Row> {
-    for (const { key, value } of this.#tables[table].getRange(range)) {
-      yield new ChecksummedRow(this.place, table, key, () => value)
-    }
   }
 
   /**
    * Commits the changes atomically: if one change fails, the whole commit fails. The changes form a single lmdb batch,
    * and lmdb's writer thread never commits partway through a batch.
    */
-  commit(changes: readonly RowChange[], done: (failure: unknown) => void): void {
-    this.#put(changes).then(() => done(null), done)
-  }
-
-  async #put(changes: readonly RowChange[]): Promise<void> {
-    for (const { table, key } of changes) checkKey(table, key)
+  async commit(changes: readonly FileChange[]): Promise<void> {
     try {
       await this.#root.batch(() => {
         for (const { table, key, value } of changes) {
           if (value === null) this.#tables[table].remove(key)
-          else this.#tables[table].put(key, appendChecksum(table, key, value))
+          else this.#tables[table].put(key, value)
         }
       })
     } catch (thrown) {
       const cause = await causeOf(thrown)
+      if (isDamage(cause))
+        throw new StoreError('corrupt', `The data file in ${this.place} is damaged: ${reasonOf(cause)}.`, cause)
       throw new Error(`${reasonOf(cause)}${diskFullHint(this.place)}`, { cause })
     }
   }
 
   snapshot(): LmdbSnapshot {
-    const transaction = this.#root.useReadTransaction()
+    const reader = { transaction: this.#root.useReadTransaction() }
+    this.#readers.add(reader)
     return {
-      get: (table, key) => {
-        const sealed = this.#tables[table].get(key, { transaction })
-        return sealed === undefined ? undefined : verifyOrThrow(this.place, table, key, sealed)
+      get: (table, key) => (this.#readers.has(reader) ? this.get(table, key, reader) : undefined),
+      rows: (table, after) => {
+        if (!this.#readers.has(reader)) throw new StoreError('corrupt', `The data file in ${this.place} is damaged.`)
+        return this.#tables[table].getRange(rangeAfter(after, reader.transaction))
       },
-      rows: (table, after) => this.#rows(table, rangeAfter(after, transaction)),
-      sealed: { rows: (table, after) => this.#tables[table].getRange(rangeAfter(after, transaction)) },
-      release: () => transaction.done(),
+      release: () => {
+        if (this.#readers.delete(reader)) reader.transaction.done()
+      },
     }
   }
 
@@ -165,9 +121,9 @@ export class LmdbTables implements Tables {
    * Copies all rows from a snapshot into these tables, and packs the pages as densely as possible. The tables must be
    * empty. If `convert` is null, rows are copied without verifying their checksums, so a damaged row stays damaged.
    */
-  async copy({ sealed }: LmdbSnapshot, convert: Convert | null): Promise<void> {
-    for (const table of TABLES) {
-      for (const rows of walk(sealed, table, new Uint8Array())) {
+  async copy(snapshot: LmdbSnapshot, convert: Convert | null): Promise<void> {
+    for (const table of FILE_TABLES) {
+      for (const rows of walk(snapshot, table, new Uint8Array())) {
         this.#append(convert?.(table, rows) ?? rows.map((row) => ({ table, ...row })))
         await nextTurn()
       }
@@ -178,7 +134,7 @@ export class LmdbTables implements Tables {
    * Writes rows in one transaction, using lmdb's append mode. Each row must sort after all existing rows of its table.
    * Tombstones are exempt, because converting from an older format produces them out of order.
    */
-  #append(rows: readonly StoredRow[]): void {
+  #append(rows: readonly FileRow[]): void {
     this.#root.transactionSync(() => {
       for (const { table, key, value } of rows) {
         this.#tables[table].putSync(key, value, { append: !UNORDERED.has(table) })
@@ -186,51 +142,35 @@ export class LmdbTables implements Tables {
     })
   }
 
-  /** Closes the environment. No commit may be in progress, and all snapshots must have been released. */
+  /** Closes the environment. No commit may be in progress. */
   close(): Promise<void> {
+    this.#invalidateSnapshots()
     return this.#root.close()
   }
 }
 
-export interface LmdbSnapshot extends Snapshot {
-  /** The rows as they are stored, including their checksums. */
-  readonly sealed: Rows
-}
-
-/** A table row, including its checksum. */
-export interface StoredRow extends Row {
-  readonly table: Table
+export interface LmdbSnapshot extends RowReader {
+  /** The rows whose keys are greater than `after`, as they are stored. */
+  rows(table: FileTable, after: Uint8Array): Iterable<Row>
+  release(): void
 }
 
 /** Converts rows from an older format to the current one, possibly moving them to other tables. */
-export type Convert = (table: Table, rows: readonly Row[]) => readonly StoredRow[]
+export type Convert = (table: FileTable, rows: readonly Row[]) => readonly FileRow[]
 
-const ON_HEAP_BYTES_MAX = 64
-/**
- * The value size at which `#scan` switches to fetching values on demand. From this size up, a separate lookup is
- * cheaper than copying a value that may go unused.
- */
-const LARGE_ROW_BYTES = 4 * 1024
-/**
- * A placeholder for a row whose key appears in a scan but whose value is missing. The placeholder fails the checksum
- * test, so the row is reported as corrupt.
- */
-const NO_ROW = new Uint8Array()
-
-const UNORDERED: ReadonlySet<Table> = new Set(['deletedEntries', 'deletedSessions'])
+const UNORDERED: ReadonlySet<FileTable> = new Set(['deletedEntries', 'deletedSessions'])
 
 function rangeAfter(after: Uint8Array, transaction: Transaction): Range {
   return { transaction, ...(after.length === 0 ? {} : { start: after, exclusiveStart: true }) }
 }
 
-/**
- * Throws if the key is empty or too long. The caller must check all keys before starting a batch, because an exception
- * midway would make lmdb commit a partial batch.
- */
-function checkKey(table: Table, key: Uint8Array): void {
-  if (key.length > 0 && key.length <= LIMITS.rowKeyBytesMax) return
-  throw new Error(`a key of ${key.length} bytes for ${table}; the bounds are 1 and ${LIMITS.rowKeyBytesMax}`)
+/** Whether an lmdb error is a symptom of a damaged page. A RangeError results from a garbled value size. */
+function isDamage(thrown: unknown): boolean {
+  return thrown instanceof RangeError || DAMAGE_PATTERN.test(reasonOf(thrown))
 }
+
+const DAMAGE_PATTERN =
+  /MDB_(CORRUPTED|PAGE_NOTFOUND|PAGE_FULL|CURSOR_FULL|BAD_TXN|BAD_DBI|BAD_VALSIZE|INCOMPATIBLE|PROBLEM|MAP_RESIZED|NOTFOUND|KEYEXIST)/
 
 /**
  * Returns the underlying cause of an lmdb error. The error may have a `commitError` promise that rejects with the

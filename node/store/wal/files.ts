@@ -119,6 +119,14 @@ export class DirectorySegmentFiles implements SegmentFiles {
     this.#sync.run(file, mustBlock, synced, fail)
   }
 
+  writeUnsynced(segment: number, offset: number, bytes: Uint8Array): void {
+    try {
+      if (!this.#isStopped) writeSync(this.#open(segment).descriptor, bytes, 0, bytes.length, offset)
+    } catch (thrown) {
+      this.#fail(thrown)
+    }
+  }
+
   create(segment: number, head: Uint8Array, bytes: number, done: () => void): void {
     this.#creating = this.#create(segment, head, bytes).then(
       () => {

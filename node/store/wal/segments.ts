@@ -9,6 +9,7 @@ import {
   frameStartsAt,
   HEAD_BYTES,
   LOG_FORMAT,
+  SYNC_MARK_OFFSET,
   sizeInFrame,
 } from './frame.ts'
 import type { LogPlace, LogPosition, LogReading, WriteAheadLog } from './log.ts'
@@ -28,6 +29,8 @@ export interface SegmentFiles {
    * written range is unaffected.
    */
   write(segment: number, offset: number, bytes: Uint8Array, done: () => void, mustBlock?: boolean): void
+  /** Writes into a segment without syncing. The bytes become durable with the segment's next `write`, at the latest. */
+  writeUnsynced(segment: number, offset: number, bytes: Uint8Array): void
   /**
    * Creates a segment of at least `bytes` bytes that begins with the header `head`. The remaining contents are
    * arbitrary, since an old segment's file may be reused. Calls `done` asynchronously once the whole segment is
@@ -112,6 +115,11 @@ function createSegment({ files, storeId, options }: LogContext, segment: number,
   files.create(segment, encodeHead({ format: LOG_FORMAT, storeId, segment, bytes }), bytes, done)
 }
 
+/** Records that a frame is durable, so that recovery can distinguish its loss from an interrupted write. */
+function markSynced(files: SegmentFiles, framing: Framing, segment: number, sequence: number): void {
+  files.writeUnsynced(segment, SYNC_MARK_OFFSET, framing.encode({ sequence, records: [] }))
+}
+
 function removeBefore(files: SegmentFiles, first: number): void {
   for (const segment of files.list()) if (segment < first) files.remove(segment)
 }
@@ -147,6 +155,7 @@ export class SegmentReading implements LogReading {
       const framing = new Framing(this.#context.storeId, segment)
       if (isOver) {
         if (framing.hasLaterFrame(bytes, HEAD_BYTES, 0)) this.#throwCorrupt('is damaged before its last record')
+        this.#checkSyncMark(bytes, framing)
         continue
       }
       if (segment !== this.#position.segment) this.#position = { ...this.#position, segment, offset: HEAD_BYTES }
@@ -177,6 +186,7 @@ export class SegmentReading implements LogReading {
       // the last one. A valid frame after this point therefore means corruption.
       if (found === null || found.frame.sequence !== sequence + 1) {
         if (framing.hasLaterFrame(bytes, offset, sequence)) this.#throwCorrupt('is damaged before its last record')
+        this.#checkSyncMark(bytes, framing)
         this.isTorn = found === null && frameStartsAt(bytes, offset, sequence + 1)
         return false
       }
@@ -198,7 +208,18 @@ export class SegmentReading implements LogReading {
     const log = openLog(this.#context, this.#position, this.#bytes, last)
     const latest = this.#latest
     if (latest === null) return done(log)
-    files.write(latest.segment, latest.offset, latest.bytes, () => done(log))
+    files.write(latest.segment, latest.offset, latest.bytes, () => {
+      markSynced(files, new Framing(this.#context.storeId, latest.segment), latest.segment, this.#position.sequence)
+      done(log)
+    })
+  }
+
+  /** Throws if the log ends before a frame that was durable. The node may have acknowledged that frame's writes. */
+  #checkSyncMark(bytes: Uint8Array, framing: Framing): void {
+    const synced = framing.decode(bytes, SYNC_MARK_OFFSET)?.frame.sequence ?? 0
+    const { sequence } = this.#position
+    if (synced > sequence)
+      this.#throwCorrupt(`is damaged: it was synced up to frame ${synced}, but ends at frame ${sequence}`)
   }
 
   #readSegment(segment: number): Uint8Array {
@@ -283,6 +304,7 @@ function openLog(means: LogContext, position: LogPosition, bytes: number, last: 
     const written = () => {
       isWriting = false
       position = { segment, offset: offset + encoded.length, sequence: frame.sequence }
+      markSynced(files, framing, segment, frame.sequence)
       done()
     }
     // Use a blocking write if any callbacks are waiting for the log to become idle. With asynchronous writes, new

@@ -55,6 +55,7 @@ function statusOf(address: string, addresses: readonly string[]): StatusResponse
     stateHash: Buffer.alloc(0),
     hashSlot: 0,
     faults: [],
+    comparisonMs: 0,
     comparedMs: 0,
     programs: undefined,
     held: DEFAULT_STORAGE_STATUS,

@@ -1,0 +1,154 @@
+import { RowCopies } from '../../proto/gen/decree/v1/record.ts'
+import type { ChosenDecree, Core, Member, Message, MessageBody, NodeId } from '../core/index.ts'
+import type { MergedRows } from '../store/index.ts'
+import { recordAt } from './faults.ts'
+import type { EngineOptions } from './host.ts'
+
+type State = Core['state']
+
+/** The interval between requests for copies while rows remain damaged. */
+const REQUEST_TICKS = 25
+/** The maximum number of rows in one request. */
+const ROWS_MAX = 256
+/** After damage is found, all rows are verified at this many bytes per tick, which takes a few milliseconds. */
+const URGENT_SCRUB_BYTES = 128 * 1024
+/** Marks the messages of a repair. Neither the core nor `Comparison` uses this nonce. */
+const NONCE = Number.MAX_SAFE_INTEGER
+
+export interface RepairHost {
+  send(to: NodeId, body: MessageBody): void
+  /** Calls `done` once the current state is in the on-disk tables. */
+  checkpoint(done: () => void): void
+}
+
+/** A member's latest response. */
+interface Offer extends RowCopies {
+  /** The copies reflect every slot up to this one. The value is 0 if the member was catching up. */
+  readonly upTo: number
+  readonly floor: number
+}
+
+/** Replaces this node's damaged rows with other members' copies. See "Damaged rows" in docs/internals/protocol.md. */
+export class Repair {
+  readonly #options: Pick<EngineOptions, 'id' | 'log' | 'view'>
+  readonly #host: RepairHost
+  readonly #damage: MergedRows['damage']
+  readonly #offers = new Map<NodeId, Offer>()
+  /** The rows of the latest request that are still damaged. */
+  #wanted: readonly string[] = []
+  /** Goes through the damaged rows in turn, so that unrepairable rows do not hold up the others. */
+  #queue: Iterator<string, undefined> | null = null
+  #requestAt = 0
+  #isCheckpointing = false
+  #wasDamaged = false
+
+  constructor(options: Pick<EngineOptions, 'id' | 'log' | 'view' | 'merged'>, host: RepairHost) {
+    this.#options = options
+    this.#host = host
+    this.#damage = options.merged.damage
+  }
+
+  /** Whether this node knows of damage that it has not repaired yet. */
+  get isDamaged(): boolean {
+    return this.#damage.count > 0 || this.#damage.integrity?.isSuspect === true
+  }
+
+  tick(state: State): void {
+    const damage = this.#damage
+    if (damage.integrity?.isSuspect === true) damage.integrity.scrub(URGENT_SCRUB_BYTES)
+    if (this.#options.view.isMerging === true) return
+    this.#logChange()
+    if (damage.count === 0) this.#offers.clear()
+    else this.#repair(state)
+    if (!damage.wantsCheckpoint || this.#isCheckpointing) return
+    this.#isCheckpointing = true
+    this.#host.checkpoint(() => {
+      this.#isCheckpointing = false
+    })
+  }
+
+  #logChange(): void {
+    const { log } = this.#options
+    const { count } = this.#damage
+    if (this.#wasDamaged === count > 0) return
+    this.#wasDamaged = count > 0
+    const [first] = this.#damage.rows()
+    if (first === undefined) log.info({}, 'all damaged records have been replaced')
+    else log.error({ ...recordAt(first), records: count }, 'found damaged records; check the disk and the memory')
+  }
+
+  #repair(state: State): void {
+    const others = state.config.members.filter(({ id }) => id !== this.#options.id)
+    for (const offer of this.#offers.values()) this.#use(offer, state)
+    const hadRequest = this.#wanted.length > 0
+    this.#wanted = this.#wanted.filter((at) => this.#damage.has(at))
+    if (state.tick < this.#requestAt && !(hadRequest && this.#wanted.length === 0)) return
+    for (const at of this.#wanted) this.#damage.reread(at)
+    if (isSettled(state) && this.#damage.integrity?.isMending !== true) this.#giveUp(others)
+    this.#requestAt = state.tick + REQUEST_TICKS
+    this.#wanted = this.#nextRows()
+    if (this.#wanted.length === 0) return
+    const request = { nonce: NONCE, after: 0, cursor: '', everything: false, whole: true, compares: 0 }
+    for (const { id } of others) this.#host.send(id, { type: 'syncRequest', ...request, rows: this.#wanted })
+  }
+
+  #nextRows(): readonly string[] {
+    const rows: string[] = []
+    for (this.#queue ??= this.#damage.rows(); this.#queue !== null && rows.length < ROWS_MAX; ) {
+      const { value } = this.#queue.next()
+      if (value === undefined) this.#queue = null
+      else rows.push(value)
+    }
+    return rows
+  }
+
+  #use({ copies, revision, upTo, floor }: Offer, state: State): void {
+    const { marks, recent } = state
+    // A copy must not put a row ahead of the rest of the store, so wait until this node has caught up with the sender.
+    if (!isSettled(state) || upTo === 0 || upTo > marks.complete || revision > this.#options.view.revision) return
+    const decrees: ChosenDecree[] = []
+    for (let slot = upTo + 1; slot <= marks.complete; slot += 1) {
+      const decree = recent.get(slot)
+      if (decree === undefined) return
+      decrees.push({ slot, decree })
+    }
+    this.#damage.repairByReplay(copies, decrees, floor > marks.floor)
+  }
+
+  /** Gives up on the requested rows that all other members have reported as damaged too. */
+  #giveUp(others: readonly Member[]): void {
+    const lacks = ({ id }: Member, at: string) =>
+      this.#offers.get(id)?.copies.some((copy) => copy.at === at && copy.damaged)
+    const lost = this.#wanted.filter((at) => others.every((other) => lacks(other, at)) && this.#damage.giveUp(at))
+    if (lost[0] === undefined) return
+    const fields = { ...recordAt(lost[0]), ...(lost.length === 1 ? {} : { further: lost.length - 1 }) }
+    this.#options.log.error(fields, 'a record is damaged, and no other node could supply a copy')
+  }
+
+  /** Handles a message if it belongs to a repair. Returns false for any other message. */
+  receive({ from, to, body }: Message, state: State): boolean {
+    if (to !== this.#options.id) return false
+    if (body.type === 'syncRequest' && body.rows !== undefined) {
+      const chunk = this.#damage.copiesOf(body.rows.slice(0, ROWS_MAX))
+      const { complete, floor } = state.marks
+      const upTo = isSettled(state) ? complete : 0
+      this.#host.send(from, { type: 'syncChunk', nonce: NONCE, after: 0, cursor: '', upTo, floor, chunk })
+      return true
+    }
+    if (body.type !== 'syncChunk' || body.nonce !== NONCE) return false
+    const offer = { ...RowCopies.decode(body.chunk), upTo: body.upTo, floor: body.floor }
+    this.#offers.set(from, offer)
+    for (const { at, row } of offer.copies) this.#damage.repairExactly(at, row)
+    this.#use(offer, state)
+    return true
+  }
+}
+
+/**
+ * Whether the node will merge every slot after `complete` in full. That is not so if it has merged slots out of order,
+ * or has received part of a snapshot. A row that was reset to its state at `complete` could then miss a write.
+ */
+function isSettled({ marks, syncMark, highestPeerFloor, phase }: State): boolean {
+  const isCompleting = phase.type === 'leading' && phase.stage === 'completing'
+  return marks.complete === marks.applied && syncMark === null && highestPeerFloor <= marks.complete && !isCompleting
+}

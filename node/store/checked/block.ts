@@ -1,0 +1,136 @@
+// A manifest block lists a short run of keys in order, each with its row's checksum. Blocks are immutable.
+//
+// Layout of an item (numbers are little-endian):
+//
+// - 12 bits: the number of leading bytes that the key shares with the previous key in the block
+// - 12 bits: the number of remaining bytes
+// - the remaining bytes of the key
+// - 4 bytes: the checksum
+
+const LENGTHS_BYTES = 3
+const CHECKSUM_BYTES = 4
+
+export interface Item {
+  readonly key: Uint8Array
+  readonly checksum: number
+}
+
+const sharedAt = (block: Buffer, at: number): number => (block[at] ?? 0) | (((block[at + 1] ?? 0) & 15) << 8)
+const restAt = (block: Buffer, at: number): number => ((block[at + 1] ?? 0) >> 4) | ((block[at + 2] ?? 0) << 4)
+const endOf = (block: Buffer, at: number): number => at + LENGTHS_BYTES + restAt(block, at) + CHECKSUM_BYTES
+const checksumAt = (block: Buffer, at: number): number => block.readUInt32LE(endOf(block, at) - CHECKSUM_BYTES)
+
+/** Decodes the key of the item at offset `at`. `neighbour` must begin with the bytes that the item omits. */
+function keyAt(block: Buffer, at: number, neighbour: Uint8Array): Uint8Array {
+  const shared = sharedAt(block, at)
+  const key = Buffer.allocUnsafe(shared + restAt(block, at))
+  for (let index = 0; index < key.length; index += 1) {
+    key[index] = (index < shared ? neighbour[index] : block[at + LENGTHS_BYTES + index - shared]) ?? 0
+  }
+  return key
+}
+
+function encodeItem(key: Uint8Array, shared: number, checksum: number): Buffer {
+  const rest = key.length - shared
+  const item = Buffer.allocUnsafe(LENGTHS_BYTES + rest + CHECKSUM_BYTES)
+  item.writeUIntLE(shared | (rest << 12), 0, LENGTHS_BYTES)
+  for (let index = 0; index < rest; index += 1) item[LENGTHS_BYTES + index] = key[shared + index] ?? 0
+  item.writeUInt32LE(checksum, LENGTHS_BYTES + rest)
+  return item
+}
+
+/** The number of leading bytes that the item has in common with `key`, which must begin with the omitted bytes. */
+function commonAt(block: Buffer, at: number, key: Uint8Array): number {
+  let common = sharedAt(block, at)
+  const start = at + LENGTHS_BYTES - common
+  const end = Math.min(key.length, common + restAt(block, at))
+  while (common < end && block[start + common] === key[common]) common += 1
+  return common
+}
+
+/** Compares an item with `key`. `common` is the result of `commonAt`. */
+function compareAt(block: Buffer, at: number, key: Uint8Array, common: number): number {
+  const shared = sharedAt(block, at)
+  const length = shared + restAt(block, at)
+  if (common === length || common === key.length) return length - key.length
+  return (block[at + LENGTHS_BYTES + common - shared] ?? 0) - (key[common] ?? 0)
+}
+
+/** Compares the block's first key with `key`. */
+export function compareFirst(block: Buffer, key: Uint8Array): number {
+  return compareAt(block, 0, key, commonAt(block, 0, key))
+}
+
+export function firstKey(block: Buffer): Uint8Array {
+  return block.subarray(LENGTHS_BYTES, LENGTHS_BYTES + restAt(block, 0))
+}
+
+/** The place of a key in a block. */
+interface Place {
+  /** The offset of the first item that is not less than the key. */
+  readonly at: number
+  /** The number of leading bytes that the key shares with the item before `at`. */
+  readonly shared: number
+  /** The key's checksum, or undefined if the block does not list the key. */
+  readonly checksum: number | undefined
+}
+
+export function seek(block: Buffer, key: Uint8Array): Place {
+  let at = 0
+  let shared = 0
+  for (; at < block.length; at = endOf(block, at)) {
+    // The previous item is less than `key`, and first differs from it at index `shared`. An item that repeats that
+    // byte is also less than `key`, and an item that changes an earlier byte is greater.
+    const repeated = sharedAt(block, at)
+    if (repeated > shared) continue
+    if (repeated < shared) break
+    const common = commonAt(block, at, key)
+    const order = compareAt(block, at, key, common)
+    if (order === 0) return { at, shared, checksum: checksumAt(block, at) }
+    if (order > 0) break
+    shared = common
+  }
+  return { at, shared, checksum: undefined }
+}
+
+/** Returns a copy of the block in which `key` has `checksum`, or is removed if `checksum` is undefined. */
+export function withItem(block: Buffer, place: Place, key: Uint8Array, checksum: number | undefined): Buffer {
+  const next = place.checksum === undefined ? place.at : endOf(block, place.at)
+  if (place.checksum !== undefined && checksum !== undefined) {
+    const copy = Buffer.from(block)
+    copy.writeUInt32LE(checksum, next - CHECKSUM_BYTES)
+    return copy
+  }
+  const parts = [block.subarray(0, place.at)]
+  if (checksum !== undefined) parts.push(encodeItem(key, place.shared, checksum))
+  if (next < block.length) {
+    const shared = checksum === undefined ? Math.min(place.shared, sharedAt(block, next)) : commonAt(block, next, key)
+    parts.push(encodeItem(keyAt(block, next, key), shared, checksumAt(block, next)), block.subarray(endOf(block, next)))
+  }
+  return Buffer.concat(parts)
+}
+
+/** Splits a block near its middle. A block with a single item is returned unchanged. */
+export function split(block: Buffer): readonly Buffer[] {
+  let [at, key] = [0, firstKey(block)]
+  while (at < block.length / 2 && endOf(block, at) < block.length) {
+    at = endOf(block, at)
+    key = keyAt(block, at, key)
+  }
+  if (at === 0) return [block]
+  const second = Buffer.concat([encodeItem(key, 0, checksumAt(block, at)), block.subarray(endOf(block, at))])
+  return [block.subarray(0, at), second]
+}
+
+/** Yields the items that are not less than `from`, in order. */
+export function* itemsOf(block: Buffer, from: Uint8Array): Generator<Item> {
+  let key = from
+  for (let { at } = seek(block, from); at < block.length; at = endOf(block, at)) {
+    key = keyAt(block, at, key)
+    yield { key, checksum: checksumAt(block, at) }
+  }
+}
+
+export function forEachChecksum(block: Buffer, visit: (checksum: number) => void): void {
+  for (let at = 0; at < block.length; at = endOf(block, at)) visit(checksumAt(block, at))
+}

@@ -1,0 +1,59 @@
+import { StoreError } from '../errors.ts'
+import { readState, STATE_KEY } from '../state.ts'
+import { type Row, TABLES } from '../tables.ts'
+import {
+  checksumOf,
+  type FileChange,
+  type FileTable,
+  predatesManifest,
+  sealedRow,
+  storedChecksum,
+  verifyChecksum,
+} from './checksum.ts'
+import { Manifest, SUMMARY_KEY } from './manifest.ts'
+
+export interface LoadedManifest {
+  readonly manifest: Manifest
+  /** Changes that the next commit must include. Empty unless the manifest was built from the rows. */
+  readonly changes: readonly FileChange[]
+  /** Whether the file had no manifest, so that nothing confirms that its rows are complete. */
+  readonly isNew: boolean
+}
+
+/**
+ * Loads the manifest of a file whose stored rows `rowsOf` supplies. A damaged manifest is rebuilt from the rows, which
+ * must then match the stored summary.
+ *
+ * Throws a StoreError `newer_format`, or `corrupt` if it is impossible to establish which rows should exist.
+ */
+export function loadManifest(place: string, rowsOf: (table: FileTable) => Iterable<Row>): LoadedManifest {
+  const stored = (key: Buffer) => [...rowsOf('state')].find((row) => key.equals(row.key))?.value ?? new Uint8Array()
+  const state = verifyChecksum('state', STATE_KEY, stored(STATE_KEY))
+  // Reject a newer format before interpreting its manifest.
+  readState({ get: () => state ?? undefined }, place)
+  const summaryBytes = verifyChecksum('state', SUMMARY_KEY, stored(SUMMARY_KEY))
+  const summary = summaryBytes === null ? null : Buffer.from(summaryBytes).toString()
+  const listed = new Manifest(rowsOf('manifest'))
+  // After a downgrade, an earlier release changes the rows without updating the manifest.
+  const isNew = predatesManifest(stored(STATE_KEY)) || (summary === null && listed.counts.state === 0)
+  if (!isNew && listed.summary === summary) return { manifest: listed, changes: [], isNew }
+
+  const manifest = new Manifest()
+  for (const table of TABLES) {
+    for (const { key, value: sealed } of rowsOf(table)) {
+      if (table === 'state' && !STATE_KEY.equals(key)) continue
+      const value = verifyChecksum(table, key, sealed)
+      if (value === null && !isNew) continue
+      manifest.set(table, key, value?.length === 0 ? checksumOf(table, key, value) : storedChecksum(sealed))
+    }
+  }
+  if (!isNew && manifest.summary !== (summary ?? listed.summary)) {
+    throw new StoreError('corrupt', `The data file in ${place} is damaged: its rows contradict its manifest.`)
+  }
+  const changes = Array.from(
+    rowsOf('manifest'),
+    ({ key }): FileChange => ({ table: 'manifest', key: Buffer.from(key), value: null }),
+  )
+  if (state !== null) changes.push(sealedRow('state', STATE_KEY, state))
+  return { manifest, changes, isNew }
+}

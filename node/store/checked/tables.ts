@@ -1,0 +1,311 @@
+import { LIMITS } from '../../shared/limits.ts'
+import { prefixUpperBound } from '../../shared/sorted-keys.ts'
+import { DamagedRowError, StoreError } from '../errors.ts'
+import {
+  type Integrity,
+  type Row,
+  type RowChange,
+  type Snapshot,
+  TABLES,
+  type Table,
+  type TableBytes,
+  type Tables,
+} from '../tables.ts'
+import { type Item, itemsOf } from './block.ts'
+import { checksumOf, type FileChange, type FileTable, sealedRow, storedChecksum, verifyChecksum } from './checksum.ts'
+import type { LoadedManifest } from './loading.ts'
+import { checksumIn, itemsIn, type Manifest, rowOfBlock } from './manifest.ts'
+
+/** Reads stored rows, including their checksums. */
+export interface RowReader {
+  /** Returns undefined if the row cannot be found for any reason. The next call may overwrite the returned bytes. */
+  get(table: FileTable, key: Uint8Array): Uint8Array | undefined
+}
+
+/** A file of rows that may return wrong data. Only one call to `commit` or `mend` is in progress at a time. */
+export interface RowFile extends RowReader {
+  readonly place: string
+  bytes(): TableBytes
+  snapshot(): RowReader & { release(): void }
+  /** Like `Tables.commit`. Fails with a StoreError `corrupt` if the file must be mended first. */
+  commit(changes: readonly FileChange[], done: (failure: unknown) => void): void
+  /**
+   * Makes the file safe to write again after damage was found. The file may be replaced by one that contains
+   * `manifest`, `unwritten` and the surviving rows. Calls `done` asynchronously, with null on success.
+   */
+  mend(manifest: Manifest, unwritten: readonly FileChange[], done: (failure: unknown) => void): void
+}
+
+const NOTHING = new Uint8Array()
+/** The work of looking up a row, expressed as a number of bytes to read. */
+const LOOKUP_BYTES = 64
+
+/**
+ * Tables that never return wrong data, on top of a file that may. The manifest alone decides which keys exist. The file
+ * only supplies values, which must match the manifest's checksums. A row that is garbled, missing or outdated in the
+ * file therefore has the same effect: reading its value throws a DamagedRowError.
+ */
+export class CheckedTables implements Tables, Integrity {
+  readonly place: string
+  readonly integrity: Integrity = this
+  onDamage: Integrity['onDamage'] = () => undefined
+  readonly #file: RowFile
+  readonly #manifest: Manifest
+  readonly #failed: (failure: unknown) => void
+  /** The changes that the manifest reflects, but the file may not. */
+  #unwritten: readonly FileChange[]
+  /** The callbacks of the commits that wait for the next write. */
+  readonly #waiting: ((failure: unknown) => void)[] = []
+  /** Commits that arrived while the file was being mended, during which the manifest must not change. */
+  readonly #postponed: (() => void)[] = []
+  #isBusy = false
+  isMending = false
+  /** The expected checksums of the rows that are known to be damaged. Each of them triggers only one `mend`. */
+  readonly #damaged = new Set<number>()
+  #scrubbing = this.#scrubAll()
+  isSuspect: boolean
+
+  /** `failed` is called if a write fails while no commit is waiting for it. */
+  constructor(
+    file: RowFile,
+    { manifest, changes }: LoadedManifest,
+    failed: (failure: unknown) => void,
+    isSuspect = false,
+  ) {
+    this.place = file.place
+    this.#file = file
+    this.#manifest = manifest
+    this.#unwritten = changes
+    this.#failed = failed
+    this.isSuspect = isSuspect
+  }
+
+  get(table: Table, key: Uint8Array): Uint8Array | undefined {
+    const checksum = checksumIn(this.#manifest.of(table), key)
+    return checksum === undefined ? undefined : this.#read(table, { key, checksum }, this.#file)
+  }
+
+  count(table: Table): number {
+    return this.#manifest.counts[table]
+  }
+
+  bytes(): TableBytes {
+    return this.#file.bytes()
+  }
+
+  scan(table: Table, prefix: Uint8Array, from: Uint8Array): Iterable<Row> {
+    const start = Buffer.compare(from, prefix) > 0 ? from : prefix
+    const end = prefix.length === 0 ? NOTHING : prefixUpperBound(prefix)
+    return this.#rows(table, itemsIn(this.#manifest.of(table), start, end), this.#file)
+  }
+
+  scanBack(table: Table, prefix: Uint8Array, to: Uint8Array): Iterable<Row> {
+    const bound = prefix.length === 0 ? to : prefixUpperBound(prefix)
+    const end = to.length === 0 || Buffer.compare(bound, to) < 0 ? bound : to
+    return this.#rows(table, itemsIn(this.#manifest.of(table), prefix, end, true), this.#file)
+  }
+
+  snapshot(): Snapshot {
+    const [listings, reader, unwritten] = [this.#manifest.snapshot(), this.#file.snapshot(), this.#unwritten]
+    return {
+      get: (table, key) => {
+        const checksum = checksumIn(listings[table], key)
+        return checksum === undefined ? undefined : Buffer.from(this.#read(table, { key, checksum }, reader, unwritten))
+      },
+      rows: (table, after) => {
+        const from = after.length === 0 ? after : Buffer.concat([after, Buffer.of(0)])
+        return this.#rows(table, itemsIn(listings[table], from, NOTHING), reader, unwritten)
+      },
+      release: () => reader.release(),
+    }
+  }
+
+  *#rows(table: Table, items: Iterable<Item>, reader: RowReader, unwritten = this.#unwritten): Iterable<Row> {
+    const read = (item: Item): Uint8Array => this.#read(table, item, reader, unwritten)
+    for (const item of items) yield new LazyRow(item, read)
+  }
+
+  #read(table: Table, item: Item, reader: RowReader, unwritten = this.#unwritten): Uint8Array {
+    const value = this.#find(table, item, reader, unwritten)
+    if (value === null) throw new DamagedRowError(this.place, table, item.key)
+    return value
+  }
+
+  /** Returns the row's value, or reports the damage and returns null. */
+  #find(table: Table, item: Item, reader: RowReader, unwritten: readonly FileChange[]): Uint8Array | null {
+    const value =
+      matching(table, item, reader.get(table, item.key)) ??
+      findIn(unwritten, table, item) ??
+      this.#findAgain(table, item)
+    // Only the expiry index has empty values. In other tables, an empty value stands for a row whose content is unknown.
+    if (value !== null && (value.length > 0 || table === 'expiries')) return value
+    this.onDamage(table, item.key)
+    return null
+  }
+
+  /** Handles a failed read. The reader may have been a snapshot that damage to another row has invalidated. */
+  #findAgain(table: Table, item: Item): Uint8Array | null {
+    const { key, checksum } = item
+    if (checksumIn(this.#manifest.of(table), key) !== checksum) {
+      throw new StoreError('corrupt', `A snapshot of ${this.place} is damaged; try again.`)
+    }
+    const value = matching(table, item, this.#file.get(table, key))
+    if (value !== null) return value
+    const isEmpty = checksum === checksumOf(table, key, NOTHING)
+    if (isEmpty) this.#rewrite(sealedRow(table, key, NOTHING))
+    else if (!this.#damaged.has(checksum)) {
+      this.#damaged.add(checksum)
+      this.#suspectFile()
+    }
+    return isEmpty ? NOTHING : null
+  }
+
+  isCopy(table: Table, key: Uint8Array, value: Uint8Array): boolean {
+    return checksumIn(this.#manifest.of(table), key) === checksumOf(table, key, value)
+  }
+
+  /** Schedules the replacement of a damaged row whose content is known. */
+  #rewrite(row: FileChange): void {
+    this.#unwritten = [...this.#unwritten, row]
+    this.#suspectFile()
+  }
+
+  /** Schedules a check of the file's structure and of all rows, because damage rarely stops at one row. */
+  #suspectFile(): void {
+    this.isMending = true
+    if (!this.isSuspect) this.#scrubbing = this.#scrubAll()
+    this.isSuspect = true
+  }
+
+  scrub(bytesMax: number): void {
+    for (let bytes = 0; bytes < bytesMax && !this.#isBusy; ) {
+      const pass = this.#scrubbing
+      const step = pass.next()
+      bytes += step.value ?? bytesMax
+      if (step.done !== true || pass !== this.#scrubbing) continue
+      this.#scrubbing = this.#scrubAll()
+      this.isSuspect = false
+    }
+    this.#writeNext()
+  }
+
+  /** Verifies every row and the stored manifest. Yields the approximate number of bytes read in each step. */
+  *#scrubAll(): Generator<number, undefined> {
+    const verify = (row: FileChange & Row): void => {
+      const item = { key: row.key, checksum: storedChecksum(row.value) }
+      const stored = matching(row.table, item, this.#file.get(row.table, row.key))
+      // While a write is pending, the stored manifest is expected to be out of date.
+      if (stored === null && (this.isMending || this.#unwritten.length === 0)) this.#rewrite(row)
+    }
+    verify(this.#manifest.summaryRow)
+    for (const table of TABLES) {
+      for (let index = 0; ; index += 1) {
+        const block = this.#manifest.of(table)[index]
+        if (block === undefined) break
+        verify(rowOfBlock(block))
+        for (const { key } of itemsOf(block.items, NOTHING)) {
+          // Look up the checksum again, because the row may have changed since the previous step.
+          const checksum = checksumIn(this.#manifest.of(table), key)
+          const value =
+            checksum === undefined ? null : this.#find(table, { key, checksum }, this.#file, this.#unwritten)
+          yield LOOKUP_BYTES + key.length + (value?.length ?? 0)
+        }
+      }
+    }
+  }
+
+  /** Commits are written in order. Those that arrive during a write are combined into the next write. */
+  commit(changes: readonly RowChange[], done: (failure: unknown) => void): void {
+    const invalid = changes.find(({ key }) => key.length === 0 || key.length > LIMITS.rowKeyBytesMax)
+    if (invalid !== undefined) {
+      const message = `a key of ${invalid.key.length} bytes for ${invalid.table}; the bounds are 1 and ${LIMITS.rowKeyBytesMax}`
+      return this.commit([], () => done(new Error(message)))
+    }
+    if (this.isMending) this.#postponed.push(() => this.commit(changes, done))
+    else {
+      this.#unwritten = this.#unwritten.concat(changes.map((change) => this.#list(change)))
+      this.#waiting.push(done)
+    }
+    this.#writeNext()
+  }
+
+  /** Records a change in the manifest, and returns it in its stored form. */
+  #list(change: RowChange): FileChange {
+    const { table, key, value } = change
+    if (this.#damaged.size > 0) this.#damaged.delete(checksumIn(this.#manifest.of(table), key) ?? -1)
+    const row = value === null ? null : sealedRow(table, key, value)
+    this.#manifest.set(table, key, row === null ? undefined : storedChecksum(row.value))
+    return row ?? change
+  }
+
+  #writeNext(isRetry = false): void {
+    if (this.#isBusy || (!this.isMending && this.#waiting.length + this.#unwritten.length === 0)) return
+    this.#isBusy = true
+    const changes = this.#unwritten.concat(this.#manifest.takeChanges())
+    this.#unwritten = changes
+    if (this.isMending) return this.#mend()
+    const count = this.#waiting.length
+    this.#file.commit(changes, (failure) => {
+      if (!isRetry && failure instanceof StoreError && failure.code === 'corrupt') return this.#mend()
+      // The changes of a failed write remain in `#unwritten`, so that a later write cannot leave a gap.
+      if (failure === null) this.#unwritten = this.#unwritten.slice(changes.length)
+      else if (count === 0) this.#failed(failure)
+      for (const done of this.#waiting.splice(0, failure === null ? count : this.#waiting.length)) done(failure)
+      this.#isBusy = false
+      if (failure === null) this.#writeNext()
+    })
+  }
+
+  #mend(): void {
+    this.#suspectFile()
+    this.#file.mend(this.#manifest, this.#unwritten, (failure) => {
+      if (failure !== null) return this.#failed(failure)
+      this.isMending = false
+      for (const commit of this.#postponed.splice(0)) commit()
+      this.#isBusy = false
+      this.#writeNext(true)
+    })
+  }
+}
+
+/** Returns the value of a stored row if the row is intact and is the version that `item` lists. */
+function matching(table: FileTable, { key, checksum }: Item, sealed: Uint8Array | undefined): Uint8Array | null {
+  const value = sealed === undefined ? null : verifyChecksum(table, key, sealed)
+  if (sealed === undefined || value === null) return null
+  return checksum === (value.length === 0 ? checksumOf(table, key, value) : storedChecksum(sealed)) ? value : null
+}
+
+/** A row whose value is read on demand, so that a scan can skip a row even if it is damaged. */
+class LazyRow implements Row {
+  readonly key: Uint8Array
+  readonly #item: Item
+  readonly #read: (item: Item) => Uint8Array
+  #value: Uint8Array | null = null
+
+  constructor(item: Item, read: (item: Item) => Uint8Array) {
+    this.key = item.key
+    this.#item = item
+    this.#read = read
+  }
+
+  get value(): Uint8Array {
+    this.#value ??= Buffer.from(this.#read(this.#item))
+    return this.#value
+  }
+}
+
+const BY_CHECKSUM = new WeakMap<readonly FileChange[], Map<number, Uint8Array[]>>()
+
+/** Looks for a row among changes that are not in the file yet. Such reads are rare, so the index is built on demand. */
+function findIn(changes: readonly FileChange[], table: FileTable, item: Item): Uint8Array | null {
+  const index = BY_CHECKSUM.get(changes) ?? new Map<number, Uint8Array[]>()
+  for (const { value } of BY_CHECKSUM.has(changes) ? [] : changes) {
+    if (value !== null) index.set(storedChecksum(value), [value, ...(index.get(storedChecksum(value)) ?? [])])
+  }
+  BY_CHECKSUM.set(changes, index)
+  return matching(
+    table,
+    item,
+    index.get(item.checksum)?.find((sealed) => matching(table, item, sealed) !== null),
+  )
+}

@@ -1,0 +1,258 @@
+import { fstatSync } from 'node:fs'
+import { FILE_TABLES, type FileTable } from '../checked/checksum.ts'
+import type { Pausable, Row } from '../tables.ts'
+import {
+  BRANCH,
+  checkMetaPages,
+  FLAGS_OFFSET,
+  HEADER_BYTES,
+  LEAF,
+  META_PAGES,
+  type Meta,
+  NO_PAGE,
+  newestMeta,
+  read,
+} from './meta.ts'
+
+// lmdb trusts its pages, so a damaged page can make it crash, or overwrite pages that are in use. This file reads the
+// pages without lmdb, and checks every offset and page number before using it.
+//
+// A branch or leaf page has a header, an array of offsets, free space, and nodes. A node has an 8-byte header, a key
+// and, in a leaf, a value. A large value is stored in consecutive overflow pages.
+
+const OVERFLOW = 4
+const NODE_BYTES = 8
+/** Flags of a leaf node: the value is a reference to overflow pages, or describes a table. */
+const BIG_VALUE = 1
+const TABLE_VALUE = 2
+const REFERENCE_BYTES = 24
+const TREE_BYTES = 48
+const DEPTH_MAX = 32
+
+interface Page {
+  readonly number: number
+  readonly bytes: Buffer
+  readonly isLeaf: boolean
+  /** The offsets of the nodes that lie within the page. */
+  readonly nodes: readonly number[]
+}
+
+/** The state of a walk through the trees. */
+interface Walk {
+  /** One element per page of the file, set once the page is known to be in use or free. */
+  readonly seen: Uint8Array
+  /** The first damaged page, if any. */
+  damaged: number | null
+}
+
+const numberAt = (bytes: Buffer, at: number): number => bytes.readUInt32LE(at) + bytes.readInt32LE(at + 4) * 2 ** 32
+const keyEnd = (bytes: Buffer, node: number): number => node + NODE_BYTES + bytes.readUInt16LE(node + 6)
+const keyOf = (bytes: Buffer, node: number): Buffer => bytes.subarray(node + NODE_BYTES, keyEnd(bytes, node))
+const flagsOf = (bytes: Buffer, node: number): number => bytes.readUInt16LE(node + 4)
+
+/** Reads an lmdb data file that may be damaged. The file must not change while this object is in use. */
+export class PageFile {
+  readonly pageBytes: number
+  readonly #descriptor: number
+  readonly #meta: Meta | null
+  readonly #pages: number
+
+  /** Pass `pageBytes` if it is known, because the meta pages may be damaged. */
+  constructor(descriptor: number, pageBytes?: number) {
+    this.#descriptor = descriptor
+    this.#meta = newestMeta(descriptor)
+    this.pageBytes = pageBytes ?? this.#meta?.pageBytes ?? 4096
+    this.#pages = Math.floor(fstatSync(descriptor).size / this.pageBytes)
+  }
+
+  /** The size of the file. */
+  get bytes(): number {
+    return this.#pages * this.pageBytes
+  }
+
+  /** Checks the file's structure. Returns null, or a phrase that completes the sentence "The data file ...". */
+  *verify(): Pausable<string | null> {
+    const meta = this.#meta
+    const fault = checkMetaPages(this.#descriptor)
+    if (fault !== null || meta === null) return fault
+    const walk = this.#newWalk()
+    const tables = this.#tables(walk)
+    for (const [name, tree] of tables) {
+      if (!FILE_TABLES.some((table) => table === name) || tree.readUInt16LE(4) !== 0)
+        return 'has a damaged list of tables'
+      let rows = 0
+      for (const page of this.#leaves(tree, walk)) {
+        for (const node of page.nodes) if (flagsOf(page.bytes, node) !== 0) this.#claimOverflow(page, node, walk)
+        rows += page.nodes.length
+        yield
+      }
+      if (rows !== numberAt(tree, 32)) walk.damaged ??= numberAt(tree, 40)
+    }
+    const free = [...this.#leaves(meta.freeList, walk, false)].flatMap((page) =>
+      page.nodes.map((node) => ({ page, node })),
+    )
+    for (const { page, node } of free) if (flagsOf(page.bytes, node) !== 0) this.#claimOverflow(page, node, walk)
+    let previous = 0
+    for (const { page, node } of free) {
+      const key = keyOf(page.bytes, node)
+      const commit = key.length === 8 ? numberAt(key, 0) : -1
+      const isOrdered = commit >= previous && commit <= meta.commit
+      if (!isOrdered || !areFree(this.#valueOf(page, node), walk, Number(meta.lastPage))) walk.damaged ??= page.number
+      previous = commit + 1
+    }
+    if (walk.damaged === null) return null
+    return walk.damaged >= this.#pages && walk.damaged <= meta.lastPage
+      ? `is truncated: page ${walk.damaged} is missing`
+      : `is damaged at page ${walk.damaged}`
+  }
+
+  /** Yields the rows that can be reached from the table's root. They are not verified. */
+  *rows(table: FileTable): Generator<Row> {
+    const walk = this.#newWalk()
+    const tree = this.#tables(walk).get(table)
+    if (tree !== undefined) for (const page of this.#leaves(tree, walk)) yield* this.#rowsOf(page)
+  }
+
+  /** Yields the rows of each page that looks like a leaf, even if the page is free or unreachable. */
+  *allRows(): Generator<Iterable<Row>> {
+    const walk = this.#newWalk()
+    for (let number = META_PAGES; number < this.#pages; number += 1) {
+      const page = this.#page(number, walk, true)
+      yield page === null ? [] : this.#rowsOf(page)
+    }
+  }
+
+  #newWalk(): Walk {
+    return { seen: new Uint8Array(this.#pages), damaged: null }
+  }
+
+  #tables(walk: Walk): ReadonlyMap<string, Buffer> {
+    const tables = new Map<string, Buffer>()
+    const catalog = this.#meta?.catalog
+    if (catalog !== undefined && catalog.readUInt16LE(4) !== 0) walk.damaged ??= 0
+    for (const page of catalog === undefined ? [] : this.#leaves(catalog, walk)) {
+      for (const node of page.nodes) {
+        const tree = this.#valueOf(page, node)
+        if (tree?.length !== TREE_BYTES || flagsOf(page.bytes, node) !== TABLE_VALUE) walk.damaged ??= page.number
+        if (tree?.length === TREE_BYTES) tables.set(keyOf(page.bytes, node).toString().replace(/\0$/, ''), tree)
+      }
+    }
+    return tables
+  }
+
+  /** Yields the leaves of a tree. `isBytewise` is false for the free list, whose keys are little-endian numbers. */
+  *#leaves(tree: Buffer, walk: Walk, isBytewise = true): Generator<Page> {
+    if (tree.readBigUInt64LE(40) === NO_PAGE) return
+    const stack = [{ number: numberAt(tree, 40), depth: 1, low: null as Buffer | null }]
+    let last: Buffer | null = null
+    for (let next = stack.pop(); next !== undefined; next = stack.pop()) {
+      const { number, depth, low } = next
+      const page = depth <= DEPTH_MAX && this.#claim(number, 1, walk) ? this.#page(number, walk) : null
+      if (page === null || page.isLeaf !== (depth === tree.readUInt16LE(6))) walk.damaged ??= number
+      if (page === null) continue
+      const { bytes, nodes } = page
+      if (!page.isLeaf) {
+        if (isBytewise && nodes.length < 2) walk.damaged ??= number
+        for (const node of nodes.toReversed()) {
+          stack.push({
+            number: bytes.readUIntLE(node, 6),
+            depth: depth + 1,
+            low: node === nodes[0] ? low : keyOf(bytes, node),
+          })
+        }
+        continue
+      }
+      const isSeparated =
+        low === null || ((last?.compare(low) ?? -1) < 0 && low.compare(keyOf(bytes, nodes[0] ?? 0)) <= 0)
+      if (isBytewise && !(isSeparated && isSorted(page))) walk.damaged ??= number
+      last = keyOf(bytes, nodes.at(-1) ?? 0)
+      yield page
+    }
+  }
+
+  /** Marks pages as used. Returns false if they do not exist, or are used elsewhere. */
+  #claim(first: number, count: number, { seen }: Walk): boolean {
+    const end = first + count
+    if (first < META_PAGES || end > this.#pages || end - 1 > (this.#meta?.lastPage ?? 0)) return false
+    if (seen.subarray(first, end).includes(1)) return false
+    seen.fill(1, first, end)
+    return true
+  }
+
+  #hasHeader(bytes: Buffer, number: number, flags: number): boolean {
+    const isCommitted = bytes.readBigUInt64LE(8) <= (this.#meta?.commit ?? 0n)
+    return numberAt(bytes, 0) === number && isCommitted && bytes.readUInt16LE(FLAGS_OFFSET) === flags
+  }
+
+  #claimOverflow({ number, bytes }: Page, node: number, walk: Walk): void {
+    const at = keyEnd(bytes, node)
+    const [first, count] = flagsOf(bytes, node) === BIG_VALUE ? [numberAt(bytes, at), numberAt(bytes, at + 16)] : [0, 0]
+    const fits = HEADER_BYTES + bytes.readUInt32LE(node) <= count * this.pageBytes && this.#claim(first, count, walk)
+    const header = fits ? read(this.#descriptor, first * this.pageBytes, HEADER_BYTES) : null
+    if (header === null) walk.damaged ??= first + count > this.#pages ? first + count - 1 : number
+    else if (!this.#hasHeader(header, first, OVERFLOW) || header.readUInt32LE(20) !== count) walk.damaged ??= first
+  }
+
+  /** Parses a page as far as possible, and records any flaw in `walk`. Returns null if the page has no usable node. */
+  #page(number: number, walk: Walk, mustBeLeaf = false): Page | null {
+    const bytes = read(this.#descriptor, number * this.pageBytes, this.pageBytes)
+    if (bytes === null) return null
+    const isLeaf = bytes.readUInt16LE(FLAGS_OFFSET) !== BRANCH
+    if (mustBeLeaf && !isLeaf) return null
+    const [lower, upper] = [HEADER_BYTES + bytes.readUInt16LE(20), HEADER_BYTES + bytes.readUInt16LE(22)]
+    const nodes: number[] = []
+    let used = 0
+    for (let at = HEADER_BYTES; at < Math.min(lower, bytes.length); at += 2) {
+      const node = HEADER_BYTES + bytes.readUInt16LE(at)
+      if (node + NODE_BYTES > bytes.length) continue
+      const valueBytes = flagsOf(bytes, node) === BIG_VALUE ? REFERENCE_BYTES : bytes.readUInt32LE(node)
+      const size = keyEnd(bytes, node) - node + (isLeaf ? valueBytes : 0)
+      if (node + size > bytes.length) continue
+      nodes.push(node)
+      if (node >= upper) used += size + (size % 2)
+    }
+    const isPacked = lower === HEADER_BYTES + 2 * nodes.length && lower <= upper && upper + used === bytes.length
+    if (!isPacked || !this.#hasHeader(bytes, number, isLeaf ? LEAF : BRANCH)) walk.damaged ??= number
+    return nodes.length === 0 ? null : { number, bytes, isLeaf, nodes }
+  }
+
+  *#rowsOf(page: Page): Generator<Row> {
+    for (const node of page.nodes) {
+      const value = this.#valueOf(page, node)
+      if (value !== null) yield { key: keyOf(page.bytes, node), value }
+    }
+  }
+
+  #valueOf({ bytes }: Page, node: number): Buffer | null {
+    const [at, size] = [keyEnd(bytes, node), bytes.readUInt32LE(node)]
+    if (flagsOf(bytes, node) !== BIG_VALUE) return bytes.subarray(at, at + size)
+    const start = numberAt(bytes, at) * this.pageBytes + HEADER_BYTES
+    const fits = size < numberAt(bytes, at + 16) * this.pageBytes && start + size <= this.#pages * this.pageBytes
+    return start > 0 && fits ? read(this.#descriptor, start, size) : null
+  }
+}
+
+function isSorted({ bytes, nodes }: Page): boolean {
+  return nodes.every((node, index) => {
+    const before = nodes[index - 1]
+    if (before === undefined) return true
+    return bytes.compare(bytes, node + NODE_BYTES, keyEnd(bytes, node), before + NODE_BYTES, keyEnd(bytes, before)) < 0
+  })
+}
+
+/**
+ * Whether a record of the free list names only unused pages. The record is a count, followed by that many numbers. A
+ * negative number is the length of a run of pages that starts at the next number, and 0 is padding.
+ */
+function areFree(record: Buffer | null, { seen }: Walk, lastPage: number): boolean {
+  if (record === null || record.length < 8) return false
+  const end = 8 + 8 * numberAt(record, 0)
+  if (end < 8 || end > record.length) return false
+  for (let at = 8, run = 1; at < end; at += 8) {
+    const number = numberAt(record, at)
+    const isInFile = number >= META_PAGES && number + run - 1 <= lastPage
+    if (number > 0 && (!isInFile || seen.subarray(number, number + run).includes(1))) return false
+    run = number < 0 ? -number : 1
+  }
+  return true
+}
