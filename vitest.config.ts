@@ -40,7 +40,7 @@ const LONG = [
   // These saturate the machine, so tests that run at the same time would miss their deadlines.
   'test/cluster/{crowd,overload}.test.ts',
   // These wait for the timers of server processes, or for slow networks.
-  'test/cluster/{comparison,damage,doctor,full,lines,locks,names,operate}.test.ts',
+  'test/cluster/{comparison,doctor,full,lines,locks,names,operate}.test.ts',
   'test/etcd/{patroni,sessions}.test.ts',
   'test/redis/ownership.test.ts',
   // This needs kube-apiserver, and downloads it if necessary.

@@ -13,7 +13,7 @@ it("aborts the engine's step if it writes to a store that has already failed", a
   const open = async () => ({ pairs: [], write, close: async () => undefined })
   const store = await openStore(createStorage({ name: 'the disk', open }))
   const failures: string[] = []
-  const storage = storageOf(store, { isStopping: () => false, fail: (why) => failures.push(why), onDamage: () => {} })
+  const storage = storageOf(store, { isStopping: () => false, fail: (why) => failures.push(why) })
   await new Promise<void>((durable) => storage.write([promised(1)], durable))
 
   // A store can fail without the engine noticing, e.g. during a checkpoint. Simulate that with a failing write that

@@ -17,6 +17,7 @@ const EVENTS: Record<Event['type'], true> = {
   confirm: true,
   persisted: true,
   unreachable: true,
+  unserved: true,
   handoff: true,
   reconfigure: true,
 }

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest'
 import { classifyMismatch, recheckMismatch } from './comparison-rules.ts'
 
-const row = (own: number | null, other: number, deleted = 0) => ({ own, other, deleted })
+const row = (own: number, other: number, deleted = 0) => ({ own, other, deleted })
 
 describe('the first check of a mismatched row', () => {
   it.each([
@@ -18,12 +18,11 @@ describe('the first check of a mismatched row', () => {
     ['the other node has merged the delete and holds the row', row(0, 5, 8), { own: 9, other: 8 }, 'unclear'],
     ['the other node has merged the row but lacks it', row(5, 0), { own: 5, other: 5 }, 'unclear'],
     ['the other node has not merged the row', row(5, 0), { own: 5, other: 4 }, 'pending'],
-    ['this node cannot read its row', row(null, 5), { own: 0, other: 0 }, 'unclear'],
   ] as const)('%s', (_what, slots, merged, verdict) => {
     expect(classifyMismatch(slots, merged)).toBe(verdict)
     const { own, other } = slots
     // Swapping the two nodes must give the same verdict.
-    if (own !== null && slots.deleted === 0) {
+    if (slots.deleted === 0) {
       expect(classifyMismatch(row(other, own), { own: merged.other, other: merged.own })).toBe(verdict)
     }
   })
@@ -45,20 +44,5 @@ describe('the recheck, if no slot above 8 had been chosen at the first check', (
     ['the row was written again here', row(5, 0), row(9, 0), { own: 9, other: 9 }],
   ])('reports no difference if %s', (_what, before, now, merged) => {
     expect(recheckMismatch(before, now, merged, 8)).toBe('pending')
-  })
-
-  it('restores an unreadable row once both nodes have merged slot 8', () => {
-    const damaged = row(null, 5)
-    expect(recheckMismatch(damaged, damaged, { own: 8, other: 8 }, 8)).toBe('restorable')
-    expect(recheckMismatch(damaged, damaged, { own: 8, other: 7 }, 8)).toBe('pending')
-    expect(recheckMismatch(damaged, damaged, { own: 7, other: 8 }, 8)).toBe('pending')
-  })
-
-  it('does not restore an unreadable row from a newer copy, which this node will merge anyway', () => {
-    expect(recheckMismatch(row(null, 5), row(null, 9), { own: 8, other: 9 }, 8)).toBe('pending')
-  })
-
-  it('reports an unreadable row as damaged if the other node has no copy', () => {
-    expect(recheckMismatch(row(null, 0), row(null, 0), { own: 8, other: 8 }, 8)).toBe('damaged')
   })
 })

@@ -3,9 +3,9 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterEach, expect, it } from 'vitest'
 import type { Config, Core } from '../core/index.ts'
-import { openLmdbStore, openMemoryStore, type Store } from '../store/index.ts'
+import { openLmdbStore, openMemoryStore, type Store, StoreError } from '../store/index.ts'
 import { marks, merge, type PatchParts } from '../store/testing/conformance.ts'
-import { damageEntry } from '../store/testing/damage.ts'
+import { damageEntry, removeManifest } from '../store/testing/damage.ts'
 import { Comparison } from './comparison.ts'
 
 const IDS = ['1', '2', '3'].map((digit) => digit.repeat(16))
@@ -21,13 +21,17 @@ class Cluster {
   /** Nodes that answer neither requests nor pings. */
   readonly away = new Set<string>()
   /**
-   * If true, ping responses omit the last accepted slot, as in older versions of Decree. A node cannot repair its data
+   * If true, ping responses omit the last accepted slot, as in older versions of Decree. A node cannot confirm a missing row
    * until a majority of the nodes have reported that slot.
    */
   areOld = false
+  usedBytes = 0
   #nowMs = 0
 
-  constructor(stores: readonly Store[], slots: number) {
+  readonly #restTicks: number
+
+  constructor(stores: readonly Store[], slots: number, restTicks: number) {
+    this.#restTicks = restTicks
     this.#stores = stores
     this.slots = slots
     this.members = IDS.slice(0, stores.length)
@@ -46,19 +50,18 @@ class Cluster {
       void this.said.push(`${id[0]} ${level}: ${message} ${JSON.stringify(fields)}`)
     const log = { debug: say('debug'), info: say('info'), warn: say('warn'), error: say('error') }
     return new Comparison(
-      { id, log, merged: store.merged, seed: 7, restTicks: REST_TICKS },
+      { id, log, merged: store.merged, seed: 7, restTicks: this.#restTicks },
       {
         nowMs: () => this.#nowMs,
         wallClockMs: () => 1_000_000 + this.#nowMs,
         storedChunk: ({ cursor, slotMin }, done) => {
-          const damaged = (): void => this.nodes[IDS.indexOf(id)]?.onDamagedChunk(cursor)
           const read = async () => {
             const snapshot = await store.snapshot(slotMin)
-            return { ...(await snapshot.chunk(cursor, 100)), upTo: snapshot.complete }
+            return { ...(await snapshot.chunk(cursor, 100).finally(snapshot.release)), upTo: snapshot.complete }
           }
-          read().then(done, damaged)
+          read().then(done, (error: unknown) => expect(error).toBeInstanceOf(StoreError))
         },
-        checkpoint: (done) => void store.measure(true).then(done),
+        usedBytes: () => this.usedBytes,
         send: (to, body) => {
           const receiver = this.nodes[IDS.indexOf(to)]
           if (!this.away.has(to)) receiver?.receive({ cluster: 'c', from: id, to, body }, this.state)
@@ -120,8 +123,8 @@ afterEach(async () => {
   for (const end of cleanups.splice(0).reverse()) await end()
 })
 
-function cluster(stores: readonly Store[], slots = DATA.length): Cluster {
-  const made = new Cluster(stores, slots)
+function cluster(stores: readonly Store[], restTicks = REST_TICKS): Cluster {
+  const made = new Cluster(stores, DATA.length, restTicks)
   cleanups.push(() => made.close())
   return made
 }
@@ -135,11 +138,12 @@ async function damagedStore(how: 'garble' | 'remove'): Promise<Store> {
   await before.write([marks(DATA.length)])
   await before.close()
   await damageEntry(directory, 'k7', how)
+  // A manifest would reveal the missing row without any comparison.
+  if (how === 'remove') await removeManifest(directory)
   return openLmdbStore(directory)
 }
 
-const faultsOf = ({ nodes }: Cluster) =>
-  nodes.map(({ faults }) => faults.map(({ at, other }) => [at, other?.id[0] ?? null]))
+const faultsOf = ({ nodes }: Cluster) => nodes.map(({ faults }) => faults.map(({ at, other }) => [at, other.id[0]]))
 
 it('finds no faults if all nodes hold the same data', async () => {
   const three = cluster([await memoryStore(), await memoryStore(), await memoryStore()])
@@ -168,7 +172,7 @@ it('reports a differing key once on each of the two nodes that detect it, and cl
   three.slots = 3
   await three.until(() => faultsOf(three).flat().length === 0)
   expect(three.said).toHaveLength(2)
-  expect(three.said[0]).toContain('info: inconsistent or damaged data has been repaired {"key":"k7"}')
+  expect(three.said[0]).toContain('info: inconsistent data has been repaired {"key":"k7"}')
 })
 
 it('forgets a difference once the other node is no longer a member', async () => {
@@ -184,43 +188,34 @@ it('reports a key that one node has lost', async () => {
   expect(faultsOf(three)).toEqual([[['ek7', '2']], [['ek7', '3']], []])
 })
 
-it("durably replaces a damaged entry with another node's copy", async () => {
-  const damaged = await damagedStore('garble')
-  const three = cluster([await memoryStore(), damaged, await memoryStore()])
-  expect(() => damaged.view.get('k7')).toThrow('The record of the entry of "k7"')
-  await three.until(() => three.said.length > 0)
-  expect(three.said).toEqual([
-    '2 warn: a damaged record was replaced with a copy from a peer {"key":"k7","peer":"node3:1"}',
-  ])
-  expect(damaged.view.get('k7')).toEqual({ slot: 1, revision: 1, version: 0, value: 'value 7' })
-  // The snapshot reads only from disk, so this verifies that the repair is durable.
-  expect((await (await damaged.snapshot(0)).chunk('ek6', 30)).cursor).toBe('ek7')
-  await three.compareAll()
-  expect(faultsOf(three)).toEqual([[], [], []])
-})
-
-it('asks another member if the next one is unreachable', async () => {
+it('replaces a damaged entry with an identical copy, from another member if the next one is unreachable', async () => {
   const damaged = await damagedStore('garble')
   const three = cluster([await memoryStore(), damaged, await memoryStore()])
   three.away.add(IDS[2] ?? '')
-  await three.until(() => three.said.length > 0)
-  expect(three.said).toEqual([
-    '2 warn: a damaged record was replaced with a copy from a peer {"key":"k7","peer":"node1:1"}',
-  ])
+  expect(() => damaged.view.get('k7')).toThrow('The record of the entry of "k7"')
+  await three.until(() => damaged.merged.damage.count === 0)
+  expect(damaged.view.get('k7')).toEqual({ slot: 1, revision: 1, version: 0, value: 'value 7' })
 })
 
-it('repairs nothing until a majority has reported its accepted slots', async () => {
-  const damaged = await damagedStore('garble')
-  const three = cluster([await memoryStore(), damaged, await memoryStore()])
+it('reports no missing row until a majority has reported its accepted slots', async () => {
+  const three = cluster([await memoryStore(), await damagedStore('remove'), await memoryStore()])
   three.areOld = true
   await three.compareAll()
   expect(three.said).toEqual([])
-  expect(() => damaged.view.get('k7')).toThrow('The record of the entry of "k7"')
 })
 
-it('reports a damaged entry in a single-node cluster', async () => {
-  const one = cluster([await damagedStore('garble')])
-  await one.until(() => one.said.length > 0)
-  expect(one.said).toEqual(['1 error: a record is damaged, and no other node could supply a copy {"key":"k7"}'])
-  expect(faultsOf(one)).toEqual([[['ek7', null]]])
+it('finds a damaged entry in a single-node cluster', async () => {
+  const store = await damagedStore('garble')
+  await cluster([store]).compareAll()
+  expect([...store.merged.damage.rows()]).toEqual(['ek7'])
+})
+
+it.each([
+  [60, 16],
+  [1_024, 57],
+  [9 * 1_024, 246],
+])('expects to compare %i MiB in %i minutes', async (mebibytes, minutes) => {
+  const one = cluster([await memoryStore()], 100)
+  one.usedBytes = mebibytes * 2 ** 20
+  expect(one.nodes.map(({ passMs }) => Math.round(passMs / 60_000))).toEqual([minutes])
 })

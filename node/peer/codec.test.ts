@@ -187,7 +187,7 @@ const header = {
 const body = Buffer.alloc(0)
 
 const syncRequest = (cursor: string): WireMessage =>
-  wire({ $case: 'syncRequest', value: { nonce: 1, after: 0, cursor, everything: false, whole: false } })
+  wire({ $case: 'syncRequest', value: { nonce: 1, after: 0, cursor, everything: false, whole: false, rows: [] } })
 
 describe('decodePeerMessage rejects', () => {
   const cases: readonly (readonly [string, WireMessage, RegExp])[] = [

@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest'
 import type { Database } from '../../client/index.ts'
-import { damageEntry } from '../../node/store/testing/damage.ts'
+import { damageEntry, removeManifest } from '../../node/store/testing/damage.ts'
 import { type ProcessCluster, withCluster } from '../support/cluster.ts'
 import { CLIENT, run } from '../support/commands.ts'
 import { commonState, statusOf } from '../support/status.ts'
@@ -21,6 +21,8 @@ async function damageOne(cluster: ProcessCluster, db: Database, how: 'garble' | 
   const [address = ''] = cluster.addresses.slice(-1)
   await cluster.kill(address)
   await damageEntry(cluster.dataDirectory(address), 'k7', how)
+  // A manifest would reveal the missing row without any comparison.
+  if (how === 'remove') await removeManifest(cluster.dataDirectory(address))
   cluster.start(address)
   return address
 }
@@ -33,7 +35,7 @@ it.concurrent(
   () =>
     withCluster([], async (cluster, db) => {
       const address = await damageOne(cluster, db, 'garble')
-      const line = 'a damaged record was replaced with a copy from a peer'
+      const line = 'all damaged records have been replaced'
       await waitFor('the entry to be replaced', () => cluster.output(address).includes(line), COMPARISON_TIMEOUT_MS)
       await waitFor('equal states', () => commonState(cluster.addresses))
       expect((await status(cluster)).status).toBe(0)

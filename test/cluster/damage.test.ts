@@ -1,7 +1,10 @@
-import { existsSync, readFileSync, writeFileSync } from 'node:fs'
+import { cpSync, existsSync } from 'node:fs'
 import { join } from 'node:path'
-import { open } from 'lmdb'
-import { expect, it } from 'vitest'
+import { expect, it, onTestFinished } from 'vitest'
+import { administer } from '../../client/admin.ts'
+import { connect, type Database } from '../../client/index.ts'
+import { ACCESS_KEY } from '../../node/access/index.ts'
+import { changeFile, changeTable, damageEntry, flipBitIn } from '../../node/store/testing/damage.ts'
 import { flipBits } from '../support/bit-flips.ts'
 import { type ProcessCluster, withCluster } from '../support/cluster.ts'
 import { fatalErrorOf } from '../support/commands.ts'
@@ -16,7 +19,7 @@ const FLIPS = rounds(500, 30)
 const FLIPS_MS = 900_000
 
 it(
-  `after each of ${FLIPS} bit flips, a stopped node either still has every entry or rejects its data`,
+  `after each of ${FLIPS} bit flips, a stopped node either still has every entry or reports the damage`,
   async () => {
     const outcomes = await flipBits(FLIPS, new Random(SEED))
     process.stdout.write(`bit flips with seed ${SEED}: ${JSON.stringify(outcomes)}\n`)
@@ -26,13 +29,18 @@ it(
   FLIPS_MS,
 )
 
-/** Flips a bit in the middle of a stopped node's data file. */
+/** Destroys the second meta page of a stopped node's data file, so that the file cannot be opened. */
 function damage(cluster: ProcessCluster, address: string): void {
-  const file = join(cluster.dataDirectory(address), 'data.mdb')
-  const bytes = readFileSync(file)
-  const middle = bytes.length >> 1
-  bytes.writeUInt8(bytes.readUInt8(middle) ^ 1, middle)
-  writeFileSync(file, bytes)
+  changeFile(cluster.dataDirectory(address), (bytes) => bytes.fill(0, 4096, 8192))
+}
+
+const logged = (cluster: ProcessCluster, address: string, text: string) =>
+  waitFor(`${address} to log "${text}"`, () => cluster.output(address).includes(text))
+
+/** Waits until all writes are in the data file of every node. */
+async function settle(cluster: ProcessCluster, db: Database): Promise<void> {
+  await db.put('last', 1)
+  await waitFor('equal states', () => commonState(cluster.addresses))
 }
 
 it('a node with damaged data explains how to recover, and rejoins its cluster with --join', () =>
@@ -45,7 +53,7 @@ it('a node with damaged data explains how to recover, and rejoins its cluster wi
     const data = cluster.dataDirectory(address)
     const args = ['--my-ip', address, '--node-ips', ...cluster.addresses, '--data-dir', data]
     expect(await fatalErrorOf(args)).toBe(
-      `The data file in ${data} is damaged: it has changed since the node was stopped; start the node with --join to fetch its data from the other members.`,
+      `The data file in ${data} is damaged: its first pages are inconsistent; start the node with --join to fetch its data from the other members.`,
     )
     cluster.start(address, { options: ['--join'] })
     await waitFor('the node to be a member again', async () => {
@@ -59,43 +67,125 @@ it('a node with damaged data explains how to recover, and rejoins its cluster wi
     expect(cluster.strays).toEqual([])
   }))
 
-it('nodes that have all lost their data do not form a new cluster', () =>
+it('a node keeps data that it cannot open until both other members are running', () =>
   withCluster([], async (cluster, db) => {
+    const [address = '', absent = ''] = cluster.addresses
     await db.put('a', 1)
-    for (const address of cluster.addresses) {
-      await cluster.kill(address, 'SIGTERM')
-      damage(cluster, address)
-    }
-    for (const address of cluster.addresses) cluster.start(address, { options: ['--join'] })
-    for (const address of cluster.addresses) {
-      await waitFor('a node to report it', () => cluster.output(address).includes('no other node has any'))
-      expect((await statusOf(address, false)).role).toBe('forming')
-    }
+    await Promise.all([cluster.kill(address), cluster.kill(absent)])
+    damage(cluster, address)
+    cluster.start(address, { options: ['--join'] })
+    await logged(cluster, address, 'keeping the damaged data')
+    await expect(statusOf(address)).rejects.toThrow('waiting to be rebuilt')
+    expect(existsSync(join(cluster.dataDirectory(address), 'damaged'))).toBe(false)
+    cluster.start(absent)
+    expect(await db.get('a')).toBe(1)
+    await waitFor('equal states', () => commonState(cluster.addresses))
   }))
 
-it('a node that reads a damaged entry exits, and refuses to restart with the same data', () =>
+it('with damage on every node, each row with a good copy is repaired, and only the lost row fails', () =>
+  withCluster([], async (cluster, db) => {
+    await db.run('for n in range(0, 4) { put ("k" + str(n)) "value-" + str(n); }')
+    await settle(cluster, db)
+    // Node n keeps the only copy of key n.
+    for (const [index, address] of cluster.addresses.entries()) {
+      await cluster.kill(address)
+      for (const n of [0, 1, 2, 3]) if (n !== index) flipBitIn(cluster.dataDirectory(address), `value-${n}`)
+    }
+    for (const address of cluster.addresses) cluster.start(address)
+    for (const n of [0, 1, 2]) expect(await db.get(`k${n}`)).toBe(`value-${n}`)
+    await expect(db.get('k3')).rejects.toThrow(/"k3" .* is damaged, and no other node has a copy/)
+    await db.put('k3', 'new')
+    await settle(cluster, db)
+    expect(cluster.strays).toEqual([])
+  }))
+
+it('a single node drops a session that it cannot read, and the client opens a new one', () =>
   withCluster(
     [],
     async (cluster, db) => {
       const [address = ''] = cluster.addresses
-      const data = cluster.dataDirectory(address)
-      await db.put('a', 'A')
-      // Key `a` must be in the data file before we can damage it. A second write makes the node apply the first one,
-      // and `statusOf` then forces a checkpoint.
-      await db.put('b', 'B')
-      await statusOf(address)
+      await settle(cluster, db)
       await cluster.kill(address)
-      const root = open<Uint8Array, Uint8Array>({ path: data, noSubdir: false, ...BINARY })
-      await root.openDB<Uint8Array, Uint8Array>('entries', BINARY).put(Buffer.from('a'), Buffer.from('garbage'))
-      await root.close()
+      await changeTable(cluster.dataDirectory(address), 'sessions', (rows) => rows.clearSync())
       cluster.start(address)
-      await expect(db.get('a', { timeoutMs: 10_000 })).rejects.toMatchObject({ outcome: 'none' })
-      expect(cluster.strays).toEqual([`${address} exited unexpectedly: exit status 1`])
-      const said = `The record of the entry of "a" in ${data} is damaged: its checksum is wrong; restore a backup`
-      expect(cluster.output(address)).toContain(said)
-      expect(await fatalErrorOf(['--my-ip', address, '--node-ips', address, '--data-dir', data])).toContain(said)
+      await logged(cluster, address, 'all damaged records have been replaced')
+      await settle(cluster, db)
+      expect(cluster.strays).toEqual([])
     },
     1,
   ))
 
-const BINARY = { encoding: 'binary', keyEncoding: 'binary', overlappingSync: false } as const
+it('damaged access tokens are repaired, and admit no client without a token', () =>
+  withCluster([], async (cluster) => {
+    const { addresses } = cluster
+    const { secret: token } = await administer(addresses).tokens.add('root', { admin: true })
+    const db = await connect({ servers: addresses, token, timeoutMs: 30_000 })
+    onTestFinished(() => db.close())
+    await db.put('a', 1)
+    const hashes = async () =>
+      (await administer({ servers: addresses, token }).status({ hash: true })).nodes.map(
+        (node) => node.reached && node.state?.hash,
+      )
+    const agree = () =>
+      waitFor('equal states', async () => (await hashes()).every((hash, _, [first]) => hash && hash === first))
+    await agree()
+    await cluster.killAll()
+    const [sound = '', ...damaged] = addresses
+    for (const address of damaged) {
+      await damageEntry(cluster.dataDirectory(address), ACCESS_KEY, 'remove')
+      cluster.start(address)
+    }
+    await waitFor('a damaged leader', () =>
+      damaged.some((address) =>
+        /found damaged[^]*leading|leading[^]*found damaged/.test(
+          cluster.output(address).split('starting').at(-1) ?? '',
+        ),
+      ),
+    )
+    await expect(statusOf(damaged[0] ?? '')).rejects.toThrow('access token')
+    cluster.start(sound)
+    expect(await db.get('a')).toBe(1)
+    await agree()
+    expect(cluster.strays).toEqual([])
+  }))
+
+/** Copies a node's data directory, and returns a function that stops the node and puts the copy back. */
+async function snapshotDisk(cluster: ProcessCluster, address: string): Promise<() => Promise<void>> {
+  const data = cluster.dataDirectory(address)
+  await cluster.kill(address, 'SIGTERM')
+  cpSync(data, `${data}-copy`, { recursive: true })
+  cluster.start(address)
+  return async () => {
+    await cluster.kill(address)
+    cluster.loseDisk(address)
+    cpSync(`${data}-copy`, data, { recursive: true })
+  }
+}
+
+it('a node that was reverted to an older copy exits when a peer remembers its votes', () =>
+  withCluster([], async (cluster, db) => {
+    const [reverted = '', witness = '', absent = ''] = cluster.addresses
+    await settle(cluster, db)
+    const revert = await snapshotDisk(cluster, reverted)
+    await cluster.kill(absent)
+    for (let n = 0; n < 5; n += 1) await db.put('a', n)
+    await revert()
+    cluster.start(reverted)
+    await expect(cluster.died).rejects.toThrow(`is an older copy: it lacks votes that ${witness} has seen`)
+  }))
+
+it('nodes that disagree about a chosen slot stop serving, and name the slot', () =>
+  withCluster([], async (cluster, db) => {
+    const [reverted = '', witness = '', absent = ''] = cluster.addresses
+    await settle(cluster, db)
+    const revert = await snapshotDisk(cluster, reverted)
+    await cluster.kill(absent)
+    for (let n = 0; n < 5; n += 1) await db.put('a', 'first history')
+    await Promise.all([cluster.kill(witness), revert()])
+    for (const address of [reverted, absent]) cluster.start(address)
+    for (let n = 0; n < 10; n += 1) await db.put('a', 'second history')
+    cluster.start(witness)
+    for (const address of cluster.addresses) await logged(cluster, address, 'disagree about a chosen slot')
+    await expect(db.get('a')).rejects.toThrow(/disagree about slot \d+/)
+    expect(cluster.strays).toEqual([])
+  }))

@@ -3,8 +3,8 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { open } from 'lmdb'
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
+import { appendChecksum } from '../../node/store/checked/checksum.ts'
 import { openLmdbStore } from '../../node/store/index.ts'
-import { appendChecksum, verifyOrThrow } from '../../node/store/lmdb/checksum.ts'
 import { LATEST_STORE_FORMAT } from '../../node/store/state.ts'
 import { State } from '../../proto/gen/decree/v1/record.ts'
 import { freeAddresses } from '../../proto/testing/addresses.ts'
@@ -49,16 +49,12 @@ describe('a data directory', () => {
   const REMEDY =
     'restore a backup, or if there are other members, list them in --node-ips and start the node with --join'
 
-  /** Simulates a crash by deleting the data file's digest, which is written only during a clean shutdown. */
-  const simulateCrash = () => rmSync(join(data, 'compacted.tmp'), { recursive: true })
-
   /**
-   * Modifies a crashed node's data file, and returns the server's startup error. Also checks that the server leaves the
+   * Modifies a stopped node's data file, and returns the server's startup error. Also checks that the server leaves the
    * file untouched.
    */
   async function refusalOf(change: (bytes: Buffer) => Buffer): Promise<string> {
     await fill()
-    simulateCrash()
     const changed = change(readFileSync(file()))
     writeFileSync(file(), changed)
     const said = await start(data, OURS)
@@ -122,11 +118,10 @@ describe('a data directory', () => {
 
   it('is rejected if a newer release wrote it', async () => {
     await fill()
-    simulateCrash()
     const root = open({ path: data, noSubdir: false, overlappingSync: false, ...BINARY })
     const state = root.openDB<Uint8Array, Uint8Array>('state', BINARY)
     const key = Buffer.from('state')
-    const record = State.decode(verifyOrThrow(data, 'state', key, state.get(key) ?? Buffer.alloc(0)))
+    const record = State.decode(state.get(key) ?? Buffer.alloc(0))
     await state.put(
       key,
       appendChecksum('state', key, State.encode({ ...record, format: LATEST_STORE_FORMAT + 1 }).finish()),

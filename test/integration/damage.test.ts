@@ -1,45 +1,54 @@
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { open } from 'lmdb'
-import { expect, it } from 'vitest'
+import { expect, it, onTestFinished } from 'vitest'
+import type { Database } from '../../client/index.ts'
 import { openLocal } from '../../client/local.ts'
+import { damageEntry } from '../../node/store/testing/damage.ts'
 import { flipBits } from '../support/bit-flips.ts'
 import { Random } from '../support/random.ts'
+import { waitFor } from '../support/wait.ts'
 
-it('after a bit flip on disk, a restarted node either has every entry or rejects its data', async () => {
+it('after a bit flip on disk, a restarted node either has every entry or reports the damage', async () => {
   const { sound, refused } = await flipBits(15, new Random(1))
   expect(sound).toBeGreaterThan(0)
   expect(refused).toBeGreaterThan(0)
 })
 
-const BINARY = { encoding: 'binary', keyEncoding: 'binary', overlappingSync: false } as const
-
-it('a database that reads a damaged entry fails, and cannot be opened again', async () => {
+/** Runs `program` in a new database, and reopens the database after damaging the entries of `keys`. */
+async function openDamaged(program: string, keys: readonly string[]): Promise<Database> {
   const directory = mkdtempSync(join(tmpdir(), 'decree-damaged-'))
-  try {
-    const first = await openLocal({ directory })
-    await first.put('a', 'A')
-    // We will corrupt `a` in the LMDB file. A second write forces `a` out of the log and into that file.
-    await first.put('b', 'B')
-    await first.close()
-    // A clean shutdown leaves a digest of the data file in `compacted.tmp`. Remove the digest, as if the node had
-    // crashed. Otherwise the node would detect the damage at startup, before we could read the entry.
-    rmSync(join(directory, 'compacted.tmp'), { recursive: true })
-    const root = open<Uint8Array, Uint8Array>({ path: directory, noSubdir: false, ...BINARY })
-    await root.openDB<Uint8Array, Uint8Array>('entries', BINARY).put(Buffer.from('a'), Buffer.from('garbage'))
-    await root.close()
-    const db = await openLocal({ directory })
-    expect(await db.get('b')).toBe('B')
-    await expect(db.get('a', { timeoutMs: 1_000 })).rejects.toMatchObject({
-      message: expect.stringContaining('the entry of "a"'),
-    })
-    await db.close()
-    await expect(openLocal({ directory })).rejects.toMatchObject({
-      code: 'internal',
-      message: `The record of the entry of "a" in ${directory} is damaged: its checksum is wrong; restore a backup into a new directory.`,
-    })
-  } finally {
-    rmSync(directory, { recursive: true })
+  const first = await openLocal({ directory })
+  await first.run(program)
+  // A second write forces the entries out of the log and into the data file.
+  await first.put('other', 'intact')
+  await first.close()
+  for (const key of keys) await damageEntry(directory, key, 'remove')
+  const db = await openLocal({ directory, timeoutMs: 30_000 })
+  onTestFinished(() => db.close().then(() => rmSync(directory, { recursive: true })))
+  return db
+}
+
+it('a single node names a damaged key, and lets a program overwrite or delete it', async () => {
+  const db = await openDamaged('put "a" 1000; put "b" 2;', ['a', 'b'])
+  const failure = {
+    code: 'internal',
+    outcome: 'none',
+    message: expect.stringMatching(/the entry of "a" .* is damaged/),
   }
+  for (const program of ['get "a";', 'put "a" (get "a" ?? 0) + 10;', 'return scan "";']) {
+    await expect(db.run(program)).rejects.toMatchObject(failure)
+  }
+  expect(await db.get('other')).toBe('intact')
+  await db.run('put "a" 1; delete "b";')
+  expect((await db.run('return scan "";')).value).toEqual([
+    ['a', 1],
+    ['other', 'intact'],
+  ])
+})
+
+it('a damaged key does not keep other keys from expiring', async () => {
+  const db = await openDamaged('put "a" 1 ttl 3000; put "b" 2 ttl 3001;', ['a'])
+  await waitFor('b to expire', async () => (await db.get('b')) === null, 50_000)
+  await expect(db.get('a')).rejects.toThrow('damaged')
 })

@@ -12,7 +12,7 @@ const ENTRIES_PER_PROGRAM = 1_000
 
 /**
  * Runs `count` corruption trials. Each trial flips a random bit in a stopped node's files, and then starts the node.
- * The node must either still have every entry, or refuse the data with an actionable error message. Returns how often
+ * The node must either still have every entry, or report the damage with an actionable error message. Returns how often
  * each outcome occurred.
  */
 export async function flipBits(
@@ -50,7 +50,7 @@ async function fill(directory: string): Promise<ReadonlyMap<string, unknown>> {
   return new Map(rows)
 }
 
-/** Starts a node on `directory`. Checks that it either returns all the `written` entries or refuses to start. */
+/** Starts a node on `directory`. Checks that it either returns all the `written` entries or reports the damage. */
 async function startOn(
   directory: string,
   written: ReadonlyMap<string, unknown>,
@@ -61,12 +61,18 @@ async function startOn(
     db = await openLocal({ directory })
   } catch (error) {
     expect(error, flipped).toMatchObject({ code: 'internal', message: expect.stringContaining(directory) })
-    expect((error as Error).message, flipped).toMatch(/^[^\n]+; restore a backup into a new directory\.$/)
+    expect((error as Error).message, flipped).toMatch(/^[^\n]+; restore a backup into a new directory[^\n]*\.$/)
     return 'refused'
   }
   const found = new Map<string, unknown>()
-  for await (const { key, value } of db.scan('')) found.set(key, value)
-  await db.close()
+  try {
+    for await (const { key, value } of db.scan('')) found.set(key, value)
+  } catch (error) {
+    expect(error, flipped).toMatchObject({ code: 'internal', message: expect.stringMatching(/"key\d+" .* is damaged/) })
+    return 'refused'
+  } finally {
+    await db.close()
+  }
   expect(found, flipped).toEqual(written)
   return 'sound'
 }

@@ -41,7 +41,8 @@ export async function commonState(addresses: readonly string[]): Promise<{ slot:
   const all = await Promise.all(addresses.map((address) => statusOf(address)))
   const states = new Set(all.map((one) => `${one.hashSlot} ${one.complete} ${one.stateHash.toString('hex')}`))
   const [first] = all
-  if (states.size > 1 || first === undefined || first.complete !== first.hashSlot) return undefined
+  if (states.size > 1 || first === undefined || first.stateHash.length === 0 || first.complete !== first.hashSlot)
+    return undefined
   return { slot: first.hashSlot, hash: first.stateHash.toString('hex') }
 }
 

@@ -130,6 +130,8 @@ const COMMANDS: readonly Command[] = [
       node.isSlow = false
     },
   ],
+  // A node with a damaged row cannot serve snapshots.
+  [/^damage ([A-Z])$/, (world, name) => world.damaged.add(runningNodeOf(world, name))],
   // A crash loses all pending writes. With `keeping N`, the oldest N writes survive.
   [/^crash ([A-Z])(?: keeping (\d+))?$/, (world, name, kept) => world.crash(runningNodeOf(world, name), Number(kept))],
   [

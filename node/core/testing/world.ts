@@ -45,6 +45,8 @@ export interface Node {
  * delivers or drops it.
  */
 export class World {
+  /** The nodes that have a damaged row. */
+  readonly damaged = new Set<Node>()
   readonly options: CoreOptions
   readonly nodes: Node[]
   /** Messages in transit, in the order they were sent. */
@@ -118,6 +120,10 @@ export class World {
     }
     for (const notice of notices) {
       if (notice.type !== 'serve') continue
+      if (this.damaged.has(node)) {
+        this.step(node, { type: 'unserved', node: notice.to })
+        continue
+      }
       const { to, nonce, after, upTo } = notice
       const piece = node.view.chunk(after, notice.cursor, this.#rowsPerChunk)
       const { floor } = node.view.marks
@@ -145,7 +151,7 @@ export class World {
    * @param count the number of ticks so far, for the transcript heading "after N ticks"
    */
   tick(node: Node, count: number): void {
-    const lines = this.#capture(() => this.step(node, { type: 'tick' }))
+    const lines = this.#capture(() => this.step(node, { type: 'tick', isDamaged: this.damaged.has(node) }))
     if (lines.length > 0) this.#printSection(`${node.name} after ${count} ${count === 1 ? 'tick' : 'ticks'}`, lines)
   }
 

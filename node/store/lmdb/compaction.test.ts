@@ -27,12 +27,6 @@ describe('a data file', () => {
   const key = (n: number) => Buffer.from(`key ${n}`)
   const sizeOf = () => statSync(join(directory, 'data.mdb')).size
 
-  function commit(tables: LmdbTables, changes: readonly RowChange[]): Promise<void> {
-    return new Promise((resolve, reject) =>
-      tables.commit(changes, (failure) => (failure === null ? resolve() : reject(failure))),
-    )
-  }
-
   /** Opens the tables. The returned `reports` array records each call to the compaction callback. */
   async function reopen(): Promise<{ readonly tables: LmdbTables; readonly reports: readonly unknown[] }> {
     const reports: unknown[] = []
@@ -47,7 +41,7 @@ describe('a data file', () => {
       tables,
       all.map((n) => ({ table: 'entries', key: key(n), value: VALUE })),
     )
-    await commit(tables, [{ table: 'entries', key: LARGE, value: Buffer.alloc(2_000_000) }])
+    await tables.commit([{ table: 'entries', key: LARGE, value: Buffer.alloc(2_000_000) }])
     const gone = all.filter((n) => n % 100 !== 0)
     await commit(
       tables,

@@ -9,7 +9,7 @@ import { openLmdbStore } from '../index.ts'
 import { encodeEntry, encodeSession } from '../rows.ts'
 import { TABLES } from '../tables.ts'
 import { hashOf, marks, merge } from '../testing/conformance.ts'
-import { COPY_DIRECTORY } from './compaction.ts'
+import { removeManifest } from '../testing/damage.ts'
 import { checkSpaceForCopy } from './conversion.ts'
 
 const BINARY = { encoding: 'binary', keyEncoding: 'binary' } as const
@@ -52,7 +52,7 @@ describe('a data directory in an older format', () => {
 
   /** Strips all checksums and sets the store's format to 2, then calls `act` to modify the raw tables. */
   async function tamper(act: (table: Table) => Promise<void>): Promise<void> {
-    rmSync(join(directory, COPY_DIRECTORY), { recursive: true })
+    await removeManifest(directory)
     const root = open({ path: directory, noSubdir: false, overlappingSync: false, maxDbs: 10, ...BINARY })
     const table: Table = (name) => root.openDB(name, BINARY)
     for (const name of TABLES) {

@@ -1,11 +1,12 @@
-import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { crc32 } from 'node:zlib'
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
 import { openLmdbStore } from '../index.ts'
 import { hashOf, marks, merge } from '../testing/conformance.ts'
 
-describe('the digest of a data file', () => {
+describe('the digest that 0.2.0 leaves at shutdown', () => {
   let directory: string
   let digest: string
   let data: string
@@ -17,6 +18,12 @@ describe('the digest of a data file', () => {
     const store = await openLmdbStore(directory)
     await store.write([merge(1, { entries: { a: 'A'.repeat(2_000_000) } }), marks(1)])
     await store.close()
+    const [file, bytes] = [readFileSync(data), Buffer.alloc(16)]
+    bytes.writeUInt32LE(file.length, 0)
+    bytes.writeUInt32LE(crc32(file), 8)
+    bytes.writeUInt32LE(crc32(bytes.subarray(0, 12)), 12)
+    mkdirSync(join(directory, 'compacted.tmp'))
+    writeFileSync(digest, bytes)
   })
 
   afterEach(() => rmSync(directory, { recursive: true }))
@@ -28,12 +35,10 @@ describe('the digest of a data file', () => {
     writeFileSync(file, bytes)
   }
 
-  it('exists only while the store is closed', async () => {
-    expect(existsSync(digest)).toBe(true)
+  it('is removed once it has been verified', async () => {
     const store = await openLmdbStore(directory)
     expect(existsSync(digest)).toBe(false)
     await store.close()
-    expect(existsSync(digest)).toBe(true)
   })
 
   it('makes every open fail if the file changed after shutdown', async () => {
@@ -51,12 +56,5 @@ describe('the digest of a data file', () => {
     const store = await openLmdbStore(directory)
     expect(await hashOf(store)).toHaveLength(64)
     await store.close()
-  })
-
-  it('is not written if the log contains writes that were not checkpointed', async () => {
-    const store = await openLmdbStore(directory, { checkpointsOnClose: false })
-    await store.write([merge(2, { entries: { b: 'B' } }), marks(2)])
-    await store.close()
-    expect(existsSync(digest)).toBe(false)
   })
 })

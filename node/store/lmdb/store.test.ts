@@ -20,9 +20,8 @@ import { ACCESS_KEY } from '../../access/index.ts'
 import { appendChecksum } from '../checked/checksum.ts'
 import { encodePatch, hashState, openLmdbStore, StoreError } from '../index.ts'
 import type { Table } from '../tables.ts'
+import { changeFile, removeManifest } from '../testing/damage.ts'
 import { decodeHead, encodeHead } from '../wal/frame.ts'
-import { COPY_DIRECTORY } from './compaction.ts'
-import { throwIfTruncated } from './probe.ts'
 
 const CONFIG = { cluster: 'c0ffee', version: 1, members: [{ id: '0123456789abcdef', address: '127.0.0.1:1' }] }
 const BINARY = { encoding: 'binary', keyEncoding: 'binary' } as const
@@ -40,16 +39,8 @@ describe('a data directory', () => {
     rmSync(parent, { recursive: true, force: true })
   })
 
-  /**
-   * Creates a store with one key and one session, and makes it look as if the node had crashed. Only a clean shutdown
-   * writes a digest of the data file, so we close the store and delete that digest.
-   */
+  /** Creates a store with one key and one session. */
   async function fill(): Promise<void> {
-    await fillAndStop()
-    rmSync(join(directory, COPY_DIRECTORY), { recursive: true })
-  }
-
-  async function fillAndStop(): Promise<void> {
     const store = await openLmdbStore(directory)
     const body = encodePatch({
       revision: 1,
@@ -96,7 +87,7 @@ describe('a data directory', () => {
         return !file.isSocket() && (file.mode & 0o077) !== 0
       })
     mkdirSync(directory, { mode: 0o755 })
-    await fillAndStop()
+    await fill()
     expect(open()).toEqual([])
     for (const name of readdirSync(directory)) chmodSync(join(directory, name), 0o755)
     writeFileSync(join(directory, 'notes'), 'of somebody else', { mode: 0o644 })
@@ -155,15 +146,21 @@ describe('a data directory', () => {
     expect(error.message).toMatch(/format 9.* formats up to 8/)
   })
 
-  it.each([['state', Buffer.from('state')] as const, ['journal', Buffer.from([0, 0, 0, 0, 0, 0, 0, 1])] as const])(
-    'is rejected if a record in its %s table is corrupt',
-    async (table, key) => {
-      await fill()
-      await tamper(table, key, Buffer.from([0xff, 0xff, 0xff]))
-      expect((await refusal()).code).toBe('corrupt')
-      expect((await refusal()).code).toBe('corrupt')
-    },
-  )
+  it('is rejected if the state record is corrupt', async () => {
+    await fill()
+    await tamper('state', Buffer.from('state'), Buffer.from([0xff, 0xff, 0xff]))
+    expect((await refusal()).code).toBe('corrupt')
+    expect((await refusal()).code).toBe('corrupt')
+  })
+
+  it('opens without a chosen decree whose record is corrupt', async () => {
+    await fill()
+    await tamper('journal', Buffer.from([0, 0, 0, 0, 0, 0, 0, 1]), Buffer.from([0xff, 0xff, 0xff]))
+    const store = await openLmdbStore(directory)
+    expect(store.restored.recent).toEqual([])
+    expect(store.view.get('a')?.slot).toBe(1)
+    await store.close()
+  })
 
   it('is rejected if the accepted decree is missing from the journal', async () => {
     await fill()
@@ -179,6 +176,7 @@ describe('a data directory', () => {
       store: Buffer.alloc(16),
     }
     await tamper('state', Buffer.from('state'), State.encode(state).finish())
+    await removeManifest(directory)
     expect((await refusal()).message).toContain('slot 9')
   })
 
@@ -195,7 +193,7 @@ describe('a data directory', () => {
     await store.close()
   })
 
-  it('reports an entry whose value or key was altered on disk', async () => {
+  it('reports an entry that was altered on disk, and ignores rows that it never wrote', async () => {
     await fill()
     const root = open({ path: directory, noSubdir: false, overlappingSync: false, ...BINARY })
     const entries = root.openDB<Uint8Array, Uint8Array>('entries', BINARY)
@@ -205,11 +203,11 @@ describe('a data directory', () => {
     await entries.put(Buffer.from('c'), Buffer.from([1, 2, 3]))
     await root.close()
     const store = await openLmdbStore(directory)
-    for (const key of ['a', 'b', 'c']) {
-      const message = `The record of the entry of "${key}" in ${directory} is damaged: its checksum is wrong.`
-      expect(() => store.view.get(key)).toThrow(message)
-      expect(() => [...store.view.scan(key, '')]).toThrow(message)
-    }
+    const message = `The record of the entry of "a" in ${directory} is damaged.`
+    expect(() => store.view.get('a')).toThrow(message)
+    expect(() => [...store.view.scan('', '')]).toThrow(message)
+    expect(store.view.get('b')).toBeUndefined()
+    expect([...store.view.scan('', 'b')]).toEqual([])
     await store.close()
   })
 
@@ -231,11 +229,12 @@ describe('a data directory', () => {
 
   it('can have fewer pages than lmdb reports, as long as no used page is missing', async () => {
     await fill()
-    const env = { info: () => ({ lastPageNumber: 10_000 }), stat: () => ({ pageSize: 4096 }) }
-    const root = { env } as unknown as Parameters<typeof throwIfTruncated>[0]
-    expect(() => throwIfTruncated(root, directory)).not.toThrow()
-    truncateSync(join(directory, 'data.mdb'), 12_288)
-    expect(() => throwIfTruncated(root, directory)).toThrow('truncated')
+    changeFile(directory, (bytes) => {
+      for (const lastPageAt of [144, 4096 + 144]) bytes.writeUInt32LE(bytes.length / 4096, lastPageAt)
+    })
+    const store = await openLmdbStore(directory, { onRewrite: (fault) => expect.unreachable(fault) })
+    expect(store.view.get('a')?.slot).toBe(1)
+    await store.close()
   })
 
   it('can contain leftovers from an interrupted first startup', async () => {
@@ -329,7 +328,7 @@ describe('a data directory', () => {
   it('can be opened again after the damage is repaired', async () => {
     await fill()
     const good = readFileSync(join(directory, 'data.mdb'))
-    await tamper('journal', Buffer.from([0, 0, 0, 0, 0, 0, 0, 1]), Buffer.from([0xff]))
+    await tamper('state', Buffer.from('state'), Buffer.from([0xff]))
     await refusal()
     writeFileSync(join(directory, 'data.mdb'), good)
     const store = await openLmdbStore(directory)

@@ -1,18 +1,55 @@
+import { readFileSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
 import { open } from 'lmdb'
+import type { FileTable } from '../checked/checksum.ts'
+import type { StoredRows } from '../lmdb/tables.ts'
 
 const BINARY = { encoding: 'binary', keyEncoding: 'binary', overlappingSync: false } as const
 
-/**
- * Garbles or removes a key's row in the data file of a closed store.
- *
- * Use this only after an unclean shutdown. A clean shutdown saves a digest of the file, so the next startup would
- * notice the damage and reject the whole file.
- */
-export async function damageEntry(directory: string, key: string, how: 'garble' | 'remove'): Promise<void> {
+/** Changes a table of a closed store, without updating the manifest. */
+export async function changeTable(
+  directory: string,
+  table: FileTable,
+  change: (rows: StoredRows) => void,
+): Promise<void> {
   const root = open<Uint8Array, Uint8Array>({ path: directory, noSubdir: false, maxDbs: 10, ...BINARY })
-  const entries = root.openDB<Uint8Array, Uint8Array>('entries', BINARY)
-  const name = Buffer.from(key)
-  if (entries.get(name) === undefined) throw new Error(`the data file in ${directory} has no ${JSON.stringify(key)}`)
-  await (how === 'garble' ? entries.put(name, Buffer.alloc(20, 0xff)) : entries.remove(name))
-  await root.close()
+  try {
+    change(root.openDB<Uint8Array, Uint8Array>(table, BINARY))
+  } finally {
+    await root.close()
+  }
+}
+
+/** Garbles or removes a key's row in the data file of a closed store. */
+export function damageEntry(directory: string, key: string, how: 'garble' | 'remove'): Promise<void> {
+  return changeTable(directory, 'entries', (entries) => {
+    const name = Buffer.from(key)
+    if (entries.get(name) === undefined) throw new Error(`the data file in ${directory} has no ${JSON.stringify(key)}`)
+    if (how === 'garble') entries.putSync(name, Buffer.alloc(20, 0xff))
+    else entries.removeSync(name)
+  })
+}
+
+/** Makes a closed store look as if 0.2.0 had written it, so that the next start trusts whatever rows it finds. */
+export async function removeManifest(directory: string): Promise<void> {
+  await changeTable(directory, 'manifest', (rows) => rows.clearSync())
+  await changeTable(directory, 'state', (rows) => rows.removeSync(Buffer.from('manifest')))
+}
+
+/** Changes the bytes of a data file in place. The store may be open, but must not be writing a checkpoint. */
+export function changeFile<T>(directory: string, change: (bytes: Buffer) => T): T {
+  const path = join(directory, 'data.mdb')
+  const bytes = readFileSync(path)
+  const result = change(bytes)
+  writeFileSync(path, bytes, { flag: 'r+' })
+  return result
+}
+
+/** Flips a bit in every occurrence of `text` in a data file. */
+export function flipBitIn(directory: string, text: string): void {
+  changeFile(directory, (bytes) => {
+    if (!bytes.includes(text)) throw new Error(`the data file in ${directory} does not contain ${text}`)
+    for (let at = bytes.indexOf(text); at >= 0; at = bytes.indexOf(text, at + 1))
+      bytes.writeUInt8(bytes.readUInt8(at) ^ 1, at)
+  })
 }

@@ -41,6 +41,10 @@ class MemoryFiles implements SegmentFiles {
     done()
   }
 
+  writeUnsynced(segment: number, offset: number, bytes: Uint8Array): void {
+    this.read(segment).set(bytes, offset)
+  }
+
   create(segment: number, head: Uint8Array, bytes: number, done: () => void): void {
     setImmediate(() => {
       const file = new Uint8Array(bytes)
@@ -154,7 +158,10 @@ describe('a segmented log', () => {
     const log = await begin(files)
     await append(log, 'a')
     const { offset } = log.position
+    const head = files.read(1).slice(0, HEAD_BYTES)
     await append(log, 'lost'.repeat(30))
+    // The sync mark advances only after a write has finished.
+    files.read(1).set(head)
     files.read(1).fill(0, offset + 50)
     const reading = placeOf(files).read(STORE, START)
     expect([...reading.records()].length).toBe(1)
@@ -162,6 +169,16 @@ describe('a segmented log', () => {
     const next = await new Promise<WriteAheadLog>((done) => reading.resume(done))
     await append(next, 'b')
     expect(texts(files)).toEqual(['a', 'b'])
+  })
+
+  it.each([1, 3])('does not mistake the loss of %i synced frames for a torn write', async (count) => {
+    const files = new MemoryFiles()
+    const log = await begin(files)
+    await append(log, 'a')
+    const { offset } = log.position
+    for (let frame = 0; frame < count; frame += 1) await append(log, 'lost')
+    files.read(1).fill(0, offset)
+    expect(() => texts(files)).toThrow(`synced up to frame ${count + 1}, but ends at frame 1`)
   })
 
   it('rewrites the last frame on resume, in case it only reached the page cache', async () => {
@@ -235,19 +252,17 @@ describe('a damaged log', () => {
     }
   }
 
-  it('is rejected if a byte before the last record is corrupt, but treats a corrupt last record as torn', () => {
+  it('is rejected if a byte of any synced frame is corrupt', () => {
     for (const segment of files.list()) {
       for (const at of OFFSETS) {
         const damaged = files.copy()
         const bytes = damaged.read(segment)
         bytes.set([(bytes[at] ?? 0) ^ 0x41], at)
-        const isLast = segment === last.segment && at >= last.from && at < last.to
         const read = readOf(damaged)
         const where = `segment ${segment} byte ${at}`
-        if (isLast) expect([all, all.slice(0, -1)], where).toContainEqual(read)
         // Damage to unused bytes has no effect. The unused bytes are the padding in the header page and everything
         // after a segment's last frame.
-        else expect([isUsed(segment, at) ? null : all], where).toContainEqual(read)
+        expect([isUsed(segment, at) ? null : all], where).toContainEqual(read)
       }
     }
   })

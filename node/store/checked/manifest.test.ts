@@ -1,0 +1,54 @@
+import fc from 'fast-check'
+import { expect, it } from 'vitest'
+import { checksumIn, itemsIn, type Listing, Manifest } from './manifest.ts'
+
+/** Keys from a small alphabet, so that many are prefixes of others. The padding makes blocks split. */
+const KEY = fc
+  .tuple(fc.array(fc.constantFrom('00', '61', 'ff'), { minLength: 1, maxLength: 4 }), fc.constantFrom(0, 0, 90, 1_900))
+  .map(([bytes, padding]) => bytes.join('') + '61'.repeat(padding))
+const CHANGES = fc.array(fc.tuple(KEY, fc.option(fc.nat(2 ** 32 - 1), { nil: undefined, freq: 3 })), {
+  maxLength: 150,
+  size: 'max',
+})
+
+const bytesOf = (key: string): Buffer => Buffer.from(key, 'hex')
+
+function list(listing: Listing, from = '', to = '', isReverse = false) {
+  return Array.from(itemsIn(listing, bytesOf(from), bytesOf(to), isReverse), ({ key, checksum }) => [
+    Buffer.from(key).toString('hex'),
+    checksum,
+  ])
+}
+
+it('behaves like a sorted map, in snapshots and after being stored', () => {
+  fc.assert(
+    fc.property(fc.array(CHANGES, { minLength: 2, maxLength: 3 }), KEY, KEY, (commits, from, to) => {
+      let manifest = new Manifest()
+      const model = new Map<string, number>()
+      const sorted = () => [...model].sort(([a], [b]) => (a < b ? -1 : 1))
+      const stored = new Map<string, Uint8Array>()
+      for (const changes of commits) {
+        const [snapshot, before] = [manifest.snapshot(), sorted()]
+        for (const [key, checksum] of changes) {
+          expect(checksumIn(manifest.of('entries'), bytesOf(key))).toBe(model.get(key))
+          manifest.set('entries', bytesOf(key), checksum)
+          if (checksum === undefined) model.delete(key)
+          else model.set(key, checksum)
+        }
+        expect(list(snapshot.entries)).toEqual(before)
+        for (const { key, value } of manifest.takeChanges().filter(({ table }) => table === 'manifest')) {
+          if (value === null) stored.delete(Buffer.from(key).toString('hex'))
+          else stored.set(Buffer.from(key).toString('hex'), value)
+        }
+        const { summary } = manifest
+        manifest = new Manifest(Array.from(stored, ([key, value]) => ({ key: bytesOf(key), value })))
+        expect(manifest.summary).toBe(summary)
+        expect(list(manifest.of('entries'))).toEqual(sorted())
+        const range = sorted().filter(([key]) => key >= from && key < to)
+        expect(list(manifest.of('entries'), from, to)).toEqual(range)
+        expect(list(manifest.of('entries'), from, to, true)).toEqual(range.toReversed())
+      }
+    }),
+    { numRuns: 50 },
+  )
+})

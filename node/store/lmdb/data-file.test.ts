@@ -1,0 +1,173 @@
+import { closeSync, mkdtempSync, openSync, rmSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { afterEach, beforeEach, describe, expect, it } from 'vitest'
+import { nextTurn } from '../../../proto/util/timers.ts'
+import { Random } from '../../../test/support/random.ts'
+import { rounds } from '../../../test/support/rounds.ts'
+import { appendChecksum } from '../checked/checksum.ts'
+import { openLmdbStore, type Store, TooManySnapshotsError, unlessDamaged } from '../index.ts'
+import { encodeEntry } from '../rows.ts'
+import { marks, merge, type PatchParts } from '../testing/conformance.ts'
+import { changeFile, changeTable, flipBitIn } from '../testing/damage.ts'
+import { PageFile } from './pages.ts'
+
+const PAGE = 4096
+const KEYS = Array.from({ length: 400 }, (_, n) => `key-${1000 + n}`)
+const textOf = (key: string): string => `${key.replace('key', 'value')}${'.'.repeat(100)}`
+
+let directory: string
+let store: Store
+let slot: number
+let rewrites: string[]
+
+async function open(): Promise<void> {
+  store = await openLmdbStore(directory, { onRewrite: (fault) => rewrites.push(fault), sliceRows: 1_000 })
+}
+
+/** Merges a decree and writes a checkpoint. The decree itself is not kept, so the file has one copy of each row. */
+async function write(entries: NonNullable<PatchParts['entries']>): Promise<void> {
+  slot += 1
+  await store.write([merge(slot, { entries }), marks(slot, slot), { type: 'forget', through: slot }])
+  await store.measure(true)
+}
+
+beforeEach(async () => {
+  directory = mkdtempSync(join(tmpdir(), 'decree-data-file-'))
+  slot = 0
+  rewrites = []
+  await open()
+  await write(Object.fromEntries(KEYS.map((key) => [key, textOf(key)])))
+})
+
+afterEach(async () => {
+  await store.close()
+  rmSync(directory, { recursive: true })
+})
+
+/** Returns the keys that are reported as damaged, and checks that all other keys have the right value. */
+function damagedKeys(): readonly string[] {
+  const check = (key: string): void => expect(store.view.get(key)?.value).toBe(textOf(key))
+  return KEYS.filter((key) =>
+    unlessDamaged(
+      () => check(key),
+      () => true,
+    ),
+  )
+}
+
+async function scrub(): Promise<void> {
+  const { integrity } = store.merged.damage
+  do {
+    integrity?.scrub(2 ** 20)
+    await nextTurn()
+  } while (integrity?.isSuspect === true || integrity?.isMending === true)
+}
+
+const pageWith = (file: Buffer, text: string): Buffer => file.subarray(file.indexOf(text) & -PAGE).subarray(0, PAGE)
+const keysIn = (page: Buffer): readonly string[] => KEYS.filter((key) => page.includes(textOf(key)))
+
+/** Each function damages the file, and returns the keys whose rows it has destroyed. */
+const DAMAGE: Readonly<Record<string, (file: Buffer) => readonly string[]>> = {
+  'a key that is out of order': (file) => {
+    const page = pageWith(file, 'value-1200')
+    page.write('z', page.indexOf('key-1200'))
+    return ['key-1200']
+  },
+  'a zeroed leaf': (file) => {
+    const keys = keysIn(pageWith(file, 'value-1200'))
+    pageWith(file, 'value-1200').fill(0)
+    return keys
+  },
+  'a misplaced leaf': (file) => {
+    const keys = keysIn(pageWith(file, 'value-1200'))
+    pageWith(file, 'value-1300').copy(pageWith(file, 'value-1200'))
+    return keys
+  },
+  'zeroed branch pages': (file) => {
+    for (let at = 0; at < file.length; at += PAGE) if (file.readUInt16LE(at + 18) === 1) file.fill(0, at, at + PAGE)
+    return []
+  },
+}
+
+describe.each(['open', 'closed'])('a data file that is damaged while it is %s', (when) => {
+  it.each(Object.entries(DAMAGE))('loses no other rows because of %s, and can be written again', async (_, damage) => {
+    if (when === 'closed') await store.close()
+    const destroyed = changeFile(directory, damage)
+    if (when === 'closed') await open()
+    expect(damagedKeys()).toEqual(expect.arrayContaining([...destroyed]))
+    await scrub()
+    expect(rewrites).toHaveLength(1)
+    expect(damagedKeys()).toEqual(destroyed)
+    await write(Object.fromEntries(destroyed.map((key) => [key, textOf(key)])))
+    await store.close()
+    await open()
+    expect(Array.from(store.view.scan('', ''), ([key]) => key)).toEqual(KEYS)
+    expect(rewrites).toHaveLength(1)
+  })
+})
+
+it('reports a row that has reverted to a valid older version, and ignores a deleted row that has returned', async () => {
+  await write({ 'key-1001': 'newer', 'key-1002': null })
+  await store.close()
+  await changeTable(directory, 'entries', (rows) => {
+    for (const key of ['key-1001', 'key-1002']) {
+      const row = encodeEntry({ slot: 1, revision: 1, version: 0, value: textOf(key) })
+      rows.putSync(Buffer.from(key), appendChecksum('entries', Buffer.from(key), row))
+    }
+  })
+  await open()
+  expect(() => store.view.get('key-1001')).toThrow('the entry of "key-1001"')
+  expect(store.view.get('key-1002')).toBeUndefined()
+})
+
+it('is not rewritten because of a damaged value, and remembers the damage after a restart', async () => {
+  flipBitIn(directory, 'value-1200')
+  await scrub()
+  await write({ other: 1n })
+  await store.close()
+  await open()
+  expect([...store.merged.damage.rows()]).toEqual(['ekey-1200'])
+  expect(rewrites).toEqual([])
+})
+
+it('rebuilds a lost manifest from the rows, but only if they are complete', async () => {
+  const loseManifest = async (): Promise<void> => {
+    await store.close()
+    await changeTable(directory, 'manifest', (rows) => rows.clearSync())
+  }
+  await loseManifest()
+  await open()
+  expect(damagedKeys()).toEqual([])
+  await loseManifest()
+  await changeTable(directory, 'entries', (rows) => rows.removeSync(Buffer.from('key-1200')))
+  await expect(open()).rejects.toThrow('its rows contradict its manifest')
+})
+
+it('never finds a fault in a file that only lmdb has written', async () => {
+  const random = new Random(61)
+  for (let round = 0; round < rounds(300, 40); round += 1) {
+    const held = random.chance(0.2) ? await store.snapshot() : null
+    const value = () =>
+      random.chance(round % 7 === 6 ? 0.95 : 0.3) ? null : 'x'.repeat(random.pick([1, 300, 2_100, 30_000]))
+    await write(
+      Object.fromEntries(Array.from({ length: random.pick([1, 30, 600]) }, () => [random.pick(KEYS), value()])),
+    )
+    held?.release()
+    const descriptor = openSync(join(directory, 'data.mdb'), 'r')
+    const steps = new PageFile(descriptor).verify()
+    let step = steps.next()
+    while (step.done !== true) step = steps.next()
+    closeSync(descriptor)
+    expect(step.value).toBeNull()
+  }
+})
+
+it('limits the number of snapshots, so that readers remain for the node itself', async () => {
+  for (let count = 0; count < 100; count += 1) {
+    await write({ count: BigInt(count) })
+    await store.snapshot()
+  }
+  await expect(store.snapshot()).rejects.toThrow(TooManySnapshotsError)
+  expect(damagedKeys()).toEqual([])
+})
