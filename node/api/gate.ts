@@ -162,9 +162,7 @@ export class Gate {
     if (holder !== null) return enter(holder)
     if (caller.hash === '') return call.refuse(NO_TOKEN)
     if (performance.now() >= untilMs)
-      return call.refuse(
-        gatekeeper.leader === null || gatekeeper.isDamaged === true ? UNVERIFIABLE_TOKEN : INVALID_TOKEN,
-      )
+      return call.refuse(gatekeeper.leader === null ? UNVERIFIABLE_TOKEN : unknownToken(gatekeeper))
     setTimeout(() => this.#admit(call, untilMs, enter), POLL_MS)
   }
 
@@ -204,7 +202,7 @@ export class Gate {
       const known = holders.get(caller.hash)
       const holder = known === undefined ? gatekeeper.holderOf(caller) : known
       holders.set(caller.hash, holder)
-      if (holder === null) call.refuse(caller.hash === '' ? NO_TOKEN : INVALID_TOKEN)
+      if (holder === null) call.refuse(caller.hash === '' ? NO_TOKEN : unknownToken(gatekeeper))
       else if (call.isStream && holder.guard?.rights !== enteredAs.guard?.rights) call.refuse(RIGHTS_CHANGED)
     }
   }
@@ -276,6 +274,13 @@ class GuardedCall extends ServerInterceptingCall implements TrackedCall {
     this.hasEnded = true
     this.#gate.ended(this)
   }
+}
+
+/** A damaged node may be unable to read the tokens. UNAVAILABLE makes the client try another node. */
+function unknownToken({ isDamaged }: Gatekeeper): Refusal {
+  return isDamaged === true
+    ? { ...UNVERIFIABLE_TOKEN, details: 'This node has damaged data, and does not know the access token.' }
+    : INVALID_TOKEN
 }
 
 const NO_NODE: Refusal = {

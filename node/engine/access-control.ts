@@ -47,11 +47,11 @@ export class AccessControl {
 
   /** Authenticates a caller (see `Gatekeeper.holderOf`). `nowMs` is the current time in ms since 1970. */
   holderOf(caller: Caller, config: Config | null, nowMs: number): Holder | null {
-    // While the tokens' entry is damaged, we use the cached tokens. If there are none, only an admin secret is valid.
+    // While the tokens' entry is damaged, only an admin secret is valid. A cached token may have been revoked.
     const latest = () =>
       unlessDamaged(
         () => this.#latestTokens(),
-        () => this.#tokens ?? new Tokens([]),
+        () => new Tokens([]),
       )
     const tokens = this.#wasSecured === null ? latest() : this.#tokens
     if (tokens === null) return this.#wasSecured === true ? null : UNRESTRICTED_HOLDER

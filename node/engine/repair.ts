@@ -39,7 +39,7 @@ export class Repair {
   /** Goes through the damaged rows in turn, so that unrepairable rows do not hold up the others. */
   #queue: Iterator<string, undefined> | null = null
   #requestAt = 0
-  #isCheckpointing = false
+  #checkpointAt = 0
   #wasDamaged = false
 
   constructor(options: Pick<EngineOptions, 'id' | 'log' | 'view' | 'merged'>, host: RepairHost) {
@@ -60,10 +60,11 @@ export class Repair {
     this.#logChange()
     if (damage.count === 0) this.#offers.clear()
     else this.#repair(state)
-    if (!damage.wantsCheckpoint || this.#isCheckpointing) return
-    this.#isCheckpointing = true
+    if (!damage.wantsCheckpoint || state.tick < this.#checkpointAt) return
+    this.#checkpointAt = Number.POSITIVE_INFINITY
     this.#host.checkpoint(() => {
-      this.#isCheckpointing = false
+      // A checkpoint lists all damaged rows, so it must be rare while there are many.
+      this.#checkpointAt = state.tick + damage.count / ROWS_MAX
     })
   }
 
@@ -86,6 +87,7 @@ export class Repair {
     for (const at of this.#wanted) this.#damage.reread(at)
     if (isSettled(state) && this.#damage.integrity?.isMending !== true) this.#giveUp(others)
     this.#requestAt = state.tick + REQUEST_TICKS
+    this.#offers.clear()
     this.#wanted = this.#nextRows()
     if (this.#wanted.length === 0) return
     const request = { nonce: NONCE, after: 0, cursor: '', everything: false, whole: true, compares: 0 }

@@ -17,6 +17,8 @@ export interface AccessRules {
  * so access is unrestricted.
  */
 export function latestTokens(layers: Layers): Tokens | null {
+  // If the tokens are lost, only the admin secret of a data directory is valid. Its holder can add new tokens.
+  if (layers.isLost(ACCESS_KEY)) return new Tokens([])
   const value = layers.get(ACCESS_KEY)?.value ?? null
   return value === null ? null : Tokens.decode(value)
 }

@@ -56,7 +56,7 @@ export function changeTokens(
   if (building.bytes + bytes > context.batchBytesMax) {
     return answer(overloadedFailure('The tokens do not fit into the next decree', RETRY_DELAY_MS))
   }
-  const version = tokens === null ? 0 : (layers.get(ACCESS_KEY)?.version ?? 0) + 1
+  const version = tokens === null || layers.isLost(ACCESS_KEY) ? 0 : (layers.get(ACCESS_KEY)?.version ?? 0) + 1
   building.revision += 1
   building.bytes += bytes
   building.count += 1

@@ -26,6 +26,8 @@ const CALLS_PER_SCAN = 500
 const CALLS_BETWEEN_SCANS = 100
 /** Maximum number of idle sessions that can be queued for removal. */
 const IDLE_IDS_MAX = 5_000
+/** Stands in for a session that no member can read. No request can have run in it since it was found to be idle. */
+const LOST = { timeMs: 0 }
 
 /**
  * Finds sessions that have been idle for too long, and removes them as part of a decree. We scan all sessions in id
@@ -86,12 +88,12 @@ export class SessionExpiry {
     for (let id = this.#idleIds.at(-1); id !== undefined && left > 0; id = this.#idleIds.at(-1)) {
       if (building.bytes + sessionBytes(id) > options.batchBytesMax) return
       this.#idleIds.pop()
-      // A lost session cannot have been used since `findIdle` examined it.
       const session = unlessDamaged(
         () => view.session(id),
-        ({ isLost }) => (isLost ? { timeMs: 0 } : undefined),
+        ({ isLost }) => (isLost ? LOST : undefined),
       )
-      if (session === undefined || hasPendingChanges(layers, id)) continue
+      if (session === undefined || (session === LOST ? building.sessions.has(id) : hasPendingChanges(layers, id)))
+        continue
       if (id === restore?.session && isRestoreInProgress(restore)) continue
       if (building.timeMs - session.timeMs <= idleTimeoutMs(id, options)) continue
       building.drop(id)

@@ -147,7 +147,8 @@ function hasExpiring(view: ReadView, timeMs: number): boolean {
 function ownedBy(owner: string, layers: Layers, limit: number): Set<string> {
   const owned = new Set<string>()
   for (const key of layers.owned?.(owner) ?? []) {
-    if (layers.head(key)?.owner === owner) owned.add(key)
+    // A lost key must not keep its owner alive, along with the owner's other keys.
+    if (!layers.isLost(key) && layers.head(key)?.owner === owner) owned.add(key)
     if (owned.size > limit) break
   }
   return owned

@@ -98,6 +98,7 @@ function deploy(
 }
 
 function remove(layers: Layers, { name, expectedHash }: RemoveModuleRequest): Result | Change {
+  if (layers.isLost(SUMMARY_PREFIX + name)) return { type: 'change', name, summary: null, whole: null }
   const current = currentSummary(layers, name)
   if (current === null) return listing(layers, [])
   return checkHash(name, current, expectedHash) ?? { type: 'change', name, summary: null, whole: null }

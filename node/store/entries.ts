@@ -69,7 +69,8 @@ export class Entries extends MergedTable<Entry> {
         const entry = this.getIncludingDeleted(key, decodeEntryMetadata)
         if (entry?.slot === UNKNOWN_SLOT) {
           // A damaged key can expire after its repair. But readers must know which owners are being deleted.
-          if (timeMs === MARKED_MS) throw this.damageAt(key)
+          if (expiresMs === MARKED_MS && this.lost.has(key)) yield key
+          else if (timeMs === MARKED_MS) throw this.damageAt(key)
         } else if (entry?.expiresMs === expiresMs) yield key
         else leftOver.push([key, expiresMs])
       }

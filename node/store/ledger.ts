@@ -98,7 +98,7 @@ export class Ledger {
     this.log = log
     this.place = tables.place
     this.#state = { ...state }
-    this.#journal = new RecentDecrees(snapshot, accepted)
+    this.#journal = new RecentDecrees(snapshot, accepted, tables.integrity)
     this.#entries = new Entries(tables, state.marks, state)
     this.#sessions = new Sessions(tables, state.marks)
     this.#collected = new CollectedRevision(state.collectedRevision, state.revision)

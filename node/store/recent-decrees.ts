@@ -4,7 +4,7 @@ import { decodeAccepted, decodeDecree, encodeDecree } from '../codec/records.ts'
 import type { Accepted, ChosenDecree, Decree } from '../core/index.ts'
 import { partitionPoint } from '../shared/sorted-keys.ts'
 import { unlessDamaged } from './errors.ts'
-import type { FrozenRows, RowChange, Snapshot } from './tables.ts'
+import type { FrozenRows, Integrity, RowChange, Snapshot } from './tables.ts'
 
 /**
  * Maximum total size of the chosen decrees in the `journal` table. After a restart, the node uses these decrees to help
@@ -33,8 +33,16 @@ export class RecentDecrees {
    * Loads the decrees from the `journal` table. `mark` comes from the node's state record and identifies the accepted
    * decree. Throws an Error if a record cannot be read or the accepted decree is missing.
    */
-  constructor(snapshot: Snapshot, mark: AcceptedMark | undefined) {
-    const apart = snapshot.get('journal', ACCEPTED_KEY)
+  constructor(snapshot: Snapshot, mark: AcceptedMark | undefined, integrity?: Integrity) {
+    const apart = unlessDamaged(
+      () => snapshot.get('journal', ACCEPTED_KEY),
+      (error) => {
+        // The accepted decree was usually chosen, in which case the table has a second copy.
+        const chosen = snapshot.get('journal', slotKey(mark?.slot ?? 0))
+        if (chosen !== undefined && integrity?.isCopy('journal', ACCEPTED_KEY, chosen) === true) return chosen
+        throw error
+      },
+    )
     for (const row of snapshot.rows('journal', new Uint8Array())) {
       const value = unlessDamaged(
         () => row.value,

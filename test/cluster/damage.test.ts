@@ -1,9 +1,10 @@
-import { cpSync, existsSync } from 'node:fs'
+import { cpSync, existsSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, it, onTestFinished } from 'vitest'
 import { administer } from '../../client/admin.ts'
 import { connect, type Database } from '../../client/index.ts'
 import { ACCESS_KEY } from '../../node/access/index.ts'
+import { SUMMARY_PREFIX } from '../../node/codec/modules.ts'
 import { changeFile, changeTable, damageEntry, flipBitIn } from '../../node/store/testing/damage.ts'
 import { flipBits } from '../support/bit-flips.ts'
 import { type ProcessCluster, withCluster } from '../support/cluster.ts'
@@ -35,7 +36,10 @@ function damage(cluster: ProcessCluster, address: string): void {
 }
 
 const logged = (cluster: ProcessCluster, address: string, text: string) =>
-  waitFor(`${address} to log "${text}"`, () => cluster.output(address).includes(text))
+  waitFor(`${address} to log "${text}"`, () => {
+    expect(cluster.output(address)).toContain(text)
+    return true
+  })
 
 /** Waits until all writes are in the data file of every node. */
 async function settle(cluster: ProcessCluster, db: Database): Promise<void> {
@@ -118,7 +122,7 @@ it('a single node drops a session that it cannot read, and the client opens a ne
 it('damaged access tokens are repaired, and admit no client without a token', () =>
   withCluster([], async (cluster) => {
     const { addresses } = cluster
-    const { secret: token } = await administer(addresses).tokens.add('root', { admin: true })
+    const { secret: token } = await administer(addresses).tokens.add({ name: 'root', admin: true })
     const db = await connect({ servers: addresses, token, timeoutMs: 30_000 })
     onTestFinished(() => db.close())
     await db.put('a', 1)
@@ -135,19 +139,37 @@ it('damaged access tokens are repaired, and admit no client without a token', ()
       await damageEntry(cluster.dataDirectory(address), ACCESS_KEY, 'remove')
       cluster.start(address)
     }
-    await waitFor('a damaged leader', () =>
-      damaged.some((address) =>
-        /found damaged[^]*leading|leading[^]*found damaged/.test(
-          cluster.output(address).split('starting').at(-1) ?? '',
-        ),
-      ),
-    )
+    for (const address of damaged) await logged(cluster, address, 'found damaged records')
     await expect(statusOf(damaged[0] ?? '')).rejects.toThrow('access token')
     cluster.start(sound)
     expect(await db.get('a')).toBe(1)
     await agree()
     expect(cluster.strays).toEqual([])
   }))
+
+it('an operator can replace access tokens and modules that a single node has lost', () =>
+  withCluster(
+    [],
+    async (cluster) => {
+      const [address = ''] = cluster.addresses
+      const data = cluster.dataDirectory(address)
+      const module = { name: 'bank', source: 'module bank; export program one(): int { return 1; }' }
+      await administer(address).modules.deploy(module.source)
+      await administer(address).tokens.add({ name: 'root', admin: true })
+      const local = () =>
+        administer({ servers: address, token: readFileSync(join(data, 'admin-token'), 'utf8').trim() })
+      await local().backup(`${data}.gz`)
+      await cluster.kill(address, 'SIGTERM')
+      for (const key of [ACCESS_KEY, SUMMARY_PREFIX + module.name]) await damageEntry(data, key, 'remove')
+      cluster.start(address)
+      await logged(cluster, address, 'no other node could supply a copy')
+      await expect(statusOf(address)).rejects.toThrow('access token')
+      await local().tokens.add({ name: 'new', admin: true })
+      await local().modules.remove(module.name)
+      await logged(cluster, address, 'all damaged records have been replaced')
+    },
+    1,
+  ))
 
 /** Copies a node's data directory, and returns a function that stops the node and puts the copy back. */
 async function snapshotDisk(cluster: ProcessCluster, address: string): Promise<() => Promise<void>> {

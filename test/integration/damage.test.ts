@@ -47,8 +47,8 @@ it('a single node names a damaged key, and lets a program overwrite or delete it
   ])
 })
 
-it('a damaged key does not keep other keys from expiring', async () => {
-  const db = await openDamaged('put "a" 1 ttl 3000; put "b" 2 ttl 3001;', ['a'])
+it('a damaged key does not keep its owner or other keys from expiring', async () => {
+  const db = await openDamaged('put "a" 1 ttl 3000; put "b" 2 ttl 3001; put "c" 3 ttl "b";', ['a', 'c'])
   await waitFor('b to expire', async () => (await db.get('b')) === null, 50_000)
   await expect(db.get('a')).rejects.toThrow('damaged')
 })

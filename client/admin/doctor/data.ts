@@ -25,7 +25,7 @@ function unreadableDataFinding(address: string, text: string, view: View): Findi
     effect: 'Programs that need this data fail unless another node can read it.',
     remedy: isAlone
       ? 'Its disk or memory is probably faulty. Save the readable data with `backup --skip-damaged`, and write or delete the damaged keys.'
-      : 'Its disk or memory is probably faulty. Start all members, so that the node can fetch a copy. If no member has one, write or delete the damaged keys.',
+      : 'Its disk or memory is probably faulty. Start all members, so that the node can fetch a copy, and remove those that cannot return. If no member has one, write or delete the damaged keys.',
   }
 }
 

@@ -39,21 +39,36 @@ export function loadManifest(place: string, rowsOf: (table: FileTable) => Iterab
   if (!isNew && listed.summary === summary) return { manifest: listed, changes: [], isNew }
 
   const manifest = new Manifest()
+  const changes = Array.from(
+    rowsOf('manifest'),
+    ({ key }): FileChange => ({ table: 'manifest', key: Buffer.from(key), value: null }),
+  )
   for (const table of TABLES) {
     for (const { key, value: sealed } of rowsOf(table)) {
       if (table === 'state' && !STATE_KEY.equals(key)) continue
       const value = verifyChecksum(table, key, sealed)
       if (value === null && !isNew) continue
-      manifest.set(table, key, value?.length === 0 ? checksumOf(table, key, value) : storedChecksum(sealed))
+      const original = value === null ? originalKey(table, key, sealed) : null
+      if (original !== null) changes.push({ table, key: original, value: sealed })
+      manifest.set(table, original ?? key, value?.length === 0 ? checksumOf(table, key, value) : storedChecksum(sealed))
     }
   }
   if (!isNew && manifest.summary !== (summary ?? listed.summary)) {
     throw new StoreError('corrupt', `The data file in ${place} is damaged: its rows contradict its manifest.`)
   }
-  const changes = Array.from(
-    rowsOf('manifest'),
-    ({ key }): FileChange => ({ table: 'manifest', key: Buffer.from(key), value: null }),
-  )
   if (state !== null) changes.push(sealedRow('state', STATE_KEY, state))
   return { manifest, changes, isNew }
+}
+
+/**
+ * Returns the key of a damaged row if one bit of that key has flipped, and null otherwise. The first manifest would
+ * otherwise list the wrong key, and declare the right one absent.
+ */
+function originalKey(table: FileTable, key: Uint8Array, sealed: Uint8Array): Uint8Array | null {
+  for (let bit = 0; bit < 8 * key.length; bit += 1) {
+    const candidate = Buffer.from(key)
+    candidate.writeUInt8(candidate.readUInt8(bit >> 3) ^ (1 << (bit & 7)), bit >> 3)
+    if (verifyChecksum(table, candidate, sealed) !== null) return candidate
+  }
+  return null
 }

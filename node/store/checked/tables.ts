@@ -54,12 +54,16 @@ export class CheckedTables implements Tables, Integrity {
   readonly #failed: (failure: unknown) => void
   /** The changes that the manifest reflects, but the file may not. */
   #unwritten: readonly FileChange[]
+  /** Replacements for damaged rows. They move to `#unwritten` before any later change does. */
+  readonly #rewrites: FileChange[] = []
   /** The callbacks of the commits that wait for the next write. */
   readonly #waiting: ((failure: unknown) => void)[] = []
   /** Commits that arrived while the file was being mended, during which the manifest must not change. */
   readonly #postponed: (() => void)[] = []
   #isBusy = false
-  isMending = false
+  #mustMend = false
+  /** Whether more damage was found after the file was last mended. */
+  #hasFoundMore = false
   /** The expected checksums of the rows that are known to be damaged. Each of them triggers only one `mend`. */
   readonly #damaged = new Set<number>()
   #scrubbing = this.#scrubAll()
@@ -78,6 +82,10 @@ export class CheckedTables implements Tables, Integrity {
     this.#unwritten = changes
     this.#failed = failed
     this.isSuspect = isSuspect
+  }
+
+  get isMending(): boolean {
+    return this.#mustMend || this.#hasFoundMore
   }
 
   get(table: Table, key: Uint8Array): Uint8Array | undefined {
@@ -166,15 +174,18 @@ export class CheckedTables implements Tables, Integrity {
 
   /** Schedules the replacement of a damaged row whose content is known. */
   #rewrite(row: FileChange): void {
-    this.#unwritten = [...this.#unwritten, row]
+    this.#rewrites.push(row)
     this.#suspectFile()
   }
 
   /** Schedules a check of the file's structure and of all rows, because damage rarely stops at one row. */
   #suspectFile(): void {
-    this.isMending = true
-    if (!this.isSuspect) this.#scrubbing = this.#scrubAll()
+    // During a pass, one more check at its end covers all further findings.
+    this.#hasFoundMore = this.isSuspect && !this.#mustMend
+    if (this.isSuspect) return
     this.isSuspect = true
+    this.#mustMend = true
+    this.#scrubbing = this.#scrubAll()
   }
 
   scrub(bytesMax: number): void {
@@ -185,6 +196,8 @@ export class CheckedTables implements Tables, Integrity {
       if (step.done !== true || pass !== this.#scrubbing) continue
       this.#scrubbing = this.#scrubAll()
       this.isSuspect = false
+      this.#mustMend ||= this.#hasFoundMore
+      this.#hasFoundMore = false
     }
     this.#writeNext()
   }
@@ -195,7 +208,7 @@ export class CheckedTables implements Tables, Integrity {
       const item = { key: row.key, checksum: storedChecksum(row.value) }
       const stored = matching(row.table, item, this.#file.get(row.table, row.key))
       // While a write is pending, the stored manifest is expected to be out of date.
-      if (stored === null && (this.isMending || this.#unwritten.length === 0)) this.#rewrite(row)
+      if (stored === null && (this.#mustMend || this.#unwritten.length === 0)) this.#rewrite(row)
     }
     verify(this.#manifest.summaryRow)
     for (const table of TABLES) {
@@ -221,9 +234,12 @@ export class CheckedTables implements Tables, Integrity {
       const message = `a key of ${invalid.key.length} bytes for ${invalid.table}; the bounds are 1 and ${LIMITS.rowKeyBytesMax}`
       return this.commit([], () => done(new Error(message)))
     }
-    if (this.isMending) this.#postponed.push(() => this.commit(changes, done))
+    if (this.#mustMend) this.#postponed.push(() => this.commit(changes, done))
     else {
-      this.#unwritten = this.#unwritten.concat(changes.map((change) => this.#list(change)))
+      this.#unwritten = this.#unwritten.concat(
+        this.#rewrites.splice(0),
+        changes.map((change) => this.#list(change)),
+      )
       this.#waiting.push(done)
     }
     this.#writeNext()
@@ -239,14 +255,21 @@ export class CheckedTables implements Tables, Integrity {
   }
 
   #writeNext(isRetry = false): void {
-    if (this.#isBusy || (!this.isMending && this.#waiting.length + this.#unwritten.length === 0)) return
+    if (
+      this.#isBusy ||
+      (!this.#mustMend && this.#waiting.length + this.#unwritten.length + this.#rewrites.length === 0)
+    )
+      return
     this.#isBusy = true
-    const changes = this.#unwritten.concat(this.#manifest.takeChanges())
+    const changes = this.#unwritten.concat(this.#rewrites.splice(0), this.#manifest.takeChanges())
     this.#unwritten = changes
-    if (this.isMending) return this.#mend()
+    if (this.#mustMend) return this.#mend()
     const count = this.#waiting.length
     this.#file.commit(changes, (failure) => {
-      if (!isRetry && failure instanceof StoreError && failure.code === 'corrupt') return this.#mend()
+      if (!isRetry && failure instanceof StoreError && failure.code === 'corrupt') {
+        this.#suspectFile()
+        return this.#mend()
+      }
       // The changes of a failed write remain in `#unwritten`, so that a later write cannot leave a gap.
       if (failure === null) this.#unwritten = this.#unwritten.slice(changes.length)
       else if (count === 0) this.#failed(failure)
@@ -257,10 +280,10 @@ export class CheckedTables implements Tables, Integrity {
   }
 
   #mend(): void {
-    this.#suspectFile()
+    this.#mustMend = true
     this.#file.mend(this.#manifest, this.#unwritten, (failure) => {
       if (failure !== null) return this.#failed(failure)
-      this.isMending = false
+      this.#mustMend = false
       for (const commit of this.#postponed.splice(0)) commit()
       this.#isBusy = false
       this.#writeNext(true)

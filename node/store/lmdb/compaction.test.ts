@@ -2,7 +2,6 @@ import { existsSync, mkdirSync, mkdtempSync, readdirSync, rmSync, statSync, writ
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
-import type { RowChange } from '../tables.ts'
 import { COPY_DIRECTORY, isCompactionDue } from './compaction.ts'
 import { openLmdbTables } from './opening.ts'
 import type { LmdbTables } from './tables.ts'
@@ -37,16 +36,10 @@ describe('a data file', () => {
   async function fillAndEmpty(): Promise<void> {
     const { tables } = await reopen()
     const all = Array.from({ length: ROWS }, (_, n) => n)
-    await commit(
-      tables,
-      all.map((n) => ({ table: 'entries', key: key(n), value: VALUE })),
-    )
+    await tables.commit(all.map((n) => ({ table: 'entries', key: key(n), value: VALUE })))
     await tables.commit([{ table: 'entries', key: LARGE, value: Buffer.alloc(2_000_000) }])
     const gone = all.filter((n) => n % 100 !== 0)
-    await commit(
-      tables,
-      gone.map((n) => ({ table: 'entries', key: key(n), value: null })),
-    )
+    await tables.commit(gone.map((n) => ({ table: 'entries', key: key(n), value: null })))
     await tables.close()
   }
 
@@ -76,7 +69,7 @@ describe('a data file', () => {
     const second = await reopen()
     expectRows(second.tables)
     // Overwrite the large value, so that the first commit after compaction frees many pages.
-    await commit(second.tables, [{ table: 'entries', key: LARGE, value: VALUE }])
+    await second.tables.commit([{ table: 'entries', key: LARGE, value: VALUE }])
     await second.tables.close()
     const next = await reopen()
     expect([...second.reports, ...next.reports]).toEqual([])

@@ -4,7 +4,7 @@ import { join } from 'node:path'
 import { open } from 'lmdb'
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
 import { State } from '../../../proto/gen/decree/v1/record.ts'
-import { verifyOrThrow } from '../checked/checksum.ts'
+import { verifyChecksum } from '../checked/checksum.ts'
 import { openLmdbStore } from '../index.ts'
 import { encodeEntry, encodeSession } from '../rows.ts'
 import { TABLES } from '../tables.ts'
@@ -57,7 +57,7 @@ describe('a data directory in an older format', () => {
     const table: Table = (name) => root.openDB(name, BINARY)
     for (const name of TABLES) {
       for (const { key, value } of [...table(name).getRange()] as { key: Uint8Array; value: Uint8Array }[]) {
-        const bytes = verifyOrThrow(directory, name, key, value)
+        const bytes = verifyChecksum(name, key, value) ?? expect.unreachable()
         const isState = name === 'state'
         await table(name).put(key, isState ? State.encode({ ...State.decode(bytes), format: 2 }).finish() : bytes)
       }

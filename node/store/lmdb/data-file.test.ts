@@ -8,8 +8,8 @@ import { rounds } from '../../../test/support/rounds.ts'
 import { appendChecksum } from '../checked/checksum.ts'
 import { openLmdbStore, type Store, TooManySnapshotsError, unlessDamaged } from '../index.ts'
 import { encodeEntry } from '../rows.ts'
-import { marks, merge, type PatchParts } from '../testing/conformance.ts'
-import { changeFile, changeTable, flipBitIn } from '../testing/damage.ts'
+import { accepted, decree, marks, merge, type PatchParts } from '../testing/conformance.ts'
+import { changeFile, changeTable, flipBitIn, removeManifest } from '../testing/damage.ts'
 import { PageFile } from './pages.ts'
 
 const PAGE = 4096
@@ -47,7 +47,7 @@ afterEach(async () => {
 
 /** Returns the keys that are reported as damaged, and checks that all other keys have the right value. */
 function damagedKeys(): readonly string[] {
-  const check = (key: string): void => expect(store.view.get(key)?.value).toBe(textOf(key))
+  const check = (key: string): undefined => void expect(store.view.get(key)?.value).toBe(textOf(key))
   return KEYS.filter((key) =>
     unlessDamaged(
       () => check(key),
@@ -65,7 +65,8 @@ async function scrub(): Promise<void> {
 }
 
 const pageWith = (file: Buffer, text: string): Buffer => file.subarray(file.indexOf(text) & -PAGE).subarray(0, PAGE)
-const keysIn = (page: Buffer): readonly string[] => KEYS.filter((key) => page.includes(textOf(key)))
+/** The keys in a leaf. Its free space, which may contain remains of other rows, is skipped. */
+const keysIn = (page: Buffer): readonly string[] => KEYS.filter((key) => page.includes(key, 24 + page.readUInt16LE(22)))
 
 /** Each function damages the file, and returns the keys whose rows it has destroyed. */
 const DAMAGE: Readonly<Record<string, (file: Buffer) => readonly string[]>> = {
@@ -142,6 +143,23 @@ it('rebuilds a lost manifest from the rows, but only if they are complete', asyn
   await loseManifest()
   await changeTable(directory, 'entries', (rows) => rows.removeSync(Buffer.from('key-1200')))
   await expect(open()).rejects.toThrow('its rows contradict its manifest')
+})
+
+it('corrects a key in which a bit flipped before the file had a manifest', async () => {
+  await store.close()
+  await removeManifest(directory)
+  changeFile(directory, (file) => file.write('key-1799', file.indexOf('key-1399')))
+  await open()
+  expect(damagedKeys()).toEqual([])
+  expect(store.view.get('key-1799')).toBeUndefined()
+})
+
+it('replaces a damaged accepted decree with the identical chosen one', async () => {
+  await store.write([accepted(2, decree(2)), merge(2), marks(2, 1)])
+  await store.close()
+  await changeTable(directory, 'journal', (rows) => rows.removeSync(Buffer.of(0)))
+  await open()
+  expect(store.restored.accepted?.decree).toEqual(decree(2))
 })
 
 it('never finds a fault in a file that only lmdb has written', async () => {

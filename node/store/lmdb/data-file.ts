@@ -58,7 +58,13 @@ async function mendAtStartup(directory: string, { onRewrite }: Partial<DataFileE
   if (!readdirSync(directory).some(isSegmentFile)) return false
   const path = join(directory, DATA_FILE)
   // Fill the page cache with sequential reads, because the check visits the pages in random order.
-  await finished(createReadStream(path, { highWaterMark: 2 ** 20 }).resume())
+  await finished(createReadStream(path, { highWaterMark: 2 ** 20 }).resume()).catch((thrown: unknown) => {
+    throw new StoreError(
+      (thrown as NodeJS.ErrnoException).code === 'EIO' ? 'corrupt' : 'unusable',
+      `${path} cannot be read: ${reasonOf(thrown)}.`,
+      thrown,
+    )
+  })
   const descriptor = openSync(path, 'r')
   try {
     const pages = new PageFile(descriptor)
@@ -99,7 +105,7 @@ export async function rewrite(
   manifest: Manifest,
   unwritten: readonly FileChange[],
 ): Promise<void> {
-  checkSpaceForCopy({ place: directory, bytes: () => ({ used: pages.bytes, reusable: 0 }) }, 'Rewriting the data')
+  checkSpaceForCopy({ place: directory, bytes: () => ({ used: pages.usedBytes, reusable: 0 }) }, 'Rewriting the data')
   const fill = async (copy: LmdbTables): Promise<void> => {
     const rows: FileChange[] = []
     let count = 0

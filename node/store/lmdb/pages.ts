@@ -65,9 +65,11 @@ export class PageFile {
     this.#pages = Math.floor(fstatSync(descriptor).size / this.pageBytes)
   }
 
-  /** The size of the file. */
-  get bytes(): number {
-    return this.#pages * this.pageBytes
+  /** An estimate of the space that the tables use. */
+  get usedBytes(): number {
+    let pages = 0
+    for (const tree of this.#tables(this.#newWalk()).values()) for (const at of [8, 16, 24]) pages += numberAt(tree, at)
+    return (pages > 0 ? Math.min(pages, this.#pages) : this.#pages) * this.pageBytes
   }
 
   /** Checks the file's structure. Returns null, or a phrase that completes the sentence "The data file ...". */

@@ -226,19 +226,15 @@ describe('a segmented log', () => {
 describe('a damaged log', () => {
   let files: MemoryFiles
   let all: string[]
-  /** Position of the last frame. */
-  let last: { readonly segment: number; readonly from: number; readonly to: number }
+  let last: LogPosition
 
   beforeEach(async () => {
     files = new MemoryFiles()
     const log = await begin(files)
     all = Array.from({ length: 9 }, (_, n) => `record ${n} ${'.'.repeat(30)}`)
-    for (const text of all.slice(0, -1)) await append(log, text)
-    const from = log.position
-    await append(log, all.at(-1) ?? '')
-    last = { segment: log.position.segment, from: from.offset, to: log.position.offset }
+    for (const text of all) await append(log, text)
+    last = log.position
     expect(files.list().length).toBeGreaterThanOrEqual(2)
-    expect(from.segment).toBe(last.segment)
   })
 
   /** Returns the records of a damaged log, or null if reading it fails with a StoreError. */
