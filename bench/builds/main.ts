@@ -1,0 +1,88 @@
+// Compares this build with another built checkout, on data that is in the tables rather than in memory.
+//
+// Usage: node scripts/launch.mjs bench/builds/main CHECKOUT [ROUNDS]
+import { hash } from 'node:crypto'
+import { join, resolve } from 'node:path'
+import { connect, type Database } from '../../client/index.ts'
+import { freeAddresses } from '../../proto/testing/addresses.ts'
+import { SupervisedCluster } from '../../test/damage/cluster.ts'
+import { closedLoop } from '../../test/harness/callers/closed-loop.ts'
+import { Random } from '../../test/support/random.ts'
+import { statusOf } from '../../test/support/status.ts'
+
+const KEYS = 200_000
+const ROUND_MS = 1_500
+const VALUE = 'x'.repeat(100)
+
+const random = new Random(1)
+const keyOf = (n: number): string => `user/${1_000_000 + n}`
+const anyKey = (): string => keyOf(random.below(KEYS))
+const scan = (limit: number) => (db: Database) =>
+  db.run('return scan "user/" after $key limit $limit;', { key: anyKey(), limit })
+
+const WORKLOADS: readonly (readonly [name: string, callers: number, call: (db: Database) => Promise<unknown>])[] = [
+  ['reads of absent keys', 256, (db) => db.get(`${anyKey()}-`)],
+  ['reads', 256, (db) => db.get(anyKey())],
+  ['scans of 10 keys', 64, scan(10)],
+  ['scans of 1,000 keys', 4, scan(1_000)],
+  ['writes', 256, (db) => db.put(anyKey(), VALUE)],
+  ['writes', 1, (db) => db.put(anyKey(), VALUE)],
+]
+
+const hashedKey = (prefix: string, n: number): string => prefix + hash('md5', String(n), 'hex')
+const DATA: readonly (readonly [name: string, entry: (n: number) => [string, string | boolean]])[] = [
+  ['sequential keys, 100-byte values', (n) => [keyOf(n), VALUE]],
+  ['random keys, 100-byte values', (n) => [hashedKey('a/', n), VALUE]],
+  ['random keys, boolean values', (n) => [hashedKey('b/', n), true]],
+]
+
+async function start(checkout: string) {
+  const cluster = new SupervisedCluster(await freeAddresses(3), join(resolve(checkout), 'dist/node/main.js'))
+  return { cluster, db: await connect({ servers: cluster.addresses, timeoutMs: 60_000 }) }
+}
+
+function report(name: string, [other = 0, own = 0]: readonly number[]): void {
+  console.log(`| ${name} | ${Math.round(other)} | ${Math.round(own)} | ${(own / other).toFixed(2)} |`)
+}
+
+/** Forces a checkpoint, and waits until the node has measured the size of its tables again. */
+async function usedBytes(cluster: SupervisedCluster): Promise<number> {
+  await cluster.until('a checkpoint', () => cluster.checkSound())
+  const measuredAtMs = performance.now() + 1_500
+  await cluster.until('a measurement', async () => performance.now() > measuredAtMs)
+  return (await statusOf(cluster.addresses[0] ?? '', false)).held?.usedBytes ?? 0
+}
+
+const [checkout = '.', rounds = '8'] = process.argv.slice(2)
+const builds = await Promise.all([checkout, '.'].map(start))
+try {
+  console.log(`| | ${checkout} | this build | ratio |\n|---|---:|---:|---:|`)
+  for (const [name, entry] of DATA) {
+    const sizes = builds.map(async ({ cluster, db }) => {
+      const before = await usedBytes(cluster)
+      await db.load(Array.from({ length: KEYS }, (_, n) => entry(n)))
+      return ((await usedBytes(cluster)) - before) / KEYS
+    })
+    report(`bytes per key: ${name}`, await Promise.all(sizes))
+  }
+  for (const [name, callers, call] of WORKLOADS) {
+    const totals = builds.map(({ db }) => ({ db, calls: 0 }))
+    // Round 0 is a warm-up.
+    for (let round = 0; round <= Number(rounds); round += 1) {
+      for (const total of round % 2 === 0 ? totals : totals.toReversed()) {
+        const endMs = performance.now() + ROUND_MS
+        await closedLoop(callers, async () => {
+          await call(total.db)
+          if (round > 0) total.calls += 1
+          return performance.now() < endMs
+        })
+      }
+    }
+    report(
+      `${name} per second, ${callers} in flight`,
+      totals.map(({ calls }) => (1_000 * calls) / (Number(rounds) * ROUND_MS)),
+    )
+  }
+} finally {
+  await Promise.all(builds.map(({ cluster, db }) => db.close().finally(() => cluster.stop())))
+}
