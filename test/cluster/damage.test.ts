@@ -4,7 +4,7 @@ import { expect, it, onTestFinished } from 'vitest'
 import { administer } from '../../client/admin.ts'
 import { connect, type Database } from '../../client/index.ts'
 import { ACCESS_KEY } from '../../node/access/index.ts'
-import { SUMMARY_PREFIX } from '../../node/codec/modules.ts'
+import { keysOfModule } from '../../node/codec/modules.ts'
 import { changeFile, changeTable, damageEntry, flipBitIn } from '../../node/store/testing/damage.ts'
 import { flipBits } from '../support/bit-flips.ts'
 import { type ProcessCluster, withCluster } from '../support/cluster.ts'
@@ -160,7 +160,7 @@ it('an operator can replace access tokens and modules that a single node has los
         administer({ servers: address, token: readFileSync(join(data, 'admin-token'), 'utf8').trim() })
       await local().backup(`${data}.gz`)
       await cluster.kill(address, 'SIGTERM')
-      for (const key of [ACCESS_KEY, SUMMARY_PREFIX + module.name]) await damageEntry(data, key, 'remove')
+      for (const key of [ACCESS_KEY, ...keysOfModule(module.name)]) await damageEntry(data, key, 'remove')
       cluster.start(address)
       await logged(cluster, address, 'no other node could supply a copy')
       await expect(statusOf(address)).rejects.toThrow('access token')

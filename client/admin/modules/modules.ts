@@ -8,6 +8,7 @@ import { DecreeError } from '../../errors.ts'
 import { unexpectedResponse } from '../../program/requests.ts'
 import { convertLanguageErrors } from '../../program/tools.ts'
 import type { CallOptions } from '../../session/call.ts'
+import { AdminRejection } from '../leader-client.ts'
 import { breakingChanges } from './breaking-changes.ts'
 
 /**
@@ -124,11 +125,15 @@ export function administerModules(send: Send): AdminModules {
       return stored === undefined ? null : decode(stored)
     },
     async remove(name, options = {}) {
-      const current = await read(name, options)
+      const current = await read(name, options).catch((error: unknown) => {
+        // The cluster rejects the read if the module is damaged, and removing the module is the remedy for that.
+        if (error instanceof AdminRejection && options.ifHash === undefined) return null
+        throw error
+      })
       if (current === undefined) return false
-      checkHash(name, current.hash, options.ifHash)
+      if (current !== null) checkHash(name, current.hash, options.ifHash)
       // Send the expected hash, so that a retried request cannot remove a version that was deployed in the meantime.
-      await send({ type: 'remove', name, expectedHash: current.hash }, options)
+      await send({ type: 'remove', name, expectedHash: current?.hash }, options)
       return true
     },
   }
