@@ -12,7 +12,7 @@ import { Workload, WrongAnswer } from './workload.ts'
 
 const TRIALS_PER_CLUSTER = 50
 const NAMES_DAMAGE = /damaged|truncated|lacks/
-/** The victim's state when it is damaged. Repetitions are weights. A clean stop leaves a checksum of the whole file. */
+/** The victim's state when it is damaged. Repetitions are weights. */
 const STATES = [
   'leading',
   'leading',

@@ -24,7 +24,7 @@ const RUN_ELSEWHERE = [
   /^npm (start|test|run check)\b/,
   /^npx vitest run\b/,
   /^npm run spec\b/,
-  /^npm run chaos\b/,
+  /^npm run (chaos|damage)\b/,
   // Skipped because the exit status of a rolling restart benchmark depends on timing.
   /^npm run perseus -- --rolling\b/,
   // Skipped because the exit status of `doctor` depends on the health of the test machine.
