@@ -1,11 +1,11 @@
 import { createHash } from 'node:crypto'
 import { readChunk } from './chunk.ts'
 import { positionOf } from './cursor.ts'
-import { closedError } from './errors.ts'
+import { closedError, unlessDamaged } from './errors.ts'
 import type { Ledger } from './ledger.ts'
 import { isDeadRow, slotOf } from './rows.ts'
 import { readState } from './state.ts'
-import { type Pausable, type Row, type Rows, type Snapshot, type Table, type Tables, walk } from './tables.ts'
+import { type Pausable, type Row, type Rows, type Snapshot, type Table, type Tables, textOf, walk } from './tables.ts'
 
 /** A point-in-time view of all data on disk. Reading the snapshot does not block writes. */
 export type StoreSnapshot = ReturnType<typeof takeSnapshot>
@@ -52,8 +52,12 @@ export function takeSnapshot(
       hasModules,
     }
   }
-  function* checkedRows(slot: number, table: Table): Generator<readonly Row[]> {
-    for (const piece of walk(rows, table, new Uint8Array())) {
+  function* checkedRows(slot: number, table: Table, onDamaged?: OnDamaged): Generator<readonly Row[]> {
+    for (const piece of walk(
+      onDamaged === undefined ? rows : skippingDamaged(rows, onDamaged),
+      table,
+      new Uint8Array(),
+    )) {
       for (const { value } of piece) {
         if (slotOf(value) > slot) throw new Error(`${place} contains entries written after slot ${slot}.`)
       }
@@ -78,20 +82,39 @@ export function takeSnapshot(
      * Yields chunks of encoded entries (`EntryRow`) in key order. Each chunk takes about a millisecond to produce, and
      * may be empty. The caller must finish using each chunk before returning to the event loop.
      *
+     * A damaged entry is skipped and passed to `onDamaged`. Without that callback, it causes a DamagedRowError.
+     *
      * Throws an Error if the store is closed or the snapshot is inconsistent.
      */
-    *entries(): Iterable<readonly Row[]> {
+    *entries(onDamaged?: OnDamaged): Iterable<readonly Row[]> {
       // A snapshot taken while the node was copying data from a peer may be inconsistent. To detect this, `checkedRows`
       // throws if a row is newer than `slot`. Check the tombstones too, even though they are not part of the output.
       const { slot } = state()
-      for (const _ of checkedRows(slot, 'deletedEntries')) yield []
-      yield* checkedRows(slot, 'entries')
+      for (const _ of checkedRows(slot, 'deletedEntries', () => undefined)) yield []
+      yield* checkedRows(slot, 'entries', onDamaged)
     },
     /** Releases the snapshot, so that the disk space of replaced rows can be reused. Idempotent. */
     release: (): void => {
       held?.release()
       held = null
       released()
+    },
+  }
+}
+
+type OnDamaged = (key: string) => void
+
+function skippingDamaged(source: Rows, onDamaged: OnDamaged): Rows {
+  return {
+    *rows(table, after) {
+      for (const row of source.rows(table, after)) {
+        const value = unlessDamaged(
+          () => row.value,
+          () => null,
+        )
+        if (value === null) onDamaged(textOf(row.key))
+        else yield row
+      }
     },
   }
 }
