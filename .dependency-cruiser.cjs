@@ -24,7 +24,7 @@ const MAY_IMPORT = {
   scripts: [],
 
   // The files directly in node/: the entry point, and adapters between its subdirectories.
-  node: [...NODE_BASICS, 'node/{server,settings}', 'node/store/index.ts', 'type node/engine'],
+  node: [...NODE_BASICS, 'node/{server,settings}', 'node/{access,store}/index.ts', 'type node/engine'],
   'node/core': [],
   'node/shared': ['proto', ...VALUES, ...RECORDS],
   'node/codec': NODE_BASICS,

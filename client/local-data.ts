@@ -1,3 +1,4 @@
+import { salvageBackup } from '../node/runtime/local.ts'
 import { BackupPiece, type RestoreRequest } from '../proto/gen/decree/v1/store.ts'
 import { invalid } from './arguments.ts'
 import { connectSession } from './connect.ts'
@@ -21,7 +22,7 @@ export async function openLocalData(directory: string) {
   const node = () => cluster.nodes[0]?.running?.administration
   return {
     async *backup(): AsyncGenerator<BackupPiece> {
-      for await (const piece of node()?.backup() ?? []) yield BackupPiece.decode(piece)
+      yield* decodePieces(directory, node()?.backup() ?? [])
     },
     /** Restores entries from a backup and returns their count. Throws a DecreeError if the restore is rejected. */
     async restore(request: RestoreRequest): Promise<number> {
@@ -34,5 +35,20 @@ export async function openLocalData(directory: string) {
      */
     connect: () => connectSession({ servers: SINGLE_NODE_ADDRESS }, undefined, cluster.dial),
     close: () => cluster.close(),
+  }
+}
+
+/** Yields a backup of what is readable in a stopped node's directory, without modifying it. Throws a DecreeError. */
+export function salvageLocalData(directory: string): AsyncGenerator<BackupPiece> {
+  return decodePieces(directory, salvageBackup(directory))
+}
+
+async function* decodePieces(directory: string, pieces: AsyncIterable<Uint8Array> | []): AsyncGenerator<BackupPiece> {
+  try {
+    for await (const piece of pieces) yield BackupPiece.decode(piece)
+  } catch (cause) {
+    throw new DecreeError('invalid_argument', `${directory} cannot be backed up: ${(cause as Error).message}`, {
+      cause,
+    })
   }
 }

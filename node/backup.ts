@@ -1,45 +1,123 @@
 import { BackupEntryTag, BackupPieceTag } from '../proto/gen/decree/v1/store.tags.ts'
-import { BackupPiece } from '../proto/gen/decree/v1/store.ts'
+import { BackupPiece, type BackupRequest, type BackupState } from '../proto/gen/decree/v1/store.ts'
 import { encoded, encodedBy } from '../proto/wire/encode.ts'
+import { ACCESS_KEY } from './access/index.ts'
+import { FULL_MODULE_PREFIX, keysOfModule, SUMMARY_PREFIX } from './codec/modules.ts'
 import { after, restMs } from './shared/event-loop.ts'
-import type { Store, StoreSnapshot } from './store/index.ts'
+import {
+  DamagedRowError,
+  decodeEntryMetadata,
+  type Row,
+  Salvage,
+  type Store,
+  type StoreSnapshot,
+  textOf,
+} from './store/index.ts'
 
 /** How long a lagging node may take to catch up before the backup fails. */
 const CATCH_UP_MS_MAX = 10_000
 /** The polling interval while the node catches up. */
 const POLL_MS = 50
+/** The number of skipped keys and of warnings in one chunk, which keeps the chunk below the message size limit. */
+const SKIPPED_PER_CHUNK = 500
+
+type ReadEntries = (onDamaged: (key: string) => void) => Iterable<readonly Row[]>
 
 /**
  * Yields a consistent snapshot as encoded `BackupPiece`s: first the `BackupState`, then all entries. Pauses between
- * chunks to limit the impact on clients. The snapshot is at least as recent as `revision`. Throws an Error if this node
- * stops or does not catch up in time.
+ * chunks to limit the impact on clients. The snapshot is at least as recent as `request.revision`. Throws an Error if
+ * this node stops or does not catch up in time.
  */
-export async function* readBackup(store: Store, cluster: string, revision: number): AsyncGenerator<Uint8Array> {
-  const snapshot = await waitForSnapshot(store, revision)
+export async function* readBackup(store: Store, cluster: string, request: BackupRequest): AsyncGenerator<Uint8Array> {
+  const snapshot = await waitForSnapshot(store, request.revision)
   try {
-    const {
-      slot,
-      revision,
-      timeMs,
-      count,
-      expires,
-      isSecured: tokens,
-      isTracked: tracked,
-      hasModules,
-    } = snapshot.state()
-    const state = { cluster, slot, revision, timeMs, entries: count, expires, tokens, tracked, modules: hasModules }
-    yield encoded(BackupPiece, { state, entries: [] })
+    const { count, isSecured: tokens, isTracked: tracked, hasModules: modules, ...rest } = snapshot.state()
+    const state = { ...rest, cluster, entries: count, tokens, tracked, modules }
+    const pieces = request.skipDamaged
+      ? readablePieces(state, snapshot.entries, [])
+      : allPieces(state, snapshot, request)
     let startedMs = performance.now()
-    for (const rows of snapshot.entries()) {
-      const piece = rows.length === 0 ? null : encodeRows(rows)
-      const rest = restMs(performance.now() - startedMs)
-      if (piece !== null) yield piece
-      await after(rest)
+    for (const piece of pieces) {
+      const pauseMs = restMs(performance.now() - startedMs)
+      if (piece.length > 0 || request.verifyFirst || request.skipDamaged) yield piece
+      await after(pauseMs)
       startedMs = performance.now()
     }
+  } catch (error) {
+    if (!(error instanceof DamagedRowError)) throw error
+    throw new Error(`${error.message} To save the other entries, use backup --skip-damaged`, { cause: error })
   } finally {
     snapshot.release()
   }
+}
+
+/** Like `readBackup` with `skipDamaged`, but reads the directory of a stopped node. See `Salvage`. */
+export async function* salvageBackup(directory: string): AsyncGenerator<Uint8Array> {
+  const salvage = await Salvage.open(directory)
+  try {
+    yield* readablePieces(salvage.head, (onDamaged) => salvage.entries(onDamaged), [...salvage.warnings])
+  } finally {
+    salvage.close()
+  }
+}
+
+/** Returns a sentence that explains how to run `salvageBackup`. */
+export function salvageAdvice(directory: string): string {
+  return `To save what is readable, run: decree-client backup --skip-damaged --directory ${directory} FILE`
+}
+
+function* allPieces(state: BackupState, snapshot: StoreSnapshot, { verifyFirst }: BackupRequest): Iterable<Uint8Array> {
+  if (verifyFirst) for (const _ of snapshot.entries()) yield encodeRows([])
+  yield encoded(BackupPiece, { state, entries: [] })
+  for (const rows of snapshot.entries()) yield encodeRows(rows)
+}
+
+/** Reads the entries twice: first to decide what to skip, and then to send the rest. */
+function* readablePieces(
+  head: Omit<BackupState, 'entries'>,
+  read: ReadEntries,
+  warnings: string[],
+): Iterable<Uint8Array> {
+  const [skipped, owners, moduleKeys] = [new Set<string>(), new Set<string | undefined>(), new Set<string>()]
+  let entries = 0
+  for (const rows of read((key) => skipped.add(key))) {
+    for (const { key, value } of rows) {
+      owners.add(decodeEntryMetadata(value).owner)
+      if (moduleOf(textOf(key)) !== undefined) moduleKeys.add(textOf(key))
+    }
+    entries += rows.length
+    yield encodeRows([])
+  }
+  // Half of a module would be unusable after a restore.
+  for (const name of new Set([...moduleKeys, ...skipped].flatMap((key) => moduleOf(key) ?? []))) {
+    if (keysOfModule(name).every((key) => moduleKeys.has(key))) continue
+    entries -= keysOfModule(name).filter((key) => moduleKeys.has(key)).length
+    for (const key of keysOfModule(name)) skipped.add(key)
+    warnings.push(`The module ${JSON.stringify(name)} was skipped. Deploy it again after the restore.`)
+  }
+  if (skipped.has(ACCESS_KEY)) {
+    warnings.push('The access tokens were skipped. A restored cluster accepts every client until you add a token.')
+  }
+  const keys = [...skipped]
+  for (const key of keys.filter((each) => owners.has(each))) {
+    warnings.push(
+      `The keys owned by ${JSON.stringify(key)} were saved, but cannot expire until you write that owner again.`,
+    )
+  }
+  yield encoded(BackupPiece, { state: { ...head, entries }, entries: [] })
+  while (keys.length + warnings.length > 0) {
+    const damage = { skipped: keys.splice(0, SKIPPED_PER_CHUNK), warnings: warnings.splice(0, SKIPPED_PER_CHUNK) }
+    yield encoded(BackupPiece, { state: undefined, damage, entries: [] })
+  }
+  const expectSkipped = (key: string): void => {
+    if (!skipped.has(key)) throw new Error(`${JSON.stringify(key)} became unreadable during the backup; try again`)
+  }
+  for (const rows of read(expectSkipped)) yield encodeRows(rows.filter(({ key }) => !skipped.has(textOf(key))))
+}
+
+function moduleOf(key: string): string | undefined {
+  const prefix = [SUMMARY_PREFIX, FULL_MODULE_PREFIX].find((each) => key.startsWith(each))
+  return prefix && key.slice(prefix.length)
 }
 
 /** Waits until this node's data has no gaps and includes `revision`, then returns a snapshot. */

@@ -1,3 +1,4 @@
+import { salvageAdvice } from './backup.ts'
 import type { Extensions } from './server/extensions.ts'
 import type { ServerLog } from './server/log.ts'
 import { postgresUrlOf, type Settings } from './settings/index.ts'
@@ -117,12 +118,13 @@ export async function reportDamage(damage: string, settings: Settings & Extensio
 }
 
 /** Adds recovery advice for the operator to a message about damaged data. */
-function withRecoveryAdvice(damage: string, settings: Pick<Settings, 'address' | 'addresses'> & Extensions): string {
+function withRecoveryAdvice(damage: string, settings: Settings & Extensions): string {
   const start = `start the node with --join${settings.storage === undefined ? '' : ' and an empty storage'}`
   const remedy = isAlone(settings)
     ? `restore a backup, or if there are other members, list them in --node-ips and ${start}`
     : `${start} to fetch its data from the other members`
-  return `${damage.replace(/\.$/, '')}; ${remedy}.`
+  const directory = isAlone(settings) && settings.storage === undefined ? settings.dataDirectory : null
+  return `${damage.replace(/\.$/, '')}; ${remedy}.${directory === null ? '' : ` ${salvageAdvice(directory)}`}`
 }
 
 function isAlone({ address, addresses }: Pick<Settings, 'address' | 'addresses'>): boolean {

@@ -67,6 +67,8 @@ export interface BackupOptions extends RestoreOptions {
    * the latest writes. Default false.
    */
   readonly survivors?: boolean | undefined
+  /** If no node can read all entries, omits the damaged ones and lists them in `Backup.damage`. Default false. */
+  readonly skipDamaged?: boolean | undefined
 }
 
 /**

@@ -12,7 +12,7 @@ export interface BackupHandler {
    * Yields the encoded chunks of a backup. The consumer must finish or close the iterator, because the store cannot
    * reuse disk space while the iterator is open.
    */
-  backup(revision?: number): AsyncIterable<Uint8Array>
+  backup(request?: BackupRequest): AsyncIterable<Uint8Array>
 }
 
 /** A client that reads nothing for this long is considered dead or suspended, and its backup is aborted. */
@@ -29,7 +29,7 @@ export const backupMethod = {
 export function sendBackup(handler: BackupHandler): handleServerStreamingCall<BackupRequest, Buffer> {
   return async (call) => {
     try {
-      for await (const piece of handler.backup(call.request.revision)) {
+      for await (const piece of handler.backup(call.request)) {
         if (call.cancelled) return
         if (!call.write(asBuffer(piece))) await drained(call)
       }

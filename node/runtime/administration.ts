@@ -4,6 +4,7 @@ import { readBackup } from '../backup.ts'
 import type { Engine } from '../engine/engine.ts'
 import type { Log } from '../engine/event-log.ts'
 import { after } from '../shared/event-loop.ts'
+import { LIMITS } from '../shared/limits.ts'
 import type { Store } from '../store/index.ts'
 
 /** How long a leadership transfer waits for confirmation that the successor has taken over, in ms. */
@@ -13,6 +14,7 @@ const POLL_MS = 5
 /** Handles administrative requests. Any node can serve a backup, but all other requests must go to the leader. */
 export function createAdminHandler(engine: Engine, store: Store, log: Log): AdminHandler {
   const leader = (): string => engine.leader?.address ?? ''
+  let backups = 0
   return {
     transfer: (to) => transfer(engine, to, log),
     changeMembers: (request) => {
@@ -31,10 +33,21 @@ export function createAdminHandler(engine: Engine, store: Store, log: Log): Admi
       new Promise((resolve) => {
         engine.manageModules(request, caller, (response) => resolve(modulesResponse(leader(), response)))
       }),
-    // The store may lag behind the executor. Wait for the executor's revision, so that the backup includes every
-    // transaction that this node has acknowledged.
-    backup: (revision = 0) =>
-      readBackup(store, engine.config?.cluster ?? '', Math.max(revision, engine.executor.revision)),
+    async *backup(request = { revision: 0 }) {
+      if (backups >= LIMITS.backupsMax) {
+        log.warn({ limit: LIMITS.backupsMax }, 'rejected a backup, because too many are in progress')
+        throw new Error(`${LIMITS.backupsMax} backups are already in progress on this node; try again later`)
+      }
+      // The store may lag behind the executor. Wait for the executor's revision, so that the backup includes every
+      // transaction that this node has acknowledged.
+      const revision = Math.max(request.revision, engine.executor.revision)
+      backups += 1
+      try {
+        yield* readBackup(store, engine.config?.cluster ?? '', { ...request, revision })
+      } finally {
+        backups -= 1
+      }
+    },
     restore: ({ undo, ...piece }) =>
       new Promise((resolve) => {
         engine.restore(undo ? null : piece, (response) => resolve({ leader: leader(), ...restoreResponse(response) }))

@@ -1,4 +1,5 @@
 import { InProcessServer, type NodeStatus } from '../api/index.ts'
+import { salvageAdvice } from '../backup.ts'
 import { connectPeers, type DividedNetwork, type NetworkPeers } from '../peer/index.ts'
 import { reasonOf } from '../shared/reason.ts'
 import { TICK_MS } from '../shared/tick.ts'
@@ -17,6 +18,7 @@ import { type Log, Node } from './node.ts'
 
 // Entry point for in-process nodes. This is the only module in `node/` that `client/local.ts` imports.
 export type { InProcessServer, NodeStatus } from '../api/index.ts'
+export { salvageBackup } from '../backup.ts'
 export { createMemoryNetwork, DividedNetwork, type Network } from '../peer/index.ts'
 export { type Storage, StoreError } from '../store/index.ts'
 export type { Log } from './node.ts'
@@ -73,7 +75,8 @@ async function openStoreAt(place: string | Storage, isAlone: boolean): Promise<S
     const remedy = isAlone
       ? 'restore a backup into a new directory'
       : 'delete this directory, then remove this node and add another one'
-    throw new StoreError('corrupt', `${damage.replace(/\.$/, '')}; ${remedy}.`, error)
+    const salvage = isAlone ? ` ${salvageAdvice(place)}` : ''
+    throw new StoreError('corrupt', `${damage.replace(/\.$/, '')}; ${remedy}.${salvage}`, error)
   }
 }
 

@@ -62,6 +62,8 @@ export const LIMITS = {
    * backup, so we can only estimate its last revision. Watches also use the large gap to detect a restore.
    */
   restoreRevisions: 86_400_000_000,
+  /** Maximum number of backups that a node serves concurrently. Each one occupies one of lmdb's 126 readers. */
+  backupsMax: 16,
   /** Maximum size of a stored row key. This is lmdb's limit with 4 KiB pages. */
   rowKeyBytesMax: 1_978,
   /**

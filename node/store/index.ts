@@ -14,6 +14,7 @@ export {
 } from './errors.ts'
 export { damageIn, markDamaged, setAside, wasSetAside } from './lmdb/damage.ts'
 export type { OnCompaction, OnConversion } from './lmdb/progress.ts'
+export { Salvage } from './lmdb/salvage.ts'
 export { lmdbStorage, openLmdbStore } from './lmdb/store.ts'
 export { createMemoryDisk, type MemoryDisk, openMemoryStore } from './memory.ts'
 export type { MergeObserver } from './merge-observer.ts'
@@ -31,7 +32,7 @@ export {
 export { placeOf as redisPlaceOf } from './redis/connection.ts'
 export { markRedisDataDamaged, replaceRedisData, wasReplacedInRedis } from './redis/replacement.ts'
 export { openRedisStore, redisStorage } from './redis/storage.ts'
-export { decodeSession, type Entry, encodeSession, type Session, withTraits } from './rows.ts'
+export { decodeEntryMetadata, decodeSession, type Entry, encodeSession, type Session, withTraits } from './rows.ts'
 export { hashState, type StoreSnapshot } from './snapshot.ts'
 export { type OpenStorage, type Storage, type StorageUsage, UNMEASURED } from './storage.ts'
 export type {
@@ -41,5 +42,14 @@ export type {
   Restored,
   Usage,
 } from './store.ts'
-export { type Row, type RowChange, type Snapshot, TABLES, type Table, type TableBytes, type Tables } from './tables.ts'
+export {
+  type Row,
+  type RowChange,
+  type Snapshot,
+  TABLES,
+  type Table,
+  type TableBytes,
+  type Tables,
+  textOf,
+} from './tables.ts'
 export type { LogPlace, LogPosition, LogReading, WriteAheadLog } from './wal/log.ts'

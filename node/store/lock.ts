@@ -55,6 +55,20 @@ export async function lockDirectory(directory: string): Promise<Lock> {
   return process.platform === 'linux' ? lockBySocket(directory) : lockByFlock(directory)
 }
 
+/** Rejects with a StoreError `locked` if a process on this machine uses the directory. Creates no file. */
+export async function throwIfLocked(directory: string): Promise<void> {
+  const descriptor = openSync(directory, constants.O_RDONLY)
+  try {
+    for (const name of readdirSync(directory).filter(isLockFile)) {
+      if (name === FLOCK_FILE && process.platform !== 'linux') await (await lockByFlock(directory)).unlock()
+      else if (await isAlive(`/proc/self/fd/${descriptor}/${name}`))
+        throw new StoreError('locked', 'it is in use; stop the node first')
+    }
+  } finally {
+    closeSync(descriptor)
+  }
+}
+
 /**
  * The boot id used in socket names. All processes on a machine, including those in containers, see the same id until
  * the machine reboots.

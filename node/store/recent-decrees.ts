@@ -169,7 +169,7 @@ function* decreeChanges(decrees: ReadonlyMap<number, Decree | null>): Iterable<R
 const SLOT_BYTES = 8
 
 /** The key of the accepted decree. It is shorter than the slot keys, so it cannot collide with them. */
-const ACCEPTED_KEY = Buffer.from([0])
+export const ACCEPTED_KEY = Buffer.from([0])
 
 function slotKey(slot: number): Buffer {
   const key = Buffer.alloc(SLOT_BYTES)

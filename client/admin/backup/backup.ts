@@ -2,7 +2,7 @@ import { createHash } from 'node:crypto'
 import type { Writable } from 'node:stream'
 import { pipeline } from 'node:stream/promises'
 import { createGzip } from 'node:zlib'
-import type { BackupPiece, BackupState } from '../../../proto/gen/decree/v1/store.ts'
+import type { BackupDamage, BackupPiece, BackupState } from '../../../proto/gen/decree/v1/store.ts'
 import { DecreeError } from '../../errors.ts'
 import { type ClusterAccess, fetchClusterStatus } from '../fetch-status.ts'
 import { usesPostgres } from '../health.ts'
@@ -31,6 +31,13 @@ export interface Backup {
   readonly time: Date
   /** The ID of the cluster that was backed up. */
   readonly cluster: string
+  /** Present only if `skipDamaged` was set and the backup is incomplete, or may be. */
+  readonly damage?: {
+    /** The keys that were omitted. Keys that begin with U+0000 hold access tokens or modules. */
+    readonly skipped: readonly string[]
+    /** Sentences that describe any further consequences. */
+    readonly warnings: readonly string[]
+  }
 }
 
 /** How a backup is saved. */
@@ -55,16 +62,19 @@ export interface SaveOptions {
 export async function backUp(
   access: ClusterAccess,
   to: string | Writable,
-  options: SaveOptions & { readonly timeoutMs?: number | undefined; readonly survivors?: boolean | undefined } = {},
+  options: SaveOptions & {
+    readonly timeoutMs?: number | undefined
+    readonly survivors?: boolean | undefined
+    readonly skipDamaged?: boolean | undefined
+  } = {},
 ): Promise<Backup> {
-  const { timeoutMs, survivors = false } = options
-  const { addresses, revision } = await (survivors ? findSurvivors : findSources)(access, timeoutMs)
+  const { timeoutMs, survivors = false, skipDamaged = false } = options
+  const found = await (survivors ? findSurvivors : findSources)(access, timeoutMs)
   // If a node fails midway through a backup to a file, start over with the next node. A backup to a stream cannot start
-  // over, because the stream cannot be rewound.
-  const sources = typeof to === 'string' ? addresses.map((address) => [address]) : [addresses]
-  return firstReachable(sources, (each) =>
-    saveBackup(receiveBackup(access, { addresses: each, revision }), to, options),
-  )
+  // over, because the stream cannot be rewound. With `skipDamaged`, `receiveBackup` chooses among all nodes.
+  const save = (sources: typeof found) => saveBackup(receiveBackup(access, sources), to, options)
+  if (typeof to !== 'string' || skipDamaged) return save({ ...found, skipDamaged })
+  return firstReachable(found.addresses, (address) => save({ ...found, addresses: [address] }))
 }
 
 /** Saves the chunks of a backup. Throws the same errors as `backUp`. */
@@ -83,8 +93,10 @@ export async function saveBackup(
   }
 }
 
-function summaryOf({ entries, revision, slot, timeMs, cluster }: BackupState): Backup {
-  return { entries, revision, slot, time: new Date(timeMs), cluster }
+type Written = BackupState & Pick<Backup, 'damage'>
+
+function summaryOf({ entries, revision, slot, timeMs, cluster, damage }: Written): Backup {
+  return { entries, revision, slot, time: new Date(timeMs), cluster, ...(damage && { damage }) }
 }
 
 /**
@@ -134,12 +146,15 @@ export async function writeBackup(
   to: Writable,
   onProgress: OnEntries = () => {},
   end = true,
-): Promise<BackupState> {
+): Promise<Written> {
+  const damage: BackupDamage = { skipped: [], warnings: [] }
   let state: BackupState | undefined
   const lines = async function* (): AsyncGenerator<string> {
     const hash = createHash('sha256')
     let written = 0
     for await (const piece of pieces) {
+      damage.skipped.push(...(piece.damage?.skipped ?? []))
+      damage.warnings.push(...(piece.damage?.warnings ?? []))
       let text = ''
       if (piece.state !== undefined) {
         state = piece.state
@@ -149,7 +164,7 @@ export async function writeBackup(
       hash.update(text)
       yield text
       written += piece.entries.length
-      onProgress({ entries: written, all: state?.entries ?? 0 })
+      if (state !== undefined) onProgress({ entries: written, all: state.entries })
     }
     if (written !== state?.entries) {
       throw new DecreeError('unreachable', `only ${written} of ${state?.entries} entries were received`)
@@ -157,5 +172,5 @@ export async function writeBackup(
     yield formatTrailer({ entries: written, sha256: hash.digest('hex') })
   }
   await pipeline(lines(), createGzip(), to, { end })
-  return state as BackupState
+  return { ...(state as BackupState), ...(damage.skipped.length + damage.warnings.length > 0 && { damage }) }
 }

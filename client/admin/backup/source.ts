@@ -1,5 +1,5 @@
 import { status as codes, type ServiceError } from '@grpc/grpc-js'
-import { AdminClient, type BackupPiece } from '../../../proto/gen/decree/v1/store.ts'
+import { AdminClient, type BackupPiece, type BackupRequest } from '../../../proto/gen/decree/v1/store.ts'
 import { MARKED_MS } from '../../../proto/wire/entries-format.ts'
 import { DecreeError } from '../../errors.ts'
 import { OWN_CONNECTION_OPTIONS } from '../../limits.ts'
@@ -19,9 +19,10 @@ import { timeAheadMs } from '../remarks.ts'
 const CHUNK_TIMEOUT_MS = 90_000
 
 /** The nodes that can serve a backup, in order of preference, and the revision that the backup must include. */
-interface Sources {
+interface Sources extends Readonly<BackupRequest> {
   readonly addresses: readonly string[]
-  readonly revision: number
+  /** The nodes that have the most recent data, if the other nodes cannot catch up. */
+  readonly newest?: readonly string[]
 }
 
 /**
@@ -51,7 +52,8 @@ export async function findSurvivors(access: ClusterAccess, timeoutMs?: number): 
   const formed = found.flatMap((server) => (server.reached && server.status.cluster !== '' ? [server] : []))
   if (formed.length === 0) throw new DecreeError('unreachable', assessHealth(found).summary)
   const addresses = formed.sort((a, b) => b.status.complete - a.status.complete).map(({ address }) => address)
-  return { addresses, revision: 0 }
+  const newest = addresses.filter((_, index) => formed[index]?.status.complete === formed[0]?.status.complete)
+  return { addresses, newest, revision: 0 }
 }
 
 /**
@@ -61,10 +63,14 @@ export async function findSurvivors(access: ClusterAccess, timeoutMs?: number): 
  * Throws a DecreeError: `not_allowed` if the access token does not allow backups, `unreachable` if the node cannot send
  * all chunks.
  */
-async function* receiveFrom(access: ClusterAccess, address: string, revision: number): AsyncGenerator<BackupPiece> {
+async function* receiveFrom(
+  access: ClusterAccess,
+  address: string,
+  request: BackupRequest,
+): AsyncGenerator<BackupPiece> {
   const aheadMs = timeAheadMs([await fetchNodeStatus(access, address)])
   const client = new AdminClient(address, access.credentials, OWN_CONNECTION_OPTIONS)
-  const call = client.backup({ revision })
+  const call = client.backup(request)
   const release = access.signal && onAbort(access.signal, () => call.cancel())
   let isSilent = false
   const giveUp = () => {
@@ -76,7 +82,10 @@ async function* receiveFrom(access: ClusterAccess, address: string, revision: nu
     for await (const piece of call) {
       // Time spent in the consumer does not count toward the timeout.
       clearTimeout(timer)
-      yield shiftChunkTimes(piece as BackupPiece, -aheadMs)
+      // While the node verifies its entries, it sends empty chunks to show that it is still working.
+      const { state, damage, entries } = piece as BackupPiece
+      if (!request.verifyFirst || state || damage || entries.length > 0)
+        yield shiftChunkTimes(piece as BackupPiece, -aheadMs)
       timer = setTimeout(giveUp, CHUNK_TIMEOUT_MS)
     }
   } catch (error) {
@@ -103,16 +112,38 @@ async function* receiveFrom(access: ClusterAccess, address: string, revision: nu
  * Tries each address in turn until a node starts sending a backup, and then yields that backup's chunks. Throws a
  * DecreeError on failure.
  */
-export async function* receiveBackup(
-  access: ClusterAccess,
-  { addresses, revision }: Sources,
-): AsyncGenerator<BackupPiece> {
-  const { first, pieces } = await firstReachable(addresses, async (address) => {
-    const pieces = receiveFrom(access, address, revision)
+export async function* receiveBackup(access: ClusterAccess, sources: Sources): AsyncGenerator<BackupPiece> {
+  const attempts = planAttempts(sources)
+  const { first, pieces } = await firstReachable(attempts, async (attempt) => {
+    // A node must find any damage before its first chunk, because we cannot switch to the next node afterwards.
+    const pieces = receiveFrom(access, attempt.address, {
+      ...attempt,
+      verifyFirst: attempt.skipDamaged || attempt !== attempts.at(-1),
+    })
     return { first: await pieces.next(), pieces }
   })
-  if (!first.done) yield first.value
-  yield* pieces
+  try {
+    if (!first.done) yield first.value
+    yield* pieces
+  } finally {
+    // Free the node's backup slot even if the consumer stops after the first chunk.
+    await pieces.return(undefined)
+  }
+}
+
+/** Lists the requests to try, in order. Entries are skipped only if no up-to-date node can send a complete backup. */
+function planAttempts({ addresses, newest = addresses, revision, skipDamaged }: Sources) {
+  const ask = (nodes: readonly string[], skips: boolean) =>
+    nodes.map((address) => ({ address, revision, skipDamaged: skips }))
+  if (!skipDamaged) return ask(addresses, false)
+  // Ask each node twice, because the discovery of a damaged page can invalidate the node's snapshot.
+  return [
+    ...ask(newest, false),
+    ...ask(
+      addresses.flatMap((address) => [address, address]),
+      true,
+    ),
+  ]
 }
 
 /** Tries the sources in order until one is reachable. If none is, throws a DecreeError that lists every failure. */
@@ -129,7 +160,7 @@ export async function firstReachable<Source, T>(
       failures.push(error.message)
     }
   }
-  throw new DecreeError('unreachable', failures.join('; '))
+  throw new DecreeError('unreachable', [...new Set(failures)].join('; '))
 }
 
 export function isUnreachable(error: unknown): error is DecreeError {
@@ -141,6 +172,7 @@ export function shiftChunkTimes(piece: BackupPiece, ms: number): BackupPiece {
   if (ms === 0) return piece
   const { state, entries } = piece
   return {
+    ...piece,
     state: state && { ...state, timeMs: Math.max(0, state.timeMs + ms) },
     entries: entries.map((entry) => shiftExpiry(entry, ms)),
   }

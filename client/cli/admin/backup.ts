@@ -1,3 +1,4 @@
+import { quoted } from '../../../lang/tools/visible.ts'
 import { backUp, restoreFile, saveBackup } from '../../admin/backup/backup.ts'
 import { backUpRegularly } from '../../admin/backup/regular.ts'
 import { undoRestore } from '../../admin/backup/restore.ts'
@@ -27,6 +28,7 @@ import { withStoredData } from './stored-data.ts'
 interface BackupCommandOptions extends SharedOptions {
   readonly directory?: string
   readonly survivors?: boolean
+  readonly skipDamaged?: boolean
   readonly every?: string
   readonly keep?: string
 }
@@ -35,6 +37,8 @@ interface BackupCommandOptions extends SharedOptions {
 const KEEP_DEFAULT = 48
 const KEEP_MAX = 100_000
 const INTERVAL_MS_MAX = 7 * 86_400_000
+/** The exit status if a backup was written, but is or may be incomplete. */
+const INCOMPLETE_STATUS = 5
 
 export function addBackupCommands(define: Define, streams: Streams): void {
   define<BackupCommandOptions>(
@@ -46,7 +50,13 @@ export function addBackupCommands(define: Define, streams: Streams): void {
       validateLocation(given)
       // If the backup is written to standard output, print the summary to standard error instead.
       const output = file === '-' ? streams.stderr : streams.stdout
-      return runAndReport(given, { ...streams, stdout: output }, (progress) => backup(given, file, streams, progress))
+      let isIncomplete = false
+      const status = await runAndReport(given, { ...streams, stdout: output }, async (progress) => {
+        const result = await backup(given, file, streams, progress)
+        isIncomplete = 'damage' in result.fields
+        return result
+      })
+      return isIncomplete ? INCOMPLETE_STATUS : status
     },
   )
     .argument('<file>', 'the output file (- for standard output), or a directory with --every')
@@ -56,7 +66,11 @@ export function addBackupCommands(define: Define, streams: Streams): void {
       `number of backups to keep, besides the last one of each day and week (default: ${KEEP_DEFAULT})`,
     )
     .option('--survivors', 'back up the most up-to-date node of a cluster that has no majority')
-    .option('--directory <path>', 'back up an openLocal data directory instead of a cluster')
+    .option('--skip-damaged', `save what is readable; exit with ${INCOMPLETE_STATUS} if anything may be missing`)
+    .option(
+      '--directory <path>',
+      'back up an openLocal data directory, or with --skip-damaged, that of any stopped node',
+    )
   define<RestoreCommandOptions>(
     'restore',
     'restores a backup into an empty cluster, or resumes a restore; with PREFIX, restores ' +
@@ -95,7 +109,7 @@ async function backup(
   if (file === '-' && stdout.isTTY === true) {
     throw new UsageError('A backup is binary; specify a file or redirect standard output.')
   }
-  const { directory, survivors } = given
+  const { directory, survivors, skipDamaged } = given
   // If the reader closes the pipe early, this process exits immediately. Set a failing exit status in advance, so that
   // a truncated backup does not look like a success.
   if (file === '-' && stdout === process.stdout) process.exitCode = 1
@@ -105,18 +119,28 @@ async function backup(
     guard: removeOnSignal,
     end: to !== process.stdout,
   }
-  const { entries, revision, slot, time, cluster } = await (directory === undefined
-    ? backUp(clusterOf(given), to, { ...saving, timeoutMs: timeoutOf(given), survivors })
-    : withStoredData(directory, (data) => saveBackup(data.backup(), to, saving))
-  ).catch((error: unknown) => {
+  const save = async () => {
+    if (directory === undefined)
+      return backUp(clusterOf(given), to, { ...saving, timeoutMs: timeoutOf(given), survivors, skipDamaged })
+    if (!skipDamaged) return withStoredData(directory, (data) => saveBackup(data.backup(), to, saving))
+    const { salvageLocalData } = await import('../../local-data.ts')
+    return saveBackup(salvageLocalData(directory), to, saving)
+  }
+  const made = await save().catch((error: unknown) => {
     if (survivors || !(error instanceof DecreeError && error.code === 'timeout')) throw error
     const remedy = '--survivors saves what is left of a cluster without a majority'
     throw new DecreeError(error.code, `${error.message}; ${remedy}`, { cause: error })
   })
-  return {
-    text: `${file === '-' ? 'the backup' : file} has ${entriesText(entries)} as of ${time.toISOString()}, revision ${revision}`,
-    fields: { entries, revision, slot, time, cluster },
-  }
+  const { entries, revision, time, damage } = made
+  const text = `${file === '-' ? 'the backup' : file} has ${entriesText(entries)} as of ${time.toISOString()}, revision ${revision}`
+  if (damage === undefined) return { text, fields: made }
+  const { skipped, warnings } = damage
+  const lines = [
+    ...skipped.map((key) => `skipped: ${quoted(key)}`),
+    ...warnings.map((warning) => `warning: ${warning}`),
+    `${text}, but ${skipped.length === 0 ? 'may be incomplete or outdated' : `lacks ${entriesText(skipped.length)}`}`,
+  ]
+  return { text: lines.join('\n'), fields: { status: 'incomplete', ...made } }
 }
 
 /**
@@ -132,6 +156,8 @@ async function runScheduledBackups(
   if (given.directory !== undefined || given.survivors) {
     throw new UsageError('--every cannot be used with --directory or --survivors.')
   }
+  // Incomplete backups would eventually replace the complete ones, which hold the last copies of the damaged entries.
+  if (given.skipDamaged) throw new UsageError('--every cannot be used with --skip-damaged.')
   const { every = '', json = false } = given
   const everyMs = parseValidity(every) ?? Number.POSITIVE_INFINITY
   if (everyMs > INTERVAL_MS_MAX) {

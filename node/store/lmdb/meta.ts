@@ -95,7 +95,7 @@ const META_BYTES = 144
 export type Meta = NonNullable<ReturnType<typeof metaAt>>
 
 /** Parses the meta page at `position`. Returns null if the page is truncated. */
-function metaAt(descriptor: number, position: number) {
+export function metaAt(descriptor: number, position: number) {
   const bytes = read(descriptor, position, HEADER_BYTES + META_BYTES)
   if (bytes === null) return null
   return {

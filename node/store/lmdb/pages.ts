@@ -9,6 +9,7 @@ import {
   LEAF,
   META_PAGES,
   type Meta,
+  metaAt,
   NO_PAGE,
   newestMeta,
   read,
@@ -58,11 +59,17 @@ export class PageFile {
   readonly #pages: number
 
   /** Pass `pageBytes` if it is known, because the meta pages may be damaged. */
-  constructor(descriptor: number, pageBytes?: number) {
+  constructor(descriptor: number, pageBytes?: number, meta = newestMeta(descriptor)) {
     this.#descriptor = descriptor
-    this.#meta = newestMeta(descriptor)
+    this.#meta = meta
     this.pageBytes = pageBytes ?? this.#meta?.pageBytes ?? 4096
     this.#pages = Math.floor(fstatSync(descriptor).size / this.pageBytes)
+  }
+
+  /** The file as of the previous commit, whose pages lmdb keeps until the next commit. */
+  previous(): PageFile {
+    const position = (this.#meta?.commit ?? 0n) % 2n === 0n ? this.pageBytes : 0
+    return new PageFile(this.#descriptor, this.pageBytes, metaAt(this.#descriptor, position))
   }
 
   /** An estimate of the space that the tables use. */
@@ -122,6 +129,15 @@ export class PageFile {
       const page = this.#page(number, walk, true)
       yield page === null ? [] : this.#rowsOf(page)
     }
+  }
+
+  /** Returns the values of `key` in one page. There can be several, because a damaged key can equal another key. */
+  valuesAt(number: number, key: Uint8Array): readonly Uint8Array[] {
+    const page = this.#page(number, { seen: new Uint8Array(), damaged: null }, true)
+    const values = page?.nodes.flatMap((node) =>
+      keyOf(page.bytes, node).equals(key) ? (this.#valueOf(page, node) ?? []) : [],
+    )
+    return values ?? []
   }
 
   #newWalk(): Walk {

@@ -1,0 +1,153 @@
+import { cpSync, createWriteStream, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest'
+import { saveBackup } from '../../client/admin/backup/backup.ts'
+import { receiveBackup } from '../../client/admin/backup/source.ts'
+import { administer } from '../../client/admin.ts'
+import { connect, type Database } from '../../client/index.ts'
+import { openLocal } from '../../client/local.ts'
+import { openLocalData } from '../../client/local-data.ts'
+import { startServer } from '../../client/server.ts'
+import { runClient } from '../../client/testing/run-client.ts'
+import { freeAddresses } from '../../proto/testing/addresses.ts'
+import { PLAIN_CREDENTIALS } from '../../proto/transport/channel.ts'
+
+const root = mkdtempSync(join(tmpdir(), 'decree-salvage-'))
+const [crashed, file] = [join(root, 'crashed'), join(root, 'backup.gz')]
+const newDirectory = () => mkdtempSync(join(root, 'data-'))
+const STORED = { a: 'first value', big: 'x'.repeat(20_000), lease: 'owner value', owned: 'o' }
+const LATEST = { ...STORED, logged: 'logged value', last: 'last value' }
+
+async function start(dataDir = newDirectory()) {
+  const [myIp = ''] = await freeAddresses(1)
+  const server = await startServer({ myIp, nodeIps: [myIp], dataDir, logLevel: 'silent' })
+  const db = await connect(server.address)
+  const stop = () => db.close().then(() => server.stop())
+  return { address: server.address, db, admin: administer(server.address), dataDir, stop }
+}
+
+/** Starts a node whose data file contains `STORED`. */
+async function startFilled() {
+  const node = await start()
+  await node.db.load([...Object.entries(STORED), ['gone', 1]])
+  await node.admin.backup(file)
+  await node.db.run('put "owned" "o" ttl "lease"; delete "gone";')
+  await node.admin.backup(file)
+  return node
+}
+
+/** Flips a bit in every occurrence of `text`. */
+function garble(bytes: Buffer, text: string): Buffer {
+  expect(bytes.includes(text)).toBe(true)
+  for (let at = bytes.indexOf(text); at >= 0; at = bytes.indexOf(text)) bytes[at] = bytes[at]! ^ 1
+  return bytes
+}
+
+function garbleData(directory: string, ...texts: string[]): void {
+  const path = join(directory, 'data.mdb')
+  writeFileSync(path, texts.reduce(garble, readFileSync(path)), { flag: 'r+' })
+}
+
+async function restore(): Promise<Database> {
+  const directory = newDirectory()
+  expect(await runClient(['restore', file, '--directory', directory])).toMatchObject({ status: 0 })
+  const db = await openLocal({ directory })
+  onTestFinished(() => db.close())
+  return db
+}
+
+async function contentOf(db: Database) {
+  const found: Record<string, unknown> = {}
+  for await (const { key, value } of db.scan('')) found[key] = value
+  return found
+}
+
+const salvage = (directory: string) => runClient(['backup', '--skip-damaged', '--directory', directory, file])
+
+beforeAll(async () => {
+  const node = await startFilled()
+  await node.db.put('logged', LATEST.logged)
+  await node.db.put('last', LATEST.last)
+  cpSync(node.dataDir, crashed, { recursive: true, filter: (path) => !path.includes('held-by-') })
+  await node.stop()
+})
+
+afterAll(() => rmSync(root, { recursive: true }))
+
+it('--skip-damaged lists a damaged owner and module, and saves the rest', async () => {
+  const node = await startFilled()
+  onTestFinished(node.stop)
+  await node.admin.modules.deploy('module shop; export program one() { return "module text"; }')
+  const backup = (...args: string[]) => runClient(['--server-ip', node.address, 'backup', file, ...args])
+  expect(await backup('--skip-damaged')).toMatchObject({ status: 0 })
+  garbleData(node.dataDir, 'owner value')
+  expect(await backup()).toMatchObject({ status: 1, stderr: expect.stringMatching(/"lease".*--skip-damaged/) })
+  garbleData(node.dataDir, 'module text')
+  const { status, stdout } = await backup('--skip-damaged')
+  expect(stdout).toMatch(/skipped: "lease".*module "shop".*owned by "lease".*lacks 3 entries/s)
+  expect(status).toBe(5)
+  const db = await restore()
+  expect(await contentOf(db)).toEqual({ ...STORED, lease: undefined })
+  await db.put('lease', 1)
+  await db.delete('lease')
+  expect(await db.get('owned')).toBe(null)
+})
+
+it.each([false, true])('a stream gets a complete backup from the sound node (skipDamaged: %s)', async (skipDamaged) => {
+  const nodes = [await startFilled(), await startFilled()] as const
+  for (const { stop } of nodes) onTestFinished(stop)
+  garbleData(nodes[0].dataDir, 'first value')
+  const addresses = nodes.map(({ address }) => address)
+  const pieces = receiveBackup(
+    { servers: addresses, credentials: PLAIN_CREDENTIALS },
+    { addresses, revision: 0, skipDamaged },
+  )
+  expect(await saveBackup(pieces, createWriteStream(file))).toMatchObject({ entries: 4 })
+})
+
+it('a directory is read only once its node has stopped, and skipped tokens cause a warning', async () => {
+  const node = await startFilled()
+  await node.admin.tokens.add({ name: 'operator', admin: true })
+  expect(await salvage(node.dataDir)).toMatchObject({ status: 1, stderr: expect.stringContaining('in use') })
+  await node.stop()
+  garbleData(node.dataDir, 'operator')
+  expect(await salvage(node.dataDir)).toMatchObject({ status: 5, stdout: expect.stringContaining('every client') })
+})
+
+/** Without a list of keys, the deleted key reappears if its tombstone has already been dropped. */
+const AT_LEAST_LATEST = expect.objectContaining(LATEST)
+const WITHOUT_LAST = { ...LATEST, last: undefined }
+
+it.each<[string, string, (bytes: Buffer) => Buffer, number, object]>([
+  ['no damage', 'data.mdb', (bytes) => bytes, 0, LATEST],
+  ['a damaged entry', 'data.mdb', (bytes) => garble(bytes, 'first value'), 5, { ...LATEST, a: undefined }],
+  ['no state', 'data.mdb', (bytes) => garble(bytes, 'state'), 5, LATEST],
+  ['no manifest', 'data.mdb', (bytes) => garble(bytes, 'manifest'), 5, AT_LEAST_LATEST],
+  ['one meta page', 'data.mdb', (bytes) => bytes.fill(0, 0, 4096), 5, LATEST],
+  ['no meta page', 'data.mdb', (bytes) => bytes.fill(0, 0, 8192), 5, AT_LEAST_LATEST],
+  ['an empty data file', 'data.mdb', (bytes) => bytes.subarray(0, 0), 5, LATEST],
+  ['no log header', 'journal-1', (bytes) => bytes.fill(0, 0, 4096), 5, LATEST],
+  ['a lost log tail', 'journal-1', (bytes) => bytes.fill(0, bytes.indexOf('last value')), 5, WITHOUT_LAST],
+  ['a truncated log', 'journal-1', (bytes) => bytes.subarray(0, bytes.indexOf('last value')), 5, WITHOUT_LAST],
+])('a directory with %s is saved without being modified', async (_, name, damage, status, expected) => {
+  const directory = newDirectory()
+  cpSync(crashed, directory, { recursive: true })
+  writeFileSync(join(directory, name), damage(readFileSync(join(directory, name))))
+  writeFileSync(join(directory, 'damage-found'), 'The data is damaged.')
+  const files = () => readdirSync(directory).map((each) => [each, readFileSync(join(directory, each), 'latin1')])
+  const before = files()
+  expect(await salvage(directory)).toMatchObject({ status, stderr: '' })
+  expect(files()).toEqual(before)
+  expect(await contentOf(await restore())).toEqual(expected)
+})
+
+it('a node rejects a 17th concurrent backup until another one finishes', async () => {
+  const data = await openLocalData(newDirectory())
+  onTestFinished(data.close)
+  const backups = Array.from({ length: 16 }, () => data.backup())
+  await Promise.all(backups.map((backup) => backup.next()))
+  await expect(data.backup().next()).rejects.toThrow('16 backups are already in progress')
+  await backups[0]!.return(undefined)
+  expect(await saveBackup(data.backup(), file)).toMatchObject({ entries: 0 })
+})
