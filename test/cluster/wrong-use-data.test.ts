@@ -46,8 +46,8 @@ describe('a data directory', () => {
 
   const file = () => join(data, 'data.mdb')
 
-  const REMEDY =
-    'restore a backup, or if there are other members, list them in --node-ips and start the node with --join'
+  const remedy = () =>
+    `restore a backup, or if there are other members, list them in --node-ips and start the node with --join. To save what is readable, run: decree-client backup --skip-damaged --directory ${data} FILE`
 
   /**
    * Modifies a stopped node's data file, and returns the server's startup error. Also checks that the server leaves the
@@ -144,18 +144,18 @@ describe('a data directory', () => {
 
   it("is rejected if the data file's header is corrupt", async () => {
     expect(await refusalOf((bytes) => Buffer.concat([Buffer.alloc(4096), bytes.subarray(4096)]))).toBe(
-      `The data file in ${data} is not a Decree file, or its header is corrupt; ${REMEDY}.`,
+      `The data file in ${data} is not a Decree file, or its header is corrupt; ${remedy()}`,
     )
   })
 
   it("is rejected if the data file's second page is corrupt", async () => {
     const said = await refusalOf((bytes) => Buffer.from(bytes).fill(0xff, 4096, 8192))
-    expect(said).toBe(`The data file in ${data} is damaged: its first pages are inconsistent; ${REMEDY}.`)
+    expect(said).toBe(`The data file in ${data} is damaged: its first pages are inconsistent; ${remedy()}`)
   })
 
   it('is rejected if the data file is truncated', async () => {
     expect(await refusalOf((bytes) => bytes.subarray(0, 5_000))).toBe(
-      `The data file in ${data} is truncated: it has only 5000 bytes; ${REMEDY}.`,
+      `The data file in ${data} is truncated: it has only 5000 bytes; ${remedy()}`,
     )
     rmSync(data, { recursive: true })
     expect(await refusalOf((bytes) => bytes.subarray(0, 8_192))).toMatch(/is truncated: it has only 8192 bytes/)

@@ -61,7 +61,9 @@ async function startOn(
     db = await openLocal({ directory })
   } catch (error) {
     expect(error, flipped).toMatchObject({ code: 'internal', message: expect.stringContaining(directory) })
-    expect((error as Error).message, flipped).toMatch(/^[^\n]+; restore a backup into a new directory[^\n]*\.$/)
+    expect((error as Error).message, flipped).toMatch(
+      /^[^\n]+; restore a backup into a new directory\. To save what is readable[^\n]+$/,
+    )
     return 'refused'
   }
   const found = new Map<string, unknown>()

@@ -8,7 +8,6 @@ import { DecreeError } from '../../errors.ts'
 import { unexpectedResponse } from '../../program/requests.ts'
 import { convertLanguageErrors } from '../../program/tools.ts'
 import type { CallOptions } from '../../session/call.ts'
-import { AdminRejection } from '../leader-client.ts'
 import { breakingChanges } from './breaking-changes.ts'
 
 /**
@@ -127,7 +126,8 @@ export function administerModules(send: Send): AdminModules {
     async remove(name, options = {}) {
       const current = await read(name, options).catch((error: unknown) => {
         // The cluster rejects the read if the module is damaged, and removing the module is the remedy for that.
-        if (error instanceof AdminRejection && options.ifHash === undefined) return null
+        if (error instanceof DecreeError && error.code === 'invalid_argument' && options.ifHash === undefined)
+          return null
         throw error
       })
       if (current === undefined) return false

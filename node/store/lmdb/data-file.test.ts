@@ -1,4 +1,4 @@
-import { closeSync, mkdtempSync, openSync, rmSync } from 'node:fs'
+import { closeSync, mkdtempSync, openSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
@@ -143,6 +143,15 @@ it('rebuilds a lost manifest from the rows, but only if they are complete', asyn
   await loseManifest()
   await changeTable(directory, 'entries', (rows) => rows.removeSync(Buffer.from('key-1200')))
   await expect(open()).rejects.toThrow('its rows contradict its manifest')
+})
+
+it('recovers from a zeroed lock file', async () => {
+  expect(damagedKeys()).toEqual([])
+  writeFileSync(join(directory, 'lock.mdb'), Buffer.alloc(PAGE), { flag: 'r+' })
+  await write({ other: 1n })
+  await scrub()
+  expect(damagedKeys()).toEqual([])
+  expect(store.view.get('other')?.value).toBe(1n)
 })
 
 it('corrects a key in which a bit flipped before the file had a manifest', async () => {

@@ -138,7 +138,6 @@ export class DataFile implements RowFile {
   isBeingReplaced = false
   readonly #events: Partial<DataFileEvents>
   readonly #pageBytes: number
-  #hasRejectedCommit = false
   #bytes: TableBytes = { used: 0, reusable: 0 }
   #writing: Promise<void> = Promise.resolve()
   #isClosed = false
@@ -167,19 +166,13 @@ export class DataFile implements RowFile {
   }
 
   commit(changes: readonly FileChange[], done: (failure: unknown) => void): void {
-    this.#run(
-      () => this.lmdb.commit(changes),
-      (failure) => {
-        this.#hasRejectedCommit = failure instanceof StoreError
-        done(failure)
-      },
-    )
+    this.#run(() => this.lmdb.commit(changes), done)
   }
 
   mend(manifest: Manifest, unwritten: readonly FileChange[], done: (failure: unknown) => void): void {
     this.#run(async () => {
       const pages = new PageFile(this.descriptor, this.#pageBytes)
-      const fault = (await findFault(pages)) ?? (this.#hasRejectedCommit ? 'cannot be updated' : null)
+      const fault = (await findFault(pages)) ?? (this.lmdb.hasFailed ? 'makes lmdb fail' : null)
       if (fault === null) return
       this.#events.onRewrite?.(fault)
       this.isBeingReplaced = true

@@ -49,6 +49,8 @@ export function checkMetaPages(descriptor: number): string | null {
   for (const root of newest.roots) {
     if (root === NO_PAGE) continue
     if (root < META_PAGES || root > newest.lastPage) return DAMAGED
+    // The file can be rewritten without the free-page list, but not without the table catalog.
+    if (root !== newest.roots[1]) continue
     const header = read(descriptor, Number(root) * pageBytes, HEADER_BYTES)
     if (header === null) return `is truncated: it has only ${size} bytes, and page ${root} is missing`
     if (header.readBigUInt64LE(0) !== root || (header.readUInt16LE(FLAGS_OFFSET) & (BRANCH | LEAF)) === 0)

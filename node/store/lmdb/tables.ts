@@ -28,6 +28,8 @@ type Range = Parameters<StoredRows['getRange']>[0]
 /** The tables in an lmdb environment. Nothing is verified here; see `CheckedTables`. */
 export class LmdbTables {
   readonly place: string
+  /** Whether lmdb has reported damage. */
+  hasFailed = false
   readonly #root: Root
   readonly #tables: Readonly<Record<FileTable, StoredRows>>
   /** The read transactions of the snapshots that are still valid. */
@@ -43,11 +45,17 @@ export class LmdbTables {
   get(table: FileTable, key: Uint8Array, reader?: { readonly transaction: Transaction }): Uint8Array | undefined {
     // lmdb's type declarations omit the second parameter.
     const rows: { getBinaryFast(key: Uint8Array, options: unknown): Buffer | undefined } = this.#tables[table]
+    return this.#attempt(() => rows.getBinaryFast(key, reader))
+  }
+
+  /** Returns the result of `read`, or undefined if lmdb fails because of damage. */
+  #attempt<T>(read: () => T): T | undefined {
     try {
-      return rows.getBinaryFast(key, reader)
+      return read()
     } catch (thrown) {
       if (!isDamage(thrown)) throw thrown
       // lmdb rejects all further reads in this transaction, which snapshots may share.
+      this.hasFailed = true
       this.#invalidateSnapshots()
       this.#root.resetReadTxn()
       return undefined
@@ -71,7 +79,9 @@ export class LmdbTables {
   bytes(): TableBytes {
     let [used, all] = [0, 0]
     for (const table of FILE_TABLES) {
-      const { pageSize, treeBranchPageCount, treeLeafPageCount, overflowPages, lastPageNumber } = this.#stats(table)
+      const stats = this.#attempt(() => this.#stats(table))
+      if (stats === undefined) continue
+      const { pageSize, treeBranchPageCount, treeLeafPageCount, overflowPages, lastPageNumber } = stats
       used += (treeBranchPageCount + treeLeafPageCount + overflowPages) * pageSize
       all = (lastPageNumber + 1) * pageSize
     }
@@ -96,6 +106,7 @@ export class LmdbTables {
       })
     } catch (thrown) {
       const cause = await causeOf(thrown)
+      this.hasFailed ||= isDamage(cause)
       if (isDamage(cause))
         throw new StoreError('corrupt', `The data file in ${this.place} is damaged: ${reasonOf(cause)}.`, cause)
       throw new Error(`${reasonOf(cause)}${diskFullHint(this.place)}`, { cause })
@@ -103,16 +114,18 @@ export class LmdbTables {
   }
 
   snapshot(): LmdbSnapshot {
-    const reader = { transaction: this.#root.useReadTransaction() }
-    this.#readers.add(reader)
+    const reader = this.#attempt(() => ({ transaction: this.#root.useReadTransaction() }))
+    if (reader !== undefined) this.#readers.add(reader)
     return {
-      get: (table, key) => (this.#readers.has(reader) ? this.get(table, key, reader) : undefined),
+      get: (table, key) =>
+        reader !== undefined && this.#readers.has(reader) ? this.get(table, key, reader) : undefined,
       rows: (table, after) => {
-        if (!this.#readers.has(reader)) throw new StoreError('corrupt', `The data file in ${this.place} is damaged.`)
+        if (reader === undefined || !this.#readers.has(reader))
+          throw new StoreError('corrupt', `The data file in ${this.place} is damaged.`)
         return this.#tables[table].getRange(rangeAfter(after, reader.transaction))
       },
       release: () => {
-        if (this.#readers.delete(reader)) reader.transaction.done()
+        if (reader !== undefined && this.#readers.delete(reader)) reader.transaction.done()
       },
     }
   }
@@ -164,13 +177,13 @@ function rangeAfter(after: Uint8Array, transaction: Transaction): Range {
   return { transaction, ...(after.length === 0 ? {} : { start: after, exclusiveStart: true }) }
 }
 
-/** Whether an lmdb error is a symptom of a damaged page. A RangeError results from a garbled value size. */
+/**
+ * Whether an lmdb error is a symptom of a damaged page or lock file, rather than of a full or failing disk. A RangeError
+ * results from a garbled value size.
+ */
 function isDamage(thrown: unknown): boolean {
-  return thrown instanceof RangeError || DAMAGE_PATTERN.test(reasonOf(thrown))
+  return thrown instanceof RangeError || /MDB_(?!MAP_FULL|TXN_FULL)|Invalid argument/.test(reasonOf(thrown))
 }
-
-const DAMAGE_PATTERN =
-  /MDB_(CORRUPTED|PAGE_NOTFOUND|PAGE_FULL|CURSOR_FULL|BAD_TXN|BAD_DBI|BAD_VALSIZE|INCOMPATIBLE|PROBLEM|MAP_RESIZED|NOTFOUND|KEYEXIST)/
 
 /**
  * Returns the underlying cause of an lmdb error. The error may have a `commitError` promise that rejects with the
