@@ -195,7 +195,7 @@ export class Client {
     const kind = open.asks
       ? ({ type: 'outcome', number } as const)
       : ({ type: 'program', text: call.program, parameters: parametersOf(call) } as const)
-    const request: Omit<Request, 'deadlineMs'> = {
+    const request: Omit<Request, 'deadlineMs' | 'caller'> = {
       session,
       number: oneShot === null ? number : 1,
       acked: oneShot === null ? this.#acked() : 1,
@@ -212,7 +212,7 @@ export class Client {
   /** Sends a request to a node over the simulated network, and delivers its response. Either message may be lost. */
   #post(
     target: string,
-    request: Omit<Request, 'deadlineMs'>,
+    request: Omit<Request, 'deadlineMs' | 'caller'>,
     respond: (response: Response) => void,
     refused: () => void,
   ): void {
@@ -220,7 +220,8 @@ export class Client {
     const machine = this.#world.machine(target)
     network.send(this.name, target, () =>
       machine.submit(
-        { ...request, deadlineMs: 0, caller: this.#world.caller },
+        // The spread comes last, because V8 is slow to add properties after a leading spread.
+        { deadlineMs: 0, caller: this.#world.caller, ...request },
         this.#options.patienceMs * 2,
         (response) => network.send(target, this.name, () => respond(response)),
         () => network.send(target, this.name, refused),

@@ -80,7 +80,7 @@ export class History {
   }
 
   #add(event: Event): void {
-    this.events.push({ ...event, time: this.#schedule.now })
+    this.events.push({ time: this.#schedule.now, ...event })
     this.#log.add(this.#schedule.now, `line ${this.events.length}: ${JSON.stringify(event)}`)
   }
 }

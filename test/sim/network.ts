@@ -49,16 +49,17 @@ export class SimNetwork {
     const { behavior, counts } = this
     const random = this.#random
     counts.sent += 1
-    if (random.chance(this.#lossy.get(`${from}>${to}`) ?? behavior.loss)) {
+    const link = `${from}>${to}`
+    if (random.chance(this.#lossy.get(link) ?? behavior.loss)) {
       counts.lost += 1
       return
     }
-    this.#scheduleDelivery(from, to, deliver)
+    this.#scheduleDelivery(link, deliver)
     if (random.chance(behavior.duplication) && mayDuplicate) {
       counts.duplicated += 1
       // The duplicate may arrive much later, even after a new ballot has begun or the receiver has restarted.
       this.#schedule.after(random.chance(0.3) ? random.fraction() ** 2 * REPLAY_MS_MAX : 0, () =>
-        this.#scheduleDelivery(from, to, deliver),
+        this.#scheduleDelivery(link, deliver),
       )
     }
   }
@@ -101,28 +102,28 @@ export class SimNetwork {
     this.#cloggedUntil.set(`${from}>${to}`, this.#schedule.now + forMs)
   }
 
-  #scheduleDelivery(from: string, to: string, deliver: () => void): void {
+  #scheduleDelivery(link: string, deliver: () => void): void {
     const { behavior, counts } = this
     const random = this.#random
-    let delayMs = this.#linkDelays.get(`${from}>${to}`) ?? behavior.delayMs * (0.5 + random.fraction())
+    let delayMs = this.#linkDelays.get(link) ?? behavior.delayMs * (0.5 + random.fraction())
     if (random.chance(behavior.tail)) {
       counts.late += 1
       // Skew the distribution, so that most extra delays are short and a few are very long.
       delayMs += behavior.tailMs * random.fraction() ** 4
     }
-    const cloggedMs = (this.#cloggedUntil.get(`${from}>${to}`) ?? 0) - this.#schedule.now
+    const cloggedMs = (this.#cloggedUntil.get(link) ?? 0) - this.#schedule.now
     if (cloggedMs > 0) {
       counts.clogged += 1
       delayMs += cloggedMs
     }
     if (this.#isOrdered) {
       const { now } = this.#schedule
-      const arrivesAt = Math.max(now + delayMs, this.#lastAt.get(`${from}>${to}`) ?? 0)
-      this.#lastAt.set(`${from}>${to}`, arrivesAt)
+      const arrivesAt = Math.max(now + delayMs, this.#lastAt.get(link) ?? 0)
+      this.#lastAt.set(link, arrivesAt)
       delayMs = arrivesAt - now
     }
     this.#schedule.after(delayMs, () => {
-      if (this.isCut(from, to)) counts.cut += 1
+      if (this.#cut.has(link)) counts.cut += 1
       else deliver()
     })
   }

@@ -382,10 +382,10 @@ class Run {
   #tally(program: string): Count {
     const invoked = new Set<unknown>()
     let acknowledged = 0
-    for (const { process, ...event } of this.#world.history.events) {
+    for (const event of this.#world.history.events) {
       if (event.type === 'invoke') {
-        if (event.program === program) invoked.add(process)
-      } else if (invoked.delete(process) && event.type === 'ok') acknowledged += 1
+        if (event.program === program) invoked.add(event.process)
+      } else if (invoked.delete(event.process) && event.type === 'ok') acknowledged += 1
     }
     return { acknowledged, unknown: invoked.size }
   }

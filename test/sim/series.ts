@@ -71,6 +71,9 @@ const UNDECIDED_MAX = 0.01
 /** The smallest acceptable mean number of committed transactions per run. */
 const COMMITTED_MIN = 30
 
+/** The size of a worker's young generation. Most objects in a run are short-lived, so a larger size saves GC time. */
+const YOUNG_GENERATION_MB = 192
+
 /** Runs the seeds in parallel on a pool of workers. */
 export async function runSeries(options: SeriesOptions): Promise<Series> {
   const { from, seeds, size, workers, msMax, failuresMax, onProgress } = options
@@ -95,9 +98,10 @@ export async function runSeries(options: SeriesOptions): Promise<Series> {
       worker.on('error', reject)
       give()
     })
+  const resourceLimits = { maxYoungGenerationSizeMb: YOUNG_GENERATION_MB }
   const all = Array.from(
     { length: Math.min(workers, seeds) },
-    () => new Worker(new URL('./worker.js', import.meta.url), { workerData: data }),
+    () => new Worker(new URL('./worker.js', import.meta.url), { workerData: data, resourceLimits }),
   )
   try {
     await Promise.all(all.map(work))
