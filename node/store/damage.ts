@@ -46,8 +46,9 @@ export class Damage {
   #onDamage(table: Table, key: Uint8Array): void {
     const { entries, sessions, journal } = this.#parts
     const merged = [entries, sessions].find(({ kind }) => table === kind.table || table === kind.deleted)
-    if (merged !== undefined) return merged.noteDamage(textOf(key))
-    // The node's state and its accepted decree are also in memory, and every checkpoint writes them.
+    merged?.noteDamage(textOf(key))
+    if (merged?.damaged.has(textOf(key)) === true) return
+    // Any other row has a replacement in memory: a newer version, the node's state or its accepted decree.
     if (table === 'journal') journal.dropDamaged(key)
     this.wantsCheckpoint = true
   }
