@@ -59,7 +59,7 @@ export class CheckedTables implements Tables, Integrity {
   /** The callbacks of the commits that wait for the next write. */
   readonly #waiting: ((failure: unknown) => void)[] = []
   /** Commits that arrived while the file was being mended, during which the manifest must not change. */
-  readonly #postponed: (() => void)[] = []
+  readonly #postponed: Parameters<Tables['commit']>[] = []
   #isBusy = false
   #mustMend = false
   /** Whether more damage was found after the file was last mended. */
@@ -234,7 +234,7 @@ export class CheckedTables implements Tables, Integrity {
       const message = `a key of ${invalid.key.length} bytes for ${invalid.table}; the bounds are 1 and ${LIMITS.rowKeyBytesMax}`
       return this.commit([], () => done(new Error(message)))
     }
-    if (this.#mustMend) this.#postponed.push(() => this.commit(changes, done))
+    if (this.#mustMend) this.#postponed.push([changes, done])
     else {
       this.#unwritten = this.#unwritten.concat(
         this.#rewrites.splice(0),
@@ -282,12 +282,20 @@ export class CheckedTables implements Tables, Integrity {
   #mend(): void {
     this.#mustMend = true
     this.#file.mend(this.#manifest, this.#unwritten, (failure) => {
-      if (failure !== null) return this.#failed(failure)
+      if (failure !== null) return this.#onMendFailed(failure)
       this.#mustMend = false
-      for (const commit of this.#postponed.splice(0)) commit()
+      for (const commit of this.#postponed.splice(0)) this.commit(...commit)
       this.#isBusy = false
       this.#writeNext(true)
     })
+  }
+
+  /** A store whose files were deleted retries its failed commits, so the next commit must try to mend the file again. */
+  #onMendFailed(failure: unknown): void {
+    const waiting = [...this.#waiting.splice(0), ...this.#postponed.splice(0).map(([, done]) => done)]
+    if (waiting.length === 0) this.#failed(failure)
+    for (const done of waiting) done(failure)
+    this.#isBusy = false
   }
 }
 
