@@ -2,6 +2,7 @@ import { isOfKind } from '../../node/codec/session-name.ts'
 import type { Request, Response } from '../../node/exec/index.ts'
 import { withScopedSession } from '../../node/exec/own-session.ts'
 import { decodeResult } from '../../node/exec/results.ts'
+import { unlessDamaged } from '../../node/store/errors.ts'
 import { decodePatch, type Patch, type PatchEntry, type ReadView } from '../../node/store/index.ts'
 import { isModuleKey, MARKED_MS } from '../../proto/wire/entries-format.ts'
 import { AccessTruth } from './access-truth.ts'
@@ -179,7 +180,11 @@ export class Decrees {
     for (const [key, written] of this.#written) {
       const last = written.findLast(({ slot }) => slot <= complete)
       if (last === undefined) continue
-      const held = view.get(key)
+      const held = unlessDamaged(
+        () => view.get(key),
+        () => null,
+      )
+      if (held === null) continue
       const isDeletedLater = written.some(({ slot, isDelete }) => slot > complete && isDelete)
       const isRight = held === undefined ? last.isDelete || isDeletedLater : held.revision >= last.revision
       if (!isRight || (held?.revision === last.revision && last.isDelete)) {

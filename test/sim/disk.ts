@@ -11,6 +11,7 @@ import {
 } from '../../node/store/wal/segments.ts'
 import type { Random } from '../support/random.ts'
 import { type CrashKind, type DiskFailure, type DiskUser, type ScheduleIo, SimFiles } from './files.ts'
+import { type ScheduleWrite, SimRowFile } from './row-file.ts'
 import type { Schedule } from './schedule.ts'
 import type { Witness } from './witness.ts'
 
@@ -39,6 +40,7 @@ export class SimDisk {
   readonly #witness: Witness
   #tables: MemoryTables
   #files: SimFiles
+  #rowFile: SimRowFile | null = null
   /** The commits in flight. Each function applies one commit to the tables. */
   #commits = new Set<() => void>()
   /** Incremented whenever a process opens the disk or crashes, so that I/O from earlier processes can be ignored. */
@@ -64,6 +66,16 @@ export class SimDisk {
     this.#files = new SimFiles(place, random.stream('files'))
   }
 
+  /** The data file, or null if the store uses tables without checksums. */
+  get rowFile(): SimRowFile | null {
+    return this.#rowFile
+  }
+
+  /** Makes the store use `CheckedTables`, so that rows can be damaged. The disk must be empty. */
+  useRowFile(): void {
+    this.#rowFile = new SimRowFile(this.#tables, this.#random.stream('rows'))
+  }
+
   /** Returns the `Storage` through which a new process accesses this disk. */
   storage(user: DiskUser): Storage {
     return { open: async (failed) => this.#open(user, failed) }
@@ -80,9 +92,8 @@ export class SimDisk {
       })
     }
     const tables = this.#tables
-    const commit: Tables['commit'] = (changes, done) => {
+    const write: ScheduleWrite = (land, done) => {
       if (!isHeld()) return
-      const land = (): void => tables.apply(changes)
       this.#commits.add(land)
       take((failure) => {
         this.#commits.delete(land)
@@ -91,9 +102,10 @@ export class SimDisk {
         user.act(() => done(failure))
       }, 2)
     }
+    const commit: Tables['commit'] = (changes, done) => write(() => tables.apply(changes), done)
     const files = this.#files.open(take, user, isHeld, failed)
     return {
-      tables: { ...tables.committedBy(rejectWrite), commit },
+      tables: this.#rowFile?.open(write, failed) ?? { ...tables.committedBy(rejectWrite), commit },
       log: this.#withCoverage(new SegmentLogPlace(files, user.soon, this.#options)),
       measure: () => ({
         fileBytes: tables.bytes().used,
@@ -162,7 +174,7 @@ export class SimDisk {
     this.#files.close()
     // `user.saving()` and `#copy()` must see exactly the same writes. The outer `checkpoint` call waits for any running
     // checkpoint to finish, so that the inner call can start immediately after `user.saving()`.
-    const { tables, log, saved } = await checkpoint(() => {
+    const { tables, rowFile, log, saved } = await checkpoint(() => {
       const saved = user.saving()
       return checkpoint(() => ({ ...this.#copy(), saved }))
     })
@@ -175,6 +187,7 @@ export class SimDisk {
     if (!isHeld()) return
     if (deletions !== this.#deletions) throw new Error(`the files of ${this.place} were deleted again`)
     this.#tables = tables
+    this.#rowFile = rowFile
     this.#files = files
     this.#commits.clear()
     this.#isDeleted = false
@@ -183,25 +196,35 @@ export class SimDisk {
   }
 
   #copy() {
-    const tables = this.#copyTables()
+    const { tables, rowFile } = this.#copyTables()
     const snapshot = tables.snapshot()
     const { log } = readState(snapshot, this.place)
     snapshot.release()
     if (log === null) throw new Error(`${this.place} has tables without a log`)
-    return { tables, log }
+    return { tables, rowFile, log }
   }
 
-  #copyTables(): MemoryTables {
+  #copyTables(): { readonly tables: MemoryTables; readonly rowFile: SimRowFile | null } {
     const tables = new MemoryTables(this.place)
     const snapshot = this.#tables.snapshot()
     for (const table of TABLES) {
       tables.apply([...snapshot.rows(table, new Uint8Array())].map((row) => ({ table, ...row })))
     }
     snapshot.release()
-    return tables
+    return { tables, rowFile: this.#rowFile && new SimRowFile(tables, this.#random.stream('rows'), this.#rowFile) }
   }
 
-  /** A read-only view of the disk as it would be after a power cut. */
+  /** Copies the disk, like a snapshot of a virtual machine. Returns a function that reverts the disk to the copy. */
+  takeImage(): () => void {
+    const [{ tables, rowFile }, files] = [this.#copyTables(), this.#files.copy()]
+    return () => {
+      this.#tables = tables
+      this.#rowFile = rowFile
+      this.#files = files
+    }
+  }
+
+  /** A read-only view of the disk as it would be after a power cut, without the damage injected into rows. */
   durable(): { readonly tables: Tables; readonly files: SegmentFiles } {
     return { tables: this.#tables.committedBy(rejectWrite), files: this.#files.durable(rejectWrite) }
   }
@@ -220,7 +243,9 @@ export class SimDisk {
    */
   takeOver(): void {
     this.crash('kill')
-    this.#tables = this.#copyTables()
+    const { tables, rowFile } = this.#copyTables()
+    this.#tables = tables
+    this.#rowFile = rowFile
   }
 
   /** Deletes everything. */
@@ -228,6 +253,7 @@ export class SimDisk {
     this.crash('power')
     this.#isDeleted = false
     this.#tables = new MemoryTables(this.place)
+    if (this.#rowFile !== null) this.useRowFile()
     this.#files = new SimFiles(this.place, this.#random.stream('files again'))
   }
 }

@@ -13,6 +13,7 @@ export type Checker =
   | 'history'
   | 'access'
   | 'modules'
+  | 'damage'
 
 /** A safety or liveness violation. */
 export class Failure extends Error {

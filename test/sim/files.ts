@@ -130,6 +130,13 @@ export class SimFiles {
     }
   }
 
+  /** Copies the durable contents of the files. */
+  copy(): SimFiles {
+    const copy = new SimFiles(this.#place, this.#random)
+    for (const [segment, bytes] of this.#files) copy.#files.set(segment, bytes.slice())
+    return copy
+  }
+
   crash(kind: CrashKind): void {
     if (kind === 'kill') return
     const writes = this.#writes

@@ -11,7 +11,7 @@ import type { PeerMessage } from '../../node/peer/index.ts'
 import type { EventLoop } from '../../node/shared/event-loop.ts'
 import { TICK_MS } from '../../node/shared/tick.ts'
 import { type DurableStore, openStore } from '../../node/store/durable-store.ts'
-import { RewrittenError, WriteError } from '../../node/store/errors.ts'
+import { RewrittenError, unlessDamaged, WriteError } from '../../node/store/errors.ts'
 import type { Ledger } from '../../node/store/ledger.ts'
 import { type RecorderOptions, recover } from '../../node/store/recorder.ts'
 import { hashRows } from '../../node/store/snapshot.ts'
@@ -28,6 +28,7 @@ import type { CrashKind } from './files.ts'
 import { formatMessage } from './format-message.ts'
 import { forwardRequest, isForwardable } from './forwarding.ts'
 import { MachineClock } from './machine-clock.ts'
+import { MachineDamage } from './machine-damage.ts'
 import { NodePrograms, outcomeOf } from './programs.ts'
 import { RestingTicks } from './resting.ts'
 import { Shadow } from './shadow.ts'
@@ -68,6 +69,8 @@ export interface MachineOptions {
   readonly isForwarding: boolean
   /** Whether the node defers its ticks while it is idle. */
   readonly isResting: boolean
+  /** Whether the store verifies its rows, so that faults may damage them. Default false. */
+  readonly isChecked?: boolean
 }
 
 /** Typical time to read a snapshot chunk, in ms. */
@@ -79,6 +82,7 @@ export class Machine {
   readonly address: string
   readonly disk: SimDisk
   readonly clock: MachineClock
+  readonly damage: MachineDamage
   /** Whether the node has been removed from the cluster. It can rejoin only after its data is wiped. */
   isRemoved = false
   /** Whether the node automatically asks to join the cluster when it starts without data. */
@@ -142,6 +146,8 @@ export class Machine {
       () => world.sampleClocks(),
     )
     this.disk = new SimDisk(name, world.schedule, random.stream('disk'), options.store, world.witness)
+    if (options.isChecked === true) this.disk.useRowFile()
+    this.damage = new MachineDamage(this, world)
   }
 
   get isRunning(): boolean {
@@ -154,6 +160,10 @@ export class Machine {
 
   get engine(): Engine | null {
     return this.#engine
+  }
+
+  get store(): DurableStore | null {
+    return this.#store
   }
 
   get leads(): boolean {
@@ -174,6 +184,7 @@ export class Machine {
     this.#unwritten = []
     this.#unsynced.clear()
     this.#isStopping = false
+    if (this.damage.isCorrupt) return this.damage.awaitRebuild(this.#addresses(true))
     const generation = this.#generation
     this.#open(generation).then(
       (store) => this.#ifAlive(generation, () => this.#opened(store)),
@@ -183,6 +194,7 @@ export class Machine {
 
   #opened(store: DurableStore): void {
     this.#store = store
+    this.damage.onOpened()
     const { identity } = store.restored
     this.#identity = identity
     if (identity !== null) return this.#boot(store, identity)
@@ -266,6 +278,7 @@ export class Machine {
    */
   takeOver(peers: readonly Machine[]): void {
     if (this.#engine === null || this.#shadow !== null || this.#pausedActions !== null || this.disk.isDeleted) return
+    if (this.damage.isLost) return
     this.#note(`is taken over; the old process still reaches ${peers.map(({ name }) => name).join(' ')}`)
     const [engine, generation] = [this.#engine, this.#generation]
     this.#world.witness.record(this.leads ? 'leader without its disk' : 'follower without its disk')
@@ -308,12 +321,13 @@ export class Machine {
     this.isRemoved = false
     this.#world.truth.lostDisk(this.#identity)
     this.disk.wipe()
+    this.damage.onWiped()
     this.#note('lost its disk')
   }
 
   /** Deletes the files of the running process. */
   deleteFiles(): void {
-    if (this.#store === null || this.#isStopping) return
+    if (this.#store === null || this.#isStopping || this.damage.isLost) return
     this.#note('has its files deleted')
     this.disk.deleteFiles()
   }
@@ -335,7 +349,7 @@ export class Machine {
   receive(from: string, message: PeerMessage): void {
     if (this.#shadow?.isConnectedTo(from)) return this.#shadow.receive(message)
     this.#act(() => {
-      if (this.#engine === null) return
+      if (this.damage.intercept(from, message) || this.#engine === null) return
       if (this.#world.losesHandOvers && message.type === 'core' && message.message.body.type === 'handoff') return
       const ticker = this.#resting?.ticker
       ticker?.catchUp()
@@ -345,6 +359,7 @@ export class Machine {
         this.#world.witness.delivered(this.#engine, this.#store.view, message.message, this.#options.core)
       }
       this.#engine.receive(message)
+      this.damage.checkRepairs()
       ticker?.rest()
     })
   }
@@ -483,7 +498,10 @@ export class Machine {
     const view = this.#store?.view
     if (view === undefined) return false
     // Scan the entries instead of the expiry index, because a bug could leave a key out of the index.
-    return [...view.scan('lease ', '')].some(([, { expiresMs = 0 }]) => expiresMs <= view.timeMs)
+    return unlessDamaged(
+      () => [...view.scan('lease ', '')].some(([, { expiresMs = 0 }]) => expiresMs <= view.timeMs),
+      () => false,
+    )
   }
 
   /** Hash of the durable entries and sessions. */
@@ -584,10 +602,11 @@ export class Machine {
   }
 
   /**
-   * Kills the process after a storage error. Only two errors are legitimate: a disk failure that we injected, and the
+   * Kills the process after a storage error. The only legitimate errors are injected failures and damage, and the
    * `RewrittenError` that follows `deleteFiles`. Any other error fails the run.
    */
   #diskFailed(error: unknown): void {
+    if (this.damage.handleError(error)) return
     const isSaved = error instanceof RewrittenError
     if (!isSaved && !(error instanceof WriteError && typeof error.cause === 'string')) {
       return this.#failRun(`${this.name} cannot use its disk`, error)
@@ -606,6 +625,7 @@ export class Machine {
 
   #onDurable(written: readonly Writes[]): void {
     const { truth, witness } = this.#world
+    if (this.damage.isLost) return
     const hasFloor = written.some(({ writes }) => writes.some((write) => write.type === 'marks' && write.floor > 0))
     if (hasFloor) witness.record('tombstones dropped')
     this.#world.checkSoon(() => {
@@ -622,7 +642,9 @@ export class Machine {
     const { restored, view, merged } = store
     const generation = this.#generation
     this.#identity = id
-    this.#world.checkSoon(() => this.#world.truth.decrees.checkExpiryIndex(this.name, view))
+    // The check reads every entry, so it would reveal the damage to the node.
+    if (this.damage.records().size === 0)
+      this.#world.checkSoon(() => this.#world.truth.decrees.checkExpiryIndex(this.name, view))
     this.#engine = new Engine(
       {
         id,
@@ -653,6 +675,7 @@ export class Machine {
           )
             return
           if (message.type === 'core') this.#sent(message.message)
+          receiver.damage.onSent(message, merged.damage.count)
           network.send(this.name, receiver.name, () => receiver.receive(this.name, message))
         },
         soon: (run) => {
@@ -683,6 +706,7 @@ export class Machine {
         fatal: (why, error, isRemoved) => {
           // Ignore write errors here. The storage layer also reports them, and `#diskFailed` handles them.
           if (error instanceof WriteError) return
+          if (this.damage.handleError(error)) return
           if (isRemoved !== true) return this.#failRun(`${this.name}, which was not removed, stopped: ${why}`, error)
           if (generation !== this.#generation) return this.endShadow()
           this.#note(`exits: ${why}`)
@@ -706,6 +730,7 @@ export class Machine {
         throw new Failure('liveness', `${this.name} is a follower but has not redirected ${this.#waiting} requests`)
       }
       this.#checkComparison()
+      this.damage.checkRepairs()
       schedule.after(TICK_MS / clockRate, tick)
     }
     schedule.after((this.#random.fraction() * TICK_MS) / clockRate, tick)
@@ -785,6 +810,7 @@ export class Machine {
     this.#actionsLeft = Number.POSITIVE_INFINITY
     this.#losesPower = false
     this.#generation += 1
+    this.damage.onExit()
     this.#world.onProcessExit(this)
   }
 

@@ -1,3 +1,5 @@
+import { DAMAGE_MUTANTS } from './damage-mutants.ts'
+
 /** A single text replacement in a source file. */
 interface Edit {
   /** The path relative to the project root. */
@@ -228,13 +230,13 @@ export const MUTANTS: readonly Mutant[] = [
   mutant(
     'rows missing from a whole snapshot are kept',
     'node/store/merged-table.ts',
-    '    for (const [key, row] of absent) this.set(key, this.#kind.dead(row), row)\n',
+    '      else this.set(key, this.kind.dead(row), row)\n',
     '',
   ),
   mutant(
     'snapshots without tombstones',
     'node/store/merged-table.ts',
-    '      encoded(this.#overlay.dead(prefix, from)),\n',
+    '      this.#encoded(this.#overlay.dead(prefix, from)),\n',
     '',
   ),
   mutant(
@@ -1013,6 +1015,7 @@ export const MUTANTS: readonly Mutant[] = [
       ),
     ],
   },
+  ...DAMAGE_MUTANTS,
 ]
 
 function mutant(name: string, file: string, from: string, to: string): Mutant {

@@ -72,6 +72,10 @@ export class SimNetwork {
     this.#cut.add(`${from}>${to}`)
   }
 
+  restore(from: string, to: string): void {
+    this.#cut.delete(`${from}>${to}`)
+  }
+
   /** Restores all links that are cut or stalled. */
   heal(): void {
     this.#cut.clear()

@@ -1,12 +1,13 @@
 import { historyOf } from '../check/history.ts'
 import { judge } from '../check/judge.ts'
-
 import type { Random as Randomness } from '../support/random.ts'
 import { Random } from '../support/random.ts'
 import { type Count, type ObservedResult, WORKLOADS, type Workload, type WorkloadCall } from '../workload/index.ts'
 import { ownersWorkload } from '../workload/owners.ts'
 import { Client } from './client.ts'
+import { damageLeader } from './damaged-leader.ts'
 import { Failure } from './failure.ts'
+import { canRepairWithout } from './good-copies.ts'
 import { HistoryReader } from './history-reader.ts'
 import { type Machine, SERVE_MS } from './machine.ts'
 import { removeLeader } from './member-faults.ts'
@@ -270,6 +271,7 @@ class Run {
       () => !machines.some(({ isRunning, disk }) => isRunning && disk.isDeleted),
     )
     await this.#readAll()
+    if (this.#world.hasDamage) await this.#checkRepair()
     await this.#await('every copy of a request is answered', () => machines.every(({ waiting }) => waiting === 0))
     await this.#await('expired keys are deleted', () => !machines.some(({ hasOverdueKeys }) => hasOverdueKeys))
     // Wait until the nodes and the watchers are all up to date at the same moment. Separate waits would not be enough,
@@ -304,6 +306,19 @@ class Run {
     return this.#readAll()
   }
 
+  async #checkRepair(): Promise<void> {
+    const { machines, truth } = this.#world
+    // A running node only looks up the blocks that its manifest lists, so a surplus block is found at the next start.
+    for (const machine of machines) if (machine.disk.rowFile?.hasResurrected('manifest') === true) machine.crash()
+    const isRepaired = () =>
+      hasConverged(machines, truth) && remainingMachines(machines, truth).every(({ damage }) => damage.isRepaired)
+    await this.#await('all damage is repaired', isRepaired)
+    const random = this.#random.stream('damaged leader')
+    if (random.chance(0.5)) return
+    for (const [what, isDone] of damageLeader(this.#world, random)) await this.#await(what, isDone)
+    await this.#await('the former leader is repaired', isRepaired)
+  }
+
   /**
    * Returns a list of members that the cluster can lose while still keeping a majority. The list is empty before the
    * cluster has formed and during a membership change.
@@ -316,7 +331,8 @@ class Run {
     // A member whose files were deleted counts as lost, because it could crash before recreating them.
     const lost = truth.lostMembers.length + members.filter(({ disk }) => disk.isDeleted).length
     const spare = Math.floor((config.members.length - 1) / 2) - lost
-    return members.slice(0, Math.max(0, spare))
+    const chosen = members.slice(0, Math.max(0, spare))
+    return canRepairWithout(this.#world, chosen) ? chosen : []
   }
 
   async #readAll(): Promise<readonly ObservedResult[]> {
@@ -346,10 +362,12 @@ class Run {
     const { schedule, machines, truth } = this.#world
     await schedule.run(schedule.now + CALM_MS_MAX, isDone)
     if (isDone()) return
-    const where = machines.map(({ name, engine, isRunning }) => {
+    const where = machines.map(({ name, engine, isRunning, damage }) => {
       const state = engine?.core?.state
+      if (damage.isCorrupt) return `${name} corrupt`
+      const damaged = [...damage.records()].map((record) => `, damaged ${record}`).join('')
       if (state === undefined) return `${name} ${isRunning ? 'forming' : 'down'}`
-      return `${name} ${state.phase.type} promised ${state.promised.counter} complete ${state.marks.complete}`
+      return `${name} ${state.phase.type} promised ${state.promised.counter} complete ${state.marks.complete}${damaged}`
     })
     throw new Failure(
       'liveness',

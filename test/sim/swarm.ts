@@ -3,6 +3,7 @@ import { HEAD_BYTES } from '../../node/store/wal/frame.ts'
 import type { WatchOptions } from '../../node/watch/index.ts'
 import type { Random } from '../support/random.ts'
 import type { SimClientOptions } from './client.ts'
+import { ROW_FAULTS, STATE_LOSS_FAULTS } from './damage-faults.ts'
 import { FAULTS, type Fault, LEADER_CRASH_DURING_CATCH_UP } from './faults.ts'
 import type { MachineOptions } from './machine.ts'
 import { LOST_ON_JOINING } from './member-faults.ts'
@@ -39,6 +40,9 @@ export interface Swarm {
   readonly commitMs: number
 }
 
+/** Of the runs without a targeted scenario, the fraction in which disks are damaged. */
+const DAMAGE_SHARE = 0.35
+
 export function drawSwarm(random: Random, hasModules: boolean): Swarm {
   const swarm = drawAny(random, hasModules)
   const drawn = random.stream('undisturbed').fraction()
@@ -50,7 +54,48 @@ export function drawSwarm(random: Random, hasModules: boolean): Swarm {
   if (drawn < 0.14) return withNewMembers({ ...swarm, leavesMinorityDown: false }, NEEDED_AFTER_ABSENCE)
   if (drawn < 0.15) return withNewMembers(swarm, REMOVED_WHILE_ABSENT)
   if (drawn < 0.16) return withAbsentMinority(swarm)
-  return drawn < 0.17 ? withEarlyLeaders(swarm) : swarm
+  if (drawn < 0.17) return withEarlyLeaders(swarm)
+  const damage = random.stream('damage')
+  if (!damage.chance(DAMAGE_SHARE)) return swarm
+  const damaged = withDamage(swarm, damage)
+  return random.stream('busy').chance(0.15) ? withRacingRepairs(damaged) : damaged
+}
+
+/** A scenario in which rows are repaired while they are being written, and while their node fetches missed decrees. */
+function withRacingRepairs(swarm: Swarm): Swarm {
+  const names = ['rows damaged while catching up', 'copies lost or delayed', 'value damaged']
+  return {
+    ...withoutFaults(swarm),
+    stormMs: 2_000,
+    clients: 3,
+    commitMs: 1,
+    faults: ROW_FAULTS.filter(({ name }) => names.includes(name)).map((fault) => ({ fault, everyMs: 300 })),
+    machine: (drawn) => {
+      const { core, store, ...options } = swarm.machine(drawn)
+      // A checkpoint must finish before the node has caught up.
+      const slices = { sliceRows: 200, sliceBytes: 100_000 }
+      return { ...options, parseMs: 1, core: { ...core, recentSlotsMax: 256 }, store: { ...store, ...slices } }
+    },
+  }
+}
+
+/** Adds disk damage to the other faults. */
+function withDamage(swarm: Swarm, random: Random): Swarm {
+  const rowsEveryMs = random.pick([200, 600, 2_000])
+  return {
+    ...swarm,
+    faults: [
+      ...swarm.faults,
+      ...ROW_FAULTS.filter(() => random.chance(0.7)).map((fault) => ({ fault, everyMs: rowsEveryMs })),
+      ...STATE_LOSS_FAULTS.filter(() => random.chance(0.2)).map((fault) => ({ fault, everyMs: 4_000 })),
+    ],
+    machine: (drawn) => {
+      const { store, ...options } = swarm.machine(drawn)
+      // Only checkpoints write rows that can be damaged.
+      const checkpointRecords = Math.min(store.checkpointRecords, 100)
+      return { ...options, isChecked: true, store: { ...store, checkpointRecords } }
+    },
+  }
 }
 
 /**

@@ -8,7 +8,7 @@ import {
   type NodeId,
   type Write,
 } from '../../node/core/index.ts'
-import { decodePatch, type IdentityWrite, type ReadView, type Restored } from '../../node/store/index.ts'
+import { decodePatch, type IdentityWrite, type ReadView, type Restored, unlessDamaged } from '../../node/store/index.ts'
 import { type DecreeBounds, Decrees } from './decrees.ts'
 import { Failure } from './failure.ts'
 import { WatchTruth } from './watch-truth.ts'
@@ -40,6 +40,8 @@ export class Truth {
   readonly #votes = new Map<string, Set<NodeId>>()
   /** The bodies of the chosen decrees, by slot. */
   readonly #chosen = new Map<number, string>()
+  /** The slots in which each session was updated. */
+  readonly #sessionSlots = new Map<string, number[]>()
   /** The cluster's initial configuration. */
   #initialConfig: Config | null = null
   /** The configuration that governs each slot. Covers all chosen slots and the next slot to be chosen. */
@@ -160,6 +162,18 @@ export class Truth {
         default:
           write satisfies never
       }
+    }
+  }
+
+  /** Checks that none of a node's readable sessions is older than its last update up to slot `complete`. */
+  checkSessions(node: string, complete: number, view: ReadView): void {
+    for (const [id, slots] of this.#sessionSlots) {
+      const last = slots.findLast((slot) => slot <= complete) ?? 0
+      const held = unlessDamaged(
+        () => view.session(id),
+        () => undefined,
+      )
+      if (held !== undefined && held.slot < last) fail(`${node} lacks the update of the session ${id} in slot ${last}`)
     }
   }
 
@@ -297,7 +311,13 @@ export class Truth {
     this.#chosen.set(slot, body)
     this.#configs.set(slot + 1, next)
     this.#sampleClocks()
-    this.watches.add(decodePatch(Buffer.from(body, 'latin1')))
+    const patch = decodePatch(Buffer.from(body, 'latin1'))
+    this.watches.add(patch)
+    for (const id of patch.sessions.keys()) {
+      const slots = this.#sessionSlots.get(id) ?? []
+      slots.push(slot)
+      this.#sessionSlots.set(id, slots)
+    }
     this.decrees.add(slot, Buffer.from(body, 'latin1'))
   }
 

@@ -1,7 +1,9 @@
 import type { Config, CoreOptions, Message, NodeId } from '../../node/core/index.ts'
 import type { State } from '../../node/core/state.ts'
 import type { Engine } from '../../node/engine/engine.ts'
+import { FILE_TABLES } from '../../node/store/checked/checksum.ts'
 import { decodeChunk } from '../../node/store/chunk.ts'
+import { unlessDamaged } from '../../node/store/errors.ts'
 import type { ReadView } from '../../node/store/index.ts'
 
 /**
@@ -91,6 +93,17 @@ export const WITNESSES = [
   'call retried after its module was removed',
   'call retried after its program became read-only',
   'call retried after its grant was revoked',
+  ...FILE_TABLES.map((table) => `damage in the table ${table}` as const),
+  'stopped node damaged',
+  'several nodes damaged at once',
+  'damaged row detected',
+  'damaged row replaced on a running node',
+  'damaged leader replaced',
+  'corrupt data kept until a majority was sound',
+  'corrupt node rebuilt',
+  'lost log tail detected by the sync mark',
+  'reverted disk detected by a peer',
+  'backup skipped a damaged row',
 ] as const
 
 /**
@@ -180,7 +193,13 @@ export class Witness {
         if (body.cursor === '') syncEnded(body.upTo)
         if (!state.sync.whole) return
         this.record('whole snapshot')
-        if (hidesLiveRow(body.chunk, view)) this.record('whole snapshot with a tombstone in the slot of a live row')
+        if (
+          unlessDamaged(
+            () => hidesLiveRow(body.chunk, view),
+            () => false,
+          )
+        )
+          this.record('whole snapshot with a tombstone in the slot of a live row')
         if (state.phase.type === 'leading') this.record('leader caught up from a whole snapshot')
         return
       case 'config': {

@@ -2,6 +2,7 @@ import type { Caller } from '../../node/access/index.ts'
 import type { Config } from '../../node/core/index.ts'
 import { Random } from '../support/random.ts'
 import { EventLog } from './event-log.ts'
+import { canRepairWithout } from './good-copies.ts'
 import { History } from './history.ts'
 import { Machine, type MachineOptions } from './machine.ts'
 import { SimNetwork } from './network.ts'
@@ -64,6 +65,11 @@ export class World {
     this.addresses = this.machines.map(({ address }) => address)
   }
 
+  /** Whether faults may damage the disks in this run. */
+  get hasDamage(): boolean {
+    return this.machines.some(({ disk }) => disk.rowFile !== null)
+  }
+
   /** Adds a machine whose node joins the cluster. */
   addMachine(): Machine {
     const machine = this.#newMachine(this.machines.length + 1)
@@ -81,16 +87,17 @@ export class World {
 
   /**
    * Whether this machine can safely lose its disk. The loss is safe if a majority of the members would still have their
-   * data. Always false while a membership change is pending.
+   * data, including a good copy of each damaged row. Always false while a membership change is pending.
    */
-  mayLoseDisk({ identity }: Machine): boolean {
+  mayLoseDisk(machine: Machine): boolean {
+    const { identity } = machine
     const { config, lostMembers, areMembersSettled, isFormedEverywhere } = this.truth
     if (!isFormedEverywhere || !areMembersSettled || config === null) return false
     const isChanging = this.machines.some(({ engine }) => {
       const phase = engine?.core?.state.phase
       return phase?.type === 'leading' && (phase.requested !== null || phase.ruling.change !== undefined)
     })
-    if (isChanging) return false
+    if (isChanging || !canRepairWithout(this, [machine])) return false
     const isMember = config.members.some(({ id }) => id === identity)
     return !isMember || lostMembers.length + 1 <= Math.floor((config.members.length - 1) / 2)
   }
