@@ -1,6 +1,15 @@
 import { RowCopies } from '../../proto/gen/decree/v1/record.ts'
-import type { ChosenDecree, Core, Member, Message, MessageBody, NodeId } from '../core/index.ts'
-import type { MergedRows } from '../store/index.ts'
+import {
+  type ChosenDecree,
+  type Core,
+  covers,
+  type Member,
+  type Message,
+  type MessageBody,
+  majority,
+  type NodeId,
+} from '../core/index.ts'
+import { type MergedRows, mergeCopies } from '../store/index.ts'
 import { recordAt } from './faults.ts'
 import type { EngineOptions } from './host.ts'
 
@@ -25,7 +34,10 @@ export interface RepairHost {
 interface Offer extends RowCopies {
   /** The copies reflect every slot up to this one. The value is 0 if the member was catching up. */
   readonly upTo: number
+  /** Tombstones up to this slot may be missing from the copies. */
   readonly floor: number
+  /** This node's `complete` mark when it sent the request. */
+  readonly after: number
 }
 
 /** Replaces this node's damaged rows with other members' copies. See "Damaged rows" in docs/internals/protocol.md. */
@@ -84,13 +96,21 @@ export class Repair {
     const hadRequest = this.#wanted.length > 0
     this.#wanted = this.#wanted.filter((at) => this.#damage.has(at))
     if (state.tick < this.#requestAt && !(hadRequest && this.#wanted.length === 0)) return
+    this.#useUnion(others, state)
     for (const at of this.#wanted) this.#damage.reread(at)
     if (isSettled(state) && this.#damage.integrity?.isMending !== true) this.#giveUp(others)
     this.#requestAt = state.tick + REQUEST_TICKS
     this.#offers.clear()
     this.#wanted = this.#nextRows()
     if (this.#wanted.length === 0) return
-    const request = { nonce: NONCE, after: 0, cursor: '', everything: false, whole: true, compares: 0 }
+    const request = {
+      nonce: NONCE,
+      after: state.marks.complete,
+      cursor: '',
+      everything: false,
+      whole: true,
+      compares: 0,
+    }
     for (const { id } of others) this.#host.send(id, { type: 'syncRequest', ...request, rows: this.#wanted })
   }
 
@@ -104,7 +124,7 @@ export class Repair {
     return rows
   }
 
-  #use({ copies, revision, upTo, floor }: Offer, state: State): void {
+  #use({ copies, revision, upTo, floor }: Pick<Offer, 'copies' | 'revision' | 'upTo' | 'floor'>, state: State): void {
     const { marks, recent } = state
     // A copy must not put a row ahead of the rest of the store, so wait until this node has caught up with the sender.
     if (!isSettled(state) || upTo === 0 || upTo > marks.complete || revision > this.#options.view.revision) return
@@ -115,6 +135,30 @@ export class Repair {
       decrees.push({ slot, decree })
     }
     this.#damage.repairByReplay(copies, decrees, floor > marks.floor)
+  }
+
+  /**
+   * Combines the copies of members that each lack some slots. They may be unable to catch up, because this node's damage
+   * keeps it from serving a snapshot.
+   *
+   * Every slot but the last two has been merged by a majority, even across a membership change. Members that intersect
+   * every majority therefore have all those slots between them (see rule C).
+   */
+  #useUnion(others: readonly Member[], state: State): void {
+    const all = others.flatMap(({ id }) => this.#offers.get(id) ?? [])
+    const floor = Math.max(0, ...all.map((offer) => offer.floor))
+    // A member below another member's floor may hold a row whose tombstone has been dropped.
+    const offers = all.filter(({ complete }) => complete >= floor)
+    const revision = Math.max(0, ...offers.map((offer) => offer.revision))
+    for (const at of this.#wanted) {
+      const sources = offers.flatMap((offer) =>
+        offer.copies.filter((copy) => copy.at === at && !copy.damaged).map((copy) => ({ offer, copy })),
+      )
+      if (sources.length + majority(state.config) <= state.config.members.length) continue
+      let upTo = Math.max(0, Math.min(...sources.map(({ offer }) => offer.after)) - 2)
+      while (upTo < state.marks.complete && sources.some(({ offer }) => covers(offer, upTo + 1))) upTo += 1
+      this.#use({ copies: [sources.map(({ copy }) => copy).reduce(mergeCopies)], revision, upTo, floor }, state)
+    }
   }
 
   /** Gives up on the requested rows that all other members have reported as damaged too. */
@@ -132,13 +176,14 @@ export class Repair {
     if (to !== this.#options.id) return false
     if (body.type === 'syncRequest' && body.rows !== undefined) {
       const chunk = this.#damage.copiesOf(body.rows.slice(0, ROWS_MAX))
-      const { complete, floor } = state.marks
+      const { complete } = state.marks
+      const floor = state.highestPeerFloor > complete ? state.highestPeerFloor : state.marks.floor
       const upTo = isSettled(state) ? complete : 0
-      this.#host.send(from, { type: 'syncChunk', nonce: NONCE, after: 0, cursor: '', upTo, floor, chunk })
+      this.#host.send(from, { type: 'syncChunk', nonce: NONCE, after: body.after, cursor: '', upTo, floor, chunk })
       return true
     }
     if (body.type !== 'syncChunk' || body.nonce !== NONCE) return false
-    const offer = { ...RowCopies.decode(body.chunk), upTo: body.upTo, floor: body.floor }
+    const offer = { ...RowCopies.decode(body.chunk), upTo: body.upTo, floor: body.floor, after: body.after }
     this.#offers.set(from, offer)
     for (const { at, row } of offer.copies) this.#damage.repairExactly(at, row)
     this.#use(offer, state)

@@ -1,7 +1,7 @@
 import { RowCopies, type RowCopy } from '../../proto/gen/decree/v1/record.ts'
 import { encoded } from '../../proto/wire/encode.ts'
 import { asBuffer } from '../codec/records.ts'
-import type { ChosenDecree } from '../core/index.ts'
+import type { ChosenDecree, Marks } from '../core/index.ts'
 import { isReadable } from './compare-rows.ts'
 import { cursorOf, positionOf } from './cursor.ts'
 import type { Entries } from './entries.ts'
@@ -10,7 +10,7 @@ import { mergeSession } from './merge.ts'
 import { type MergedTable, UNKNOWN_SLOT } from './merged-table.ts'
 import { decodePatch } from './patch.ts'
 import type { RecentDecrees } from './recent-decrees.ts'
-import { decodeEntry, decodeSession, isDeadRow, slotOf } from './rows.ts'
+import { decodeEntry, decodeSession, encodeSession, isDeadRow, slotOf } from './rows.ts'
 import type { Sessions } from './sessions.ts'
 import { type Integrity, type Table, textOf } from './tables.ts'
 
@@ -24,7 +24,7 @@ interface Parts {
   readonly entries: Entries
   readonly sessions: Sessions
   readonly journal: RecentDecrees
-  readonly state: { readonly revision: number; readonly timeMs: number; readonly marks: { readonly complete: number } }
+  readonly state: { readonly revision: number; readonly timeMs: number; readonly marks: Marks }
   readonly integrity: Integrity | undefined
   mergePending(): void
 }
@@ -117,7 +117,7 @@ export class Damage {
       bytes += row?.length ?? 0
       if (bytes >= COPIES_BYTES_MAX) break
     }
-    return encoded(RowCopies, { revision: this.#parts.state.revision, copies })
+    return encoded(RowCopies, { ...this.#parts.state.marks, revision: this.#parts.state.revision, copies })
   }
 
   /** Repairs a row if `bytes` has the checksum that the row should have. The age of the copy is then irrelevant. */
@@ -175,4 +175,12 @@ export class Damage {
     else rows.lost.set(key, timeMs)
     return rows.lost.has(key)
   }
+}
+
+/** Merges two members' copies of a row, as a node would if it synced from both. */
+export function mergeCopies(one: RowCopy, other: RowCopy): RowCopy {
+  if (one.row.length === 0 || other.row.length === 0) return one.row.length === 0 ? other : one
+  const { table, key } = positionOf(one.at)
+  if (table === 'entries') return slotOf(other.row) > slotOf(one.row) ? other : one
+  return { ...one, row: asBuffer(encodeSession(mergeSession(key, decodeSession(one.row), decodeSession(other.row)))) }
 }
