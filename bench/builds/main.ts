@@ -1,8 +1,10 @@
 // Compares this build with another built checkout, on data that is in the tables rather than in memory.
 //
 // Usage: node scripts/launch.mjs bench/builds/main CHECKOUT [ROUNDS]
+
 import { hash } from 'node:crypto'
 import { join, resolve } from 'node:path'
+import { administer } from '../../client/admin.ts'
 import { connect, type Database } from '../../client/index.ts'
 import { freeAddresses } from '../../proto/testing/addresses.ts'
 import { SupervisedCluster } from '../../test/damage/cluster.ts'
@@ -10,7 +12,7 @@ import { closedLoop } from '../../test/harness/callers/closed-loop.ts'
 import { Random } from '../../test/support/random.ts'
 import { statusOf } from '../../test/support/status.ts'
 
-const KEYS = 200_000
+const KEYS = 150_000
 const ROUND_MS = 1_500
 const VALUE = 'x'.repeat(100)
 
@@ -47,7 +49,7 @@ function report(name: string, [other = 0, own = 0]: readonly number[]): void {
 
 /** Forces a checkpoint, and waits until the node has measured the size of its tables again. */
 async function usedBytes(cluster: SupervisedCluster): Promise<number> {
-  await cluster.until('a checkpoint', () => cluster.checkSound())
+  await administer(cluster.addresses).status({ hash: true, timeoutMs: 60_000 })
   const measuredAtMs = performance.now() + 1_500
   await cluster.until('a measurement', async () => performance.now() > measuredAtMs)
   return (await statusOf(cluster.addresses[0] ?? '', false)).held?.usedBytes ?? 0
@@ -58,12 +60,16 @@ const builds = await Promise.all([checkout, '.'].map(start))
 try {
   console.log(`| | ${checkout} | this build | ratio |\n|---|---:|---:|---:|`)
   for (const [name, entry] of DATA) {
-    const sizes = builds.map(async ({ cluster, db }) => {
+    const sizes: number[] = []
+    for (const { cluster, db } of builds) {
       const before = await usedBytes(cluster)
-      await db.load(Array.from({ length: KEYS }, (_, n) => entry(n)))
-      return ((await usedBytes(cluster)) - before) / KEYS
-    })
-    report(`bytes per key: ${name}`, await Promise.all(sizes))
+      await db.load(
+        Array.from({ length: KEYS }, (_, n) => entry(n)),
+        { timeoutMs: 60_000 },
+      )
+      sizes.push(((await usedBytes(cluster)) - before) / KEYS)
+    }
+    report(`bytes per key: ${name}`, sizes)
   }
   for (const [name, callers, call] of WORKLOADS) {
     const totals = builds.map(({ db }) => ({ db, calls: 0 }))
