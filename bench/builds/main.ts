@@ -73,8 +73,9 @@ try {
   }
   for (const [name, callers, call] of WORKLOADS) {
     const totals = builds.map(({ db }) => ({ db, calls: 0 }))
-    // Round 0 is a warm-up.
-    for (let round = 0; round <= Number(rounds); round += 1) {
+    // A write workload must span several checkpoints. Round 0 is a warm-up.
+    const count = Number(rounds) * (name === 'writes' && callers > 1 ? 4 : 1)
+    for (let round = 0; round <= count; round += 1) {
       for (const total of round % 2 === 0 ? totals : totals.toReversed()) {
         const endMs = performance.now() + ROUND_MS
         await closedLoop(callers, async () => {
@@ -86,7 +87,7 @@ try {
     }
     report(
       `${name} per second, ${callers} in flight`,
-      totals.map(({ calls }) => (1_000 * calls) / (Number(rounds) * ROUND_MS)),
+      totals.map(({ calls }) => (1_000 * calls) / (count * ROUND_MS)),
     )
   }
 } finally {

@@ -63,6 +63,8 @@ export class SimFiles {
   #writes: Write[] = []
   /** Removed files. A removal may not be durable yet, so a power cut can bring the file back. */
   readonly #removed = new Map<number, Uint8Array>()
+  /** The sync mark. Here, a power cut undoes only its latest write. On a real disk, it can undo a few more. */
+  #marks: Readonly<Record<'latest' | 'durable', Uint8Array>> = { latest: new Uint8Array(), durable: new Uint8Array() }
   #isClosed = false
 
   constructor(place: string, random: Random) {
@@ -91,9 +93,9 @@ export class SimFiles {
           user.act(() => (failure === null ? done() : failed(failure)))
         }, 1)
       },
-      writeUnsynced: (segment, offset, bytes) => {
-        if (!this.#isClosed && isHeld())
-          this.#writes.push({ segment, offset, bytes, landed: () => undefined, isDirty: true })
+      readMark: () => this.#marks.latest,
+      writeMark: (bytes) => {
+        if (!this.#isClosed && isHeld()) this.#marks = { latest: bytes, durable: this.#marks.latest }
       },
       create: (segment, head, bytes, done) => {
         take((failure) => {
@@ -124,7 +126,8 @@ export class SimFiles {
       list: () => this.#list(),
       read: (segment) => this.#file(segment),
       write: refuse,
-      writeUnsynced: refuse,
+      readMark: () => this.#marks.durable,
+      writeMark: refuse,
       create: refuse,
       remove: refuse,
     }
@@ -134,11 +137,13 @@ export class SimFiles {
   copy(): SimFiles {
     const copy = new SimFiles(this.#place, this.#random)
     for (const [segment, bytes] of this.#files) copy.#files.set(segment, bytes.slice())
+    copy.#marks = this.#marks
     return copy
   }
 
   crash(kind: CrashKind): void {
     if (kind === 'kill') return
+    this.#marks = { ...this.#marks, latest: this.#marks.durable }
     const writes = this.#writes
     this.#writes = []
     for (const write of writes) {

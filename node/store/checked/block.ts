@@ -1,4 +1,4 @@
-// A manifest block lists a short run of keys in order, each with its row's checksum. Blocks are immutable.
+// A manifest block lists a short run of keys in order, each with its row's checksum.
 //
 // Layout of an item (numbers are little-endian):
 //
@@ -56,15 +56,6 @@ function compareAt(block: Buffer, at: number, key: Uint8Array, common: number): 
   return (block[at + LENGTHS_BYTES + common - shared] ?? 0) - (key[common] ?? 0)
 }
 
-/** Compares the block's first key with `key`. */
-export function compareFirst(block: Buffer, key: Uint8Array): number {
-  return compareAt(block, 0, key, commonAt(block, 0, key))
-}
-
-export function firstKey(block: Buffer): Uint8Array {
-  return block.subarray(LENGTHS_BYTES, LENGTHS_BYTES + restAt(block, 0))
-}
-
 /** The place of a key in a block. */
 interface Place {
   /** The offset of the first item that is not less than the key. */
@@ -93,14 +84,14 @@ export function seek(block: Buffer, key: Uint8Array): Place {
   return { at, shared, checksum: undefined }
 }
 
+/** Changes the checksum of an existing item in place. */
+export function setChecksum(block: Buffer, { at }: Place, checksum: number): void {
+  block.writeUInt32LE(checksum, endOf(block, at) - CHECKSUM_BYTES)
+}
+
 /** Returns a copy of the block in which `key` has `checksum`, or is removed if `checksum` is undefined. */
 export function withItem(block: Buffer, place: Place, key: Uint8Array, checksum: number | undefined): Buffer {
   const next = place.checksum === undefined ? place.at : endOf(block, place.at)
-  if (place.checksum !== undefined && checksum !== undefined) {
-    const copy = Buffer.from(block)
-    copy.writeUInt32LE(checksum, next - CHECKSUM_BYTES)
-    return copy
-  }
   const parts = [block.subarray(0, place.at)]
   if (checksum !== undefined) parts.push(encodeItem(key, place.shared, checksum))
   if (next < block.length) {
@@ -110,16 +101,21 @@ export function withItem(block: Buffer, place: Place, key: Uint8Array, checksum:
   return Buffer.concat(parts)
 }
 
-/** Splits a block near its middle. A block with a single item is returned unchanged. */
-export function split(block: Buffer): readonly Buffer[] {
-  let [at, key] = [0, firstKey(block)]
+/**
+ * Splits a block near its middle. `separator` is the shortest key that is greater than all keys in `first`, and not
+ * greater than any key in `second`. Returns null if the block has only one item.
+ */
+export function split(
+  block: Buffer,
+): { readonly first: Buffer; readonly second: Buffer; readonly separator: Uint8Array } | null {
+  let [at, key] = [0, keyAt(block, 0, new Uint8Array())]
   while (at < block.length / 2 && endOf(block, at) < block.length) {
     at = endOf(block, at)
     key = keyAt(block, at, key)
   }
-  if (at === 0) return [block]
+  if (at === 0) return null
   const second = Buffer.concat([encodeItem(key, 0, checksumAt(block, at)), block.subarray(endOf(block, at))])
-  return [block.subarray(0, at), second]
+  return { first: block.subarray(0, at), second, separator: key.subarray(0, sharedAt(block, at) + 1) }
 }
 
 /** Yields the items that are not less than `from`, in order. */

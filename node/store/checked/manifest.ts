@@ -1,11 +1,12 @@
+import { asBuffer } from '../../codec/records.ts'
+import { LIMITS } from '../../shared/limits.ts'
 import { partitionPoint } from '../../shared/sorted-keys.ts'
 import { forEachTable, type Row, TABLES, type Table } from '../tables.ts'
-import { compareFirst, firstKey, forEachChecksum, type Item, itemsOf, seek, split, withItem } from './block.ts'
+import { forEachChecksum, type Item, itemsOf, seek, setChecksum, split, withItem } from './block.ts'
 import { type FileChange, type FileRow, sealedRow, verifyChecksum } from './checksum.ts'
 
-/** A block is split when it exceeds this size. Lookups search a block linearly, and every change copies it. */
+/** A block is split when it exceeds this size. Lookups search a block linearly, and every insertion copies it. */
 const BLOCK_BYTES_MAX = 640
-const BLOCK_ID_BYTES = 6
 const NOTHING = Buffer.alloc(0)
 
 /** The key of `Manifest.summary` in the table `state`, which shares no page with the blocks or the entries. */
@@ -13,15 +14,21 @@ export const SUMMARY_KEY = Buffer.from('manifest')
 
 interface Block {
   readonly table: Table
-  readonly id: number
+  /** The lowest key that belongs in the block, with one character per byte. It is empty in a table's first block. */
+  readonly low: string
+  /** The number of snapshots before the block was created. A block may change in place until the next snapshot. */
+  readonly generation: number
   items: Buffer
 }
 
 /** The keys and checksums of one table, as blocks in key order. */
 export type Listing = readonly Block[]
 
+const latin1Of = (key: Uint8Array): string => asBuffer(key).toString('latin1')
+
 function indexOf(listing: Listing, key: Uint8Array): number {
-  return Math.max(0, partitionPoint(listing, ({ items }) => compareFirst(items, key) <= 0) - 1)
+  const text = latin1Of(key)
+  return Math.max(0, partitionPoint(listing, ({ low }) => low <= text) - 1)
 }
 
 /** The checksum of the key's row, or undefined if there is no such row. */
@@ -50,23 +57,25 @@ export class Manifest {
   readonly counts = { ...forEachTable(() => 0) }
   /** The tables whose array of blocks must be copied before it changes, because a snapshot uses it. */
   #shared = new Set<Table>()
-  /** The blocks that have changed since `takeChanges`, by id. Null marks a deleted block. */
-  readonly #changed = new Map<number, Block | null>()
+  /** The blocks that have changed since `takeChanges`. A later element replaces an earlier one with the same `low`. */
+  readonly #changed = new Set<Block>()
   #sum = 0
-  #nextId = 0
+  #generation = 0
 
   /** Loads a manifest from the rows of the table `manifest`. Skips damaged rows, so check `summary` afterwards. */
   constructor(stored: Iterable<Row> = []) {
     for (const { key, value } of stored) {
       const bytes = verifyChecksum('manifest', key, value)
-      const table = TABLES[bytes?.[0] ?? -1]
+      const table = TABLES[key[0] ?? -1]
       if (bytes === null || table === undefined) continue
-      const block = { table, id: Buffer.from(key).readUIntBE(0, BLOCK_ID_BYTES), items: unpooled(bytes.subarray(1)) }
+      const block = { table, low: latin1Of(key.subarray(1)), generation: 0, items: unpooled(bytes) }
       this.#blocks[table].push(block)
-      this.#nextId = Math.max(this.#nextId, block.id + 1)
       forEachChecksum(block.items, (checksum) => this.#count(table, checksum, 1))
     }
-    for (const table of TABLES) this.#blocks[table].sort((a, b) => compareFirst(a.items, firstKey(b.items)))
+    for (const table of TABLES) {
+      const blocks = this.#blocks[table].sort((a, b) => (a.low < b.low ? -1 : 1))
+      if (blocks[0]?.low !== '') blocks.unshift({ table, low: '', generation: 0, items: NOTHING })
+    }
   }
 
   /** The number of rows in each table, and the sum of all checksums. It reveals a missing or outdated block. */
@@ -81,6 +90,7 @@ export class Manifest {
 
   snapshot(): Readonly<Record<Table, Listing>> {
     this.#shared = new Set(TABLES)
+    this.#generation += 1
     return { ...this.#blocks }
   }
 
@@ -89,25 +99,24 @@ export class Manifest {
     if (this.#shared.delete(table)) this.#blocks[table] = [...this.#blocks[table]]
     const blocks = this.#blocks[table]
     const index = indexOf(blocks, key)
-    const { id, items: before } = blocks[index] ?? { id: this.#nextId++, items: NOTHING }
-    const place = seek(before, key)
+    const old = blocks[index] as Block
+    const place = seek(old.items, key)
     if (place.checksum === checksum) return
     if (place.checksum !== undefined) this.#count(table, place.checksum, -1)
     if (checksum !== undefined) this.#count(table, checksum, 1)
-    const after = withItem(before, place, key, checksum)
-    if (after.length === 0) {
-      blocks.splice(index, 1)
-      this.#changed.set(id, null)
-      return
-    }
-    const [first = after, second] = after.length > BLOCK_BYTES_MAX ? split(after) : []
-    blocks[index] = this.#track({ table, id, items: second === undefined ? first : unpooled(first) })
-    if (second !== undefined) blocks.splice(index + 1, 0, this.#track({ table, id: this.#nextId++, items: second }))
-  }
-
-  #track(block: Block): Block {
-    this.#changed.set(block.id, block)
-    return block
+    const generation = this.#generation
+    const block = old.generation === generation ? old : { table, low: old.low, generation, items: unpooled(old.items) }
+    blocks[index] = block
+    this.#changed.add(block)
+    if (place.checksum !== undefined && checksum !== undefined) return setChecksum(block.items, place, checksum)
+    block.items = withItem(block.items, place, key, checksum)
+    if (block.items.length === 0 && index > 0) blocks.splice(index, 1)
+    const halves = block.items.length > BLOCK_BYTES_MAX ? split(block.items) : null
+    if (halves === null || halves.separator.length >= LIMITS.rowKeyBytesMax) return
+    block.items = unpooled(halves.first)
+    const second = { table, low: latin1Of(halves.separator), generation, items: halves.second }
+    blocks.splice(index + 1, 0, second)
+    this.#changed.add(second)
   }
 
   #count(table: Table, checksum: number, sign: 1 | -1): void {
@@ -118,9 +127,10 @@ export class Manifest {
   /** Returns the changes that bring the stored manifest up to date since the previous call. */
   takeChanges(): readonly FileChange[] {
     const changes: FileChange[] = [this.summaryRow]
-    for (const [id, block] of this.#changed) {
-      if (block !== null) block.items = unpooled(block.items)
-      changes.push(block === null ? { table: 'manifest', key: blockKey(id), value: null } : rowOfBlock(block))
+    for (const block of this.#changed) {
+      if (block.items.buffer.byteLength > block.items.length) block.items = unpooled(block.items)
+      const row = rowOfBlock(block)
+      changes.push(block.items.length === 0 ? { ...row, value: null } : row)
     }
     this.#changed.clear()
     return changes
@@ -133,18 +143,14 @@ export class Manifest {
   /** Yields the rows that store the whole manifest. */
   *rows(): Generator<FileRow> {
     yield this.summaryRow
-    for (const table of TABLES) for (const block of this.#blocks[table]) yield rowOfBlock(block)
+    for (const table of TABLES)
+      for (const block of this.#blocks[table]) if (block.items.length > 0) yield rowOfBlock(block)
   }
 }
 
-export function rowOfBlock({ table, id, items }: Block): FileRow {
-  return sealedRow('manifest', blockKey(id), Buffer.concat([Buffer.of(TABLES.indexOf(table)), items]))
-}
-
-function blockKey(id: number): Buffer {
-  const key = Buffer.allocUnsafe(BLOCK_ID_BYTES)
-  key.writeUIntBE(id, 0, BLOCK_ID_BYTES)
-  return key
+/** The row that stores a block. Empty blocks are not stored. */
+export function rowOfBlock({ table, low, items }: Block): FileRow {
+  return sealedRow('manifest', Buffer.from(String.fromCharCode(TABLES.indexOf(table)) + low, 'latin1'), items)
 }
 
 /** Copies bytes out of a shared allocation, which a long-lived block would otherwise keep in memory. */

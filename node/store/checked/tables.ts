@@ -215,7 +215,7 @@ export class CheckedTables implements Tables, Integrity {
       for (let index = 0; ; index += 1) {
         const block = this.#manifest.of(table)[index]
         if (block === undefined) break
-        verify(rowOfBlock(block))
+        if (block.items.length > 0) verify(rowOfBlock(block))
         for (const { key } of itemsOf(block.items, NOTHING)) {
           // Look up the checksum again, because the row may have changed since the previous step.
           const checksum = checksumIn(this.#manifest.of(table), key)

@@ -4,6 +4,7 @@ import { DAMAGED_DIRECTORY, diskSpaceAt, OWNER_ONLY, OWNER_ONLY_FILE, syncDirect
 import { StoreError, WriteError } from '../errors.ts'
 import { lockDirectory } from '../lock.ts'
 import { isSegmentFile } from '../wal/files.ts'
+import { SYNC_MARK_FILE } from '../wal/sync-mark.ts'
 import { DATA_FILE } from './compaction.ts'
 
 /** The marker file that a node writes when it detects damaged data at runtime. */
@@ -60,6 +61,7 @@ export async function setAside(directory: string): Promise<string | null> {
     syncDirectory(place)
     const names = [
       ...readdirSync(place).filter((name) => isSegmentFile(name) || name === DAMAGE_MARKER_FILE),
+      SYNC_MARK_FILE,
       DATA_FILE,
     ]
     let bytes = 0

@@ -77,7 +77,7 @@ describe('a data directory', () => {
   it('is created with its parents, and leaves no lock behind when closed', async () => {
     directory = join(directory, 'deep', 'er')
     await fill()
-    expect(readdirSync(directory).sort()).toEqual(['data.mdb', 'journal-1', 'lock.mdb'])
+    expect(readdirSync(directory).sort()).toEqual(['data.mdb', 'journal-1', 'journal-synced', 'lock.mdb'])
   })
 
   it('makes its files private even if the directory is public, including files from older versions', async () => {

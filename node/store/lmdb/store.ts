@@ -1,4 +1,4 @@
-import { closeSync, fstatSync, openSync, readdirSync, statSync } from 'node:fs'
+import { closeSync, fstatSync, openSync, readdirSync, rmSync, statSync } from 'node:fs'
 import { join, resolve } from 'node:path'
 import { ADMIN_TOKEN_FILE } from '../../../proto/util/secret.ts'
 import { EVENT_LOOP } from '../../shared/event-loop.ts'
@@ -21,6 +21,7 @@ import { readState, type StoreLog } from '../state.ts'
 import type { OpenStorage, Storage, StorageUsage } from '../storage.ts'
 import { DirectorySegmentFiles, isSegmentFile, isSpareFile, type OnSync, segmentFile } from '../wal/files.ts'
 import { SEGMENT_LOG_DEFAULTS, type SegmentLogOptions, SegmentLogPlace } from '../wal/segments.ts'
+import { SYNC_MARK_FILE } from '../wal/sync-mark.ts'
 import { COPY_DIRECTORY, DATA_FILE, removeCopy } from './compaction.ts'
 import { DAMAGE_MARKER_FILE, throwIfMarkedDamaged } from './damage.ts'
 import { openDataFile } from './data-file.ts'
@@ -134,6 +135,8 @@ function createOpenStorage(
   /** Creates an empty log. No records are needed, because the tables already contain all data. */
   const rewriteLog = ({ storeId, position }: StoreLog): Promise<void> =>
     new Promise((resolve, reject) => {
+      // The old log may have advanced beyond `position`, with writes that were never reported as durable.
+      rmSync(join(path, SYNC_MARK_FILE), { force: true })
       const rewritten = new DirectorySegmentFiles(path, reject)
       new SegmentLogPlace(rewritten, EVENT_LOOP.soon, options).beginAt(storeId, position, () => resolve())
     })
@@ -213,6 +216,7 @@ function isDataFile(name: string): boolean {
  */
 const IGNORED_FILES = new Set([
   'lock.mdb',
+  SYNC_MARK_FILE,
   COPY_DIRECTORY,
   DAMAGED_DIRECTORY,
   SPACE_CHECK_FILE,

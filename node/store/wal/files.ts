@@ -18,6 +18,7 @@ import { reasonOf } from '../../shared/reason.ts'
 import { diskFullHint, isMissing, OWNER_ONLY_FILE, syncDirectory } from '../directory.ts'
 import { DiskSync, SLOW_SYNC_MS, type SyncedFile } from './disk-sync.ts'
 import type { SegmentFiles } from './segments.ts'
+import { SyncMarkFile } from './sync-mark.ts'
 
 const PREFIX = 'journal-'
 /** File name prefix for segments that were removed from the log and are kept for reuse. */
@@ -64,6 +65,7 @@ export class DirectorySegmentFiles implements SegmentFiles {
   readonly #failed: (failure: unknown) => void
   readonly #onSync: OnSync
   readonly #sync: DiskSync
+  readonly #mark: SyncMarkFile
   /** The segment that is being written to. */
   #file: ({ readonly segment: number } & SyncedFile) | null = null
   #creating: Promise<void> = Promise.resolve()
@@ -82,6 +84,7 @@ export class DirectorySegmentFiles implements SegmentFiles {
     this.#failed = failed
     this.#onSync = onSync
     this.#sync = new DiskSync(slowSyncMs)
+    this.#mark = new SyncMarkFile(directory, (thrown) => this.#fail(thrown))
   }
 
   list(): readonly number[] {
@@ -119,12 +122,12 @@ export class DirectorySegmentFiles implements SegmentFiles {
     this.#sync.run(file, mustBlock, synced, fail)
   }
 
-  writeUnsynced(segment: number, offset: number, bytes: Uint8Array): void {
-    try {
-      if (!this.#isStopped) writeSync(this.#open(segment).descriptor, bytes, 0, bytes.length, offset)
-    } catch (thrown) {
-      this.#fail(thrown)
-    }
+  readMark(): Uint8Array {
+    return this.#mark.read()
+  }
+
+  writeMark(bytes: Uint8Array): void {
+    if (!this.#isStopped) this.#mark.write(bytes)
   }
 
   create(segment: number, head: Uint8Array, bytes: number, done: () => void): void {
@@ -168,6 +171,7 @@ export class DirectorySegmentFiles implements SegmentFiles {
     this.#isStopped = true
     await this.#creating
     await this.#sync.idle
+    await this.#mark.close()
     if (this.#file !== null) close(this.#file)
     this.#file = null
   }

@@ -15,9 +15,6 @@ import { asBuffer } from '../../codec/records.ts'
 // - 8 bytes: size of the segment
 // - 4 bytes: CRC-32 of the fields above
 //
-// The header's second sector holds the sync mark: a frame without records, whose sequence number is that of the latest
-// frame known to be durable in this segment. Releases up to 0.2.0 ignore it.
-//
 // Layout of a frame:
 //
 // - 4 bytes: `1MRF`
@@ -30,11 +27,8 @@ import { asBuffer } from '../../codec/records.ts'
 /** The format number of segments, frames and the records in them. */
 export const LOG_FORMAT = 1
 
-/** Size of the segment header. It fills a whole page, so that damage to a page of frames cannot also erase the sync mark. */
+/** Size of the segment header. It fills a whole page, so that writing frames never touches the header's page. */
 export const HEAD_BYTES = 4096
-
-/** The offset of the sync mark. It has a separate sector, so that a torn write cannot affect the header's fields. */
-export const SYNC_MARK_OFFSET = 512
 
 /** Length of a store's id. */
 export const STORE_ID_BYTES = 16

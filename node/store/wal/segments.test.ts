@@ -41,8 +41,14 @@ class MemoryFiles implements SegmentFiles {
     done()
   }
 
-  writeUnsynced(segment: number, offset: number, bytes: Uint8Array): void {
-    this.read(segment).set(bytes, offset)
+  mark: Uint8Array = new Uint8Array()
+
+  readMark(): Uint8Array {
+    return this.mark
+  }
+
+  writeMark(bytes: Uint8Array): void {
+    this.mark = bytes
   }
 
   create(segment: number, head: Uint8Array, bytes: number, done: () => void): void {
@@ -60,6 +66,7 @@ class MemoryFiles implements SegmentFiles {
 
   copy(): MemoryFiles {
     const copy = new MemoryFiles()
+    copy.mark = this.mark
     for (const [segment, bytes] of this.files) copy.files.set(segment, bytes.slice())
     return copy
   }
@@ -158,10 +165,10 @@ describe('a segmented log', () => {
     const log = await begin(files)
     await append(log, 'a')
     const { offset } = log.position
-    const head = files.read(1).slice(0, HEAD_BYTES)
+    const { mark } = files
     await append(log, 'lost'.repeat(30))
     // The sync mark advances only after a write has finished.
-    files.read(1).set(head)
+    files.mark = mark
     files.read(1).fill(0, offset + 50)
     const reading = placeOf(files).read(STORE, START)
     expect([...reading.records()].length).toBe(1)

@@ -9,7 +9,6 @@ import {
   frameStartsAt,
   HEAD_BYTES,
   LOG_FORMAT,
-  SYNC_MARK_OFFSET,
   sizeInFrame,
 } from './frame.ts'
 import type { LogPlace, LogPosition, LogReading, WriteAheadLog } from './log.ts'
@@ -29,8 +28,10 @@ export interface SegmentFiles {
    * written range is unaffected.
    */
   write(segment: number, offset: number, bytes: Uint8Array, done: () => void, mustBlock?: boolean): void
-  /** Writes into a segment without syncing. The bytes become durable with the segment's next `write`, at the latest. */
-  writeUnsynced(segment: number, offset: number, bytes: Uint8Array): void
+  /** Replaces the sync mark, which is stored apart from the segments. A power cut may bring back an earlier mark. */
+  writeMark(bytes: Uint8Array): void
+  /** Returns no bytes if there is no sync mark. */
+  readMark(): Uint8Array
   /**
    * Creates a segment of at least `bytes` bytes that begins with the header `head`. The remaining contents are
    * arbitrary, since an old segment's file may be reused. Calls `done` asynchronously once the whole segment is
@@ -60,6 +61,8 @@ export type Soon = (run: () => void) => void
 interface LogContext {
   readonly files: SegmentFiles
   readonly storeId: Uint8Array
+  /** Encodes the sync mark, as a frame without records in the imaginary segment 0. */
+  readonly markFraming: Framing
   readonly soon: Soon
   readonly options: SegmentLogOptions
 }
@@ -71,7 +74,7 @@ export class SegmentLogPlace implements LogPlace {
 
   constructor(files: SegmentFiles, soon: Soon, options: SegmentLogOptions = SEGMENT_LOG_DEFAULTS) {
     this.#files = files
-    this.#contextFor = (storeId) => ({ files, storeId, soon, options })
+    this.#contextFor = (storeId) => ({ files, storeId, markFraming: new Framing(storeId, 0), soon, options })
   }
 
   hasRecords(): boolean {
@@ -116,8 +119,8 @@ function createSegment({ files, storeId, options }: LogContext, segment: number,
 }
 
 /** Records that a frame is durable, so that recovery can distinguish its loss from an interrupted write. */
-function markSynced(files: SegmentFiles, framing: Framing, segment: number, sequence: number): void {
-  files.writeUnsynced(segment, SYNC_MARK_OFFSET, framing.encode({ sequence, records: [] }))
+function markSynced({ files, markFraming }: LogContext, sequence: number): void {
+  files.writeMark(markFraming.encode({ sequence, records: [] }))
 }
 
 function removeBefore(files: SegmentFiles, first: number): void {
@@ -155,7 +158,6 @@ export class SegmentReading implements LogReading {
       const framing = new Framing(this.#context.storeId, segment)
       if (isOver) {
         if (framing.hasLaterFrame(bytes, HEAD_BYTES, 0)) this.#throwCorrupt('is damaged before its last record')
-        this.#checkSyncMark(bytes, framing)
         continue
       }
       if (segment !== this.#position.segment) this.#position = { ...this.#position, segment, offset: HEAD_BYTES }
@@ -172,6 +174,7 @@ export class SegmentReading implements LogReading {
       }
     }
     if (!isOver) this.#throwCorrupt(`lacks segment ${this.#position.segment + 1}`)
+    this.#checkSyncMark()
   }
 
   /**
@@ -186,7 +189,6 @@ export class SegmentReading implements LogReading {
       // the last one. A valid frame after this point therefore means corruption.
       if (found === null || found.frame.sequence !== sequence + 1) {
         if (framing.hasLaterFrame(bytes, offset, sequence)) this.#throwCorrupt('is damaged before its last record')
-        this.#checkSyncMark(bytes, framing)
         this.isTorn = found === null && frameStartsAt(bytes, offset, sequence + 1)
         return false
       }
@@ -209,14 +211,15 @@ export class SegmentReading implements LogReading {
     const latest = this.#latest
     if (latest === null) return done(log)
     files.write(latest.segment, latest.offset, latest.bytes, () => {
-      markSynced(files, new Framing(this.#context.storeId, latest.segment), latest.segment, this.#position.sequence)
+      markSynced(this.#context, this.#position.sequence)
       done(log)
     })
   }
 
   /** Throws if the log ends before a frame that was durable. The node may have acknowledged that frame's writes. */
-  #checkSyncMark(bytes: Uint8Array, framing: Framing): void {
-    const synced = framing.decode(bytes, SYNC_MARK_OFFSET)?.frame.sequence ?? 0
+  #checkSyncMark(): void {
+    const { files, markFraming } = this.#context
+    const synced = markFraming.decode(files.readMark(), 0)?.frame.sequence ?? 0
     const { sequence } = this.#position
     if (synced > sequence)
       this.#throwCorrupt(`is damaged: it was synced up to frame ${synced}, but ends at frame ${sequence}`)
@@ -304,7 +307,7 @@ function openLog(means: LogContext, position: LogPosition, bytes: number, last: 
     const written = () => {
       isWriting = false
       position = { segment, offset: offset + encoded.length, sequence: frame.sequence }
-      markSynced(files, framing, segment, frame.sequence)
+      markSynced(means, frame.sequence)
       done()
     }
     // Use a blocking write if any callbacks are waiting for the log to become idle. With asynchronous writes, new
