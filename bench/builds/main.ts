@@ -13,7 +13,9 @@ import { Random } from '../../test/support/random.ts'
 import { statusOf } from '../../test/support/status.ts'
 
 const KEYS = 150_000
-const ROUND_MS = 1_500
+/** The builds alternate quickly, because a shared machine's speed varies from second to second. */
+const ROUND_MS = 200
+const WARM_UP_ROUNDS = 10
 const VALUE = 'x'.repeat(100)
 
 const random = new Random(1)
@@ -55,7 +57,7 @@ async function usedBytes(cluster: SupervisedCluster): Promise<number> {
   return (await statusOf(cluster.addresses[0] ?? '', false)).held?.usedBytes ?? 0
 }
 
-const [checkout = '.', rounds = '8'] = process.argv.slice(2)
+const [checkout = '.', rounds = '40'] = process.argv.slice(2)
 const builds = await Promise.all([checkout, '.'].map(start))
 try {
   console.log(`| | ${checkout} | this build | ratio |\n|---|---:|---:|---:|`)
@@ -72,24 +74,30 @@ try {
     report(`bytes per key: ${name}`, sizes)
   }
   for (const [name, callers, call] of WORKLOADS) {
-    const totals = builds.map(({ db }) => ({ db, calls: 0 }))
-    // A write workload must span several checkpoints. Round 0 is a warm-up.
+    const totals = builds.map((build) => ({ ...build, calls: 0, ms: 0 }))
+    // A write workload must span several checkpoints.
     const count = Number(rounds) * (name === 'writes' && callers > 1 ? 4 : 1)
-    for (let round = 0; round <= count; round += 1) {
-      for (const total of round % 2 === 0 ? totals : totals.toReversed()) {
-        const endMs = performance.now() + ROUND_MS
+    for (let round = 1 - WARM_UP_ROUNDS; round <= count; round += 1) {
+      for (const total of totals) {
+        // Pause the other cluster, so that each build pays for its own checkpoints.
+        for (const { cluster } of builds) {
+          for (const address of cluster.addresses)
+            cluster.signal(address, cluster === total.cluster ? 'SIGCONT' : 'SIGSTOP')
+        }
+        const startMs = performance.now()
         await closedLoop(callers, async () => {
           await call(total.db)
           if (round > 0) total.calls += 1
-          return performance.now() < endMs
+          return performance.now() < startMs + ROUND_MS
         })
+        if (round > 0) total.ms += performance.now() - startMs
       }
     }
     report(
       `${name} per second, ${callers} in flight`,
-      totals.map(({ calls }) => (1_000 * calls) / (count * ROUND_MS)),
+      totals.map(({ calls, ms }) => (1_000 * calls) / ms),
     )
   }
 } finally {
-  await Promise.all(builds.map(({ cluster, db }) => db.close().finally(() => cluster.stop())))
+  await Promise.all(builds.map(({ cluster, db }) => cluster.stop().then(() => db.close())))
 }
