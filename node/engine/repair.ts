@@ -21,8 +21,8 @@ const REQUEST_TICKS = 25
 const ROWS_MAX = 256
 /** After damage is found, all rows are verified at this many bytes per tick, which takes a few milliseconds. */
 const URGENT_SCRUB_BYTES = 128 * 1024
-/** Marks the messages of a repair. Neither the core nor `Comparison` uses this nonce. */
-const NONCE = Number.MAX_SAFE_INTEGER
+/** A request's nonce is this number plus the configuration version. The core and `Comparison` use smaller nonces. */
+const NONCE_MIN = 2 ** 53 - 2 ** 32
 
 export interface RepairHost {
   send(to: NodeId, body: MessageBody): void
@@ -36,8 +36,9 @@ interface Offer extends RowCopies {
   readonly upTo: number
   /** Tombstones up to this slot may be missing from the copies. */
   readonly floor: number
-  /** This node's `complete` mark when it sent the request. */
+  /** This node's `complete` mark and configuration version when it sent the request. */
   readonly after: number
+  readonly version: number
 }
 
 /** Replaces this node's damaged rows with other members' copies. See "Damaged rows" in docs/internals/protocol.md. */
@@ -104,7 +105,7 @@ export class Repair {
     this.#wanted = this.#nextRows()
     if (this.#wanted.length === 0) return
     const request = {
-      nonce: NONCE,
+      nonce: NONCE_MIN + state.config.version,
       after: state.marks.complete,
       cursor: '',
       everything: false,
@@ -145,7 +146,10 @@ export class Repair {
    * every majority therefore have all those slots between them (see rule C).
    */
   #useUnion(others: readonly Member[], state: State): void {
-    const all = others.flatMap(({ id }) => this.#offers.get(id) ?? [])
+    // A copy from before a membership change may lack slots that its sender had to merge for that change.
+    const all = others
+      .flatMap(({ id }) => this.#offers.get(id) ?? [])
+      .filter(({ version }) => version === state.config.version)
     const floor = Math.max(0, ...all.map((offer) => offer.floor))
     // A member below another member's floor may hold a row whose tombstone has been dropped.
     const offers = all.filter(({ complete }) => complete >= floor)
@@ -179,11 +183,17 @@ export class Repair {
       const { complete } = state.marks
       const floor = state.highestPeerFloor > complete ? state.highestPeerFloor : state.marks.floor
       const upTo = isSettled(state) ? complete : 0
-      this.#host.send(from, { type: 'syncChunk', nonce: NONCE, after: body.after, cursor: '', upTo, floor, chunk })
+      this.#host.send(from, { type: 'syncChunk', nonce: body.nonce, after: body.after, cursor: '', upTo, floor, chunk })
       return true
     }
-    if (body.type !== 'syncChunk' || body.nonce !== NONCE) return false
-    const offer = { ...RowCopies.decode(body.chunk), upTo: body.upTo, floor: body.floor, after: body.after }
+    if (body.type !== 'syncChunk' || body.nonce < NONCE_MIN) return false
+    const offer = {
+      ...RowCopies.decode(body.chunk),
+      upTo: body.upTo,
+      floor: body.floor,
+      after: body.after,
+      version: body.nonce - NONCE_MIN,
+    }
     this.#offers.set(from, offer)
     for (const { at, row } of offer.copies) this.#damage.repairExactly(at, row)
     this.#use(offer, state)

@@ -4,6 +4,7 @@ import { MARKED_MS } from '../../proto/wire/entries-format.ts'
 import type { ModuleRequest } from '../../proto/wire/modules.ts'
 import type { Caller } from '../access/index.ts'
 import { DamagedRowError, type ReadView, unlessDamaged } from '../store/index.ts'
+import { latestTokens } from './access.ts'
 import { changeTokens } from './change-tokens.ts'
 import { Compiler, type Programs } from './compiler.ts'
 import { DecreeTime } from './decree-time.ts'
@@ -427,6 +428,14 @@ export class Executor {
     if (mode.type === 'stalled') {
       this.leading(mode.slot, mode.reproposed, this.#nowMs)
       if (mode.isEstablished) this.established()
+    }
+    // Tokens that were considered lost may have been repaired after all.
+    if (mode.type === 'leading' && mode.term.tokens?.all.length === 0) {
+      const { term } = mode
+      term.tokens = unlessDamaged(
+        () => latestTokens(term.layers),
+        () => term.tokens,
+      )
     }
     if (this.#nowMs < this.#retryAtMs) return
     this.#retryAtMs = Number.POSITIVE_INFINITY

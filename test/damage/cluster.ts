@@ -17,7 +17,7 @@ export class SupervisedCluster extends Processes {
   readonly #timer = setInterval(() => this.#supervise(), SUPERVISE_MS)
   readonly #controller = new AbortController()
   /** Aborts when the supervisor gives up. */
-  readonly gaveUp = this.#controller.signal
+  readonly gaveUp: AbortSignal = this.#controller.signal
 
   /** Starts the script `server` at each address. */
   constructor(addresses: readonly string[], server: string) {

@@ -152,7 +152,7 @@ export const STATE_LOSS_FAULTS: readonly Fault[] = [
       const machine = random.pick(world.machines)
       if (machine.engine === null || !mayLoseStore(world, machine)) return false
       const last = framesOf(machine.disk).at(-1)
-      // The sync mark may trail by one frame, so the loss of only the last frame can be undetectable.
+      // The simulated sync mark may trail by one frame, so the loss of only the last frame can be undetectable.
       const earlierFrames = () =>
         framesOf(machine.disk).filter(({ segment, sequence }) => segment === last?.segment && sequence < last.sequence)
       if (earlierFrames().length === 0) return false

@@ -63,7 +63,7 @@ export class SimFiles {
   #writes: Write[] = []
   /** Removed files. A removal may not be durable yet, so a power cut can bring the file back. */
   readonly #removed = new Map<number, Uint8Array>()
-  /** The sync mark. Here, a power cut undoes only its latest write. On a real disk, it can undo a few more. */
+  /** The sync mark. Here, it becomes durable with the next frame. On a real disk, it can trail by a few more. */
   #marks: Readonly<Record<'latest' | 'durable', Uint8Array>> = { latest: new Uint8Array(), durable: new Uint8Array() }
   #isClosed = false
 
@@ -95,7 +95,7 @@ export class SimFiles {
       },
       readMark: () => this.#marks.latest,
       writeMark: (bytes) => {
-        if (!this.#isClosed && isHeld()) this.#marks = { latest: bytes, durable: this.#marks.latest }
+        if (!this.#isClosed && isHeld()) this.#marks = { ...this.#marks, latest: bytes }
       },
       create: (segment, head, bytes, done) => {
         take((failure) => {
@@ -179,6 +179,7 @@ export class SimFiles {
   }
 
   #sync(): void {
+    this.#marks = { ...this.#marks, durable: this.#marks.latest }
     const writes = this.#writes
     this.#writes = []
     for (const { segment, offset, bytes, isDirty } of writes) if (isDirty) this.#put(segment, offset, bytes)

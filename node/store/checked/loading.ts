@@ -10,7 +10,7 @@ import {
   storedChecksum,
   verifyChecksum,
 } from './checksum.ts'
-import { Manifest, SUMMARY_KEY } from './manifest.ts'
+import { checksumIn, Manifest, SUMMARY_KEY } from './manifest.ts'
 
 export interface LoadedManifest {
   readonly manifest: Manifest
@@ -44,13 +44,24 @@ export function loadManifest(place: string, rowsOf: (table: FileTable) => Iterab
     ({ key }): FileChange => ({ table: 'manifest', key: Buffer.from(key), value: null }),
   )
   for (const table of TABLES) {
+    const flipped: Uint8Array[] = []
     for (const { key, value: sealed } of rowsOf(table)) {
       if (table === 'state' && !STATE_KEY.equals(key)) continue
       const value = verifyChecksum(table, key, sealed)
       if (value === null && !isNew) continue
       const original = value === null ? originalKey(table, key, sealed) : null
-      if (original !== null) changes.push({ table, key: original, value: sealed })
-      manifest.set(table, original ?? key, value?.length === 0 ? checksumOf(table, key, value) : storedChecksum(sealed))
+      if (original === null)
+        manifest.set(table, key, value?.length === 0 ? checksumOf(table, key, value) : storedChecksum(sealed))
+      else {
+        flipped.push(original)
+        changes.push({ table, key: Buffer.from(key), value: null })
+      }
+    }
+    // The key may have been written or deleted since its bit flipped. Unless it has a newer row, its content is unknown.
+    for (const key of flipped.filter((each) => checksumIn(manifest.of(table), each) === undefined)) {
+      const unknown = sealedRow(table, key, new Uint8Array())
+      manifest.set(table, key, storedChecksum(unknown.value))
+      changes.push(unknown)
     }
   }
   if (!isNew && manifest.summary !== (summary ?? listed.summary)) {

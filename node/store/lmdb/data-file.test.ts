@@ -154,12 +154,12 @@ it('recovers from a zeroed lock file', async () => {
   expect(store.view.get('other')?.value).toBe(1n)
 })
 
-it('corrects a key in which a bit flipped before the file had a manifest', async () => {
+it('reports a key in which a bit flipped before the file had a manifest', async () => {
   await store.close()
   await removeManifest(directory)
   changeFile(directory, (file) => file.write('key-1799', file.indexOf('key-1399')))
   await open()
-  expect(damagedKeys()).toEqual([])
+  expect(damagedKeys()).toEqual(['key-1399'])
   expect(store.view.get('key-1799')).toBeUndefined()
 })
 

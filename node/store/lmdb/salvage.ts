@@ -7,7 +7,7 @@ import { ACCESS_KEY } from '../../access/index.ts'
 import { decodeAccepted, decodeDecree } from '../../codec/records.ts'
 import type { ChosenDecree } from '../../core/index.ts'
 import { EVENT_LOOP } from '../../shared/event-loop.ts'
-import { type FileTable, storedChecksum, verifyChecksum } from '../checked/checksum.ts'
+import { checksumOf, type FileTable, storedChecksum, verifyChecksum } from '../checked/checksum.ts'
 import { loadManifest } from '../checked/loading.ts'
 import { checksumIn, itemsIn, Manifest } from '../checked/manifest.ts'
 import { decodeChunk } from '../chunk.ts'
@@ -78,7 +78,8 @@ export class Salvage {
     const fault = checkMetaPages(descriptor) ?? (hasTables ? null : 'has a damaged list of tables')
     const checkpoint = readState({ get: (table, key) => this.#get(table, key) }, directory)
     if (checkpoint.log === null) this.warnings.add(`The record of the node’s own state is damaged. ${OUTDATED}`)
-    this.#replay(this.#scanPages(checkpoint, fault))
+    const { manifest, isWhole } = this.#loadManifest()
+    this.#replay(this.#scanPages(checkpoint, fault, manifest, isWhole), manifest)
     if (this.head.slot === 0) throw new StoreError('corrupt', 'it contains no readable data')
   }
 
@@ -132,8 +133,7 @@ export class Salvage {
   }
 
   /** Collects entries from all pages, including free ones. Returns `current`, or if it is lost, its latest copy. */
-  #scanPages(current: Checkpoint, fault: string | null): Checkpoint {
-    const { manifest, isWhole } = this.#loadManifest()
+  #scanPages(current: Checkpoint, fault: string | null, manifest: Manifest, isWhole: boolean): Checkpoint {
     if (!isWhole) this.warnings.add(`The data file's list of keys is damaged. ${INCONSISTENT}`)
     if (fault !== null) this.warnings.add(`The data file ${fault}. ${OUTDATED}`)
     // After such a fault, the manifest may be one commit old, and may not list the latest rows.
@@ -160,13 +160,17 @@ export class Salvage {
     return newest
   }
 
-  #replay({ state, accepted: mark, log }: Checkpoint): void {
+  #replay({ state, accepted: mark, log }: Checkpoint, manifest: Manifest): void {
     let { config, marks } = state
     let isCopying = state.sync !== null
-    // The stored decree belongs to `mark` only if the state record is the current one.
+    // The stored decree belongs to `mark` only if both rows are current.
     const stored = this.#get('state', STATE_KEY) && this.#get('journal', ACCEPTED_KEY)
+    const isListed =
+      stored && checksumIn(manifest.of('journal'), ACCEPTED_KEY) === checksumOf('journal', ACCEPTED_KEY, stored)
     let accepted =
-      mark && stored ? decodeAccepted(mark, decodeDecree(WireDecree.decode(stored), 'accepted decree')) : null
+      mark && stored && isListed
+        ? decodeAccepted(mark, decodeDecree(WireDecree.decode(stored), 'accepted decree'))
+        : null
     if (accepted === null && (mark?.slot ?? 0) > marks.complete)
       this.warnings.add(`An accepted decree is unreadable. ${OUTDATED}`)
     const apply = ({ slot, decree }: ChosenDecree): void => {

@@ -1,4 +1,4 @@
-import { closeSync, constants, existsSync, fdatasync, openSync, readFileSync, writeSync } from 'node:fs'
+import { closeSync, constants, existsSync, fdatasync, fstatSync, openSync, readFileSync, writeSync } from 'node:fs'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
 import { later } from '../../../proto/util/timers.ts'
@@ -34,13 +34,21 @@ export class SyncMarkFile {
     try {
       const descriptor = this.#descriptor ?? this.#open()
       writeSync(descriptor, bytes, 0, bytes.length, 0)
-      this.#cancelSync ??= later(() => {
-        this.#cancelSync = null
-        this.#syncing = this.#syncing.then(() => promisify(fdatasync)(descriptor)).catch(this.#failed)
-      }, SYNC_DELAY_MS)
+      this.#cancelSync ??= later(() => this.#sync(descriptor), SYNC_DELAY_MS)
     } catch (thrown) {
       this.#failed(thrown)
     }
+  }
+
+  #sync(descriptor: number): void {
+    this.#cancelSync?.()
+    this.#cancelSync = null
+    // If the file was deleted, the next write creates it again.
+    const isDeleted = fstatSync(descriptor).nlink === 0
+    if (isDeleted) this.#descriptor = null
+    this.#syncing = this.#syncing
+      .then(() => (isDeleted ? closeSync(descriptor) : promisify(fdatasync)(descriptor)))
+      .catch(this.#failed)
   }
 
   #open(): number {
@@ -54,7 +62,7 @@ export class SyncMarkFile {
   }
 
   async close(): Promise<void> {
-    this.#cancelSync?.()
+    if (this.#descriptor !== null) this.#sync(this.#descriptor)
     await this.#syncing
     if (this.#descriptor !== null) closeSync(this.#descriptor)
     this.#descriptor = null

@@ -1,0 +1,87 @@
+import { mkdtempSync, rmSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { expect, it, onTestFinished } from 'vitest'
+import type { Core, Marks, MessageBody } from '../core/index.ts'
+import { openLmdbStore, openMemoryStore, type Store } from '../store/index.ts'
+import { decree, merge, type PatchParts, result } from '../store/testing/conformance.ts'
+import { changeTable } from '../store/testing/damage.ts'
+import { Repair } from './repair.ts'
+
+type State = Core['state']
+
+const LOG = { debug: () => undefined, info: () => undefined, warn: () => undefined, error: () => undefined }
+const SLOTS = [1, 2, 3, 4, 5, 6]
+const MEMBERS = ['a', 'b', 'c'].map((id) => ({ id, address: `${id}:1` }))
+
+/** Each slot adds one result to a session, so the session's row shows which slots it reflects. */
+const partsOf = (slot: number): PatchParts => ({
+  sessions: { s1: { acked: 0, results: new Map([[slot, result('r')]]) } },
+})
+const marksOf = (complete: number, from = complete + 1, applied = complete): Marks => ({
+  complete,
+  from,
+  applied,
+  floor: 0,
+})
+
+async function mergeInto(store: Store, marks: Marks): Promise<Store> {
+  const slots = SLOTS.filter((slot) => slot <= marks.complete || (slot >= marks.from && slot <= marks.applied))
+  await store.write([...slots.map((slot) => merge(slot, partsOf(slot))), { type: 'marks', ...marks }])
+  onTestFinished(() => store.close())
+  return store
+}
+
+function stateOf(marks: Marks, more: Partial<State> = {}): State {
+  const recent = new Map([5, 6].map((slot) => [slot, decree(slot, partsOf(slot))]))
+  const settled = { syncMark: null, highestPeerFloor: 0, phase: { type: 'follower' } }
+  return { config: { members: MEMBERS, version: 1 }, marks, recent, ...settled, ...more } as unknown as State
+}
+
+/**
+ * Lets a node that has merged all slots repair its session from peers with the given marks. Returns the slots that the
+ * repaired row reflects, or null if the row is still damaged.
+ */
+async function repairFrom(peers: readonly Marks[], own: Partial<State> = {}): Promise<readonly number[] | null> {
+  const directory = mkdtempSync(join(tmpdir(), 'decree-repair-'))
+  onTestFinished(() => rmSync(directory, { recursive: true }))
+  await (await mergeInto(await openLmdbStore(directory), marksOf(2))).close()
+  await changeTable(directory, 'sessions', (rows) => rows.clearSync())
+  const store = await mergeInto(await openLmdbStore(directory), marksOf(6))
+  expect(() => store.view.session('s1')).toThrow('damaged')
+  store.view.mergePending?.({ isSpent: false, charge: () => false })
+
+  const nodes = new Map<string, { readonly repair: Repair; readonly state: State }>()
+  const add = (id: string, { view, merged }: Store, state: State): Repair => {
+    const send = (to: string, body: MessageBody): void => {
+      const node = nodes.get(to)
+      node?.repair.receive({ cluster: '', from: id, to, body }, node.state)
+    }
+    const repair = new Repair({ id, log: LOG, view, merged }, { send, checkpoint: () => undefined })
+    nodes.set(id, { repair, state })
+    return repair
+  }
+  for (const [index, marks] of peers.entries())
+    add('bc'.charAt(index), await mergeInto(await openMemoryStore(), marks), stateOf(marks))
+  const repair = add('a', store, stateOf(marksOf(6), own))
+  for (let tick = 1; tick < 100; tick += 1) repair.tick(stateOf(marksOf(6), { ...own, tick }))
+  return store.merged.damage.count > 0 ? null : [...(store.view.session('s1')?.results.keys() ?? [])]
+}
+
+it.each([
+  ['an up-to-date peer', [marksOf(6)]],
+  ['a peer that lacks only recent decrees', [marksOf(4)]],
+  ['two peers that have all slots between them', [marksOf(2, 5, 6), marksOf(0, 3, 6)]],
+])('repairs a row from %s', async (_, peers) => {
+  expect(await repairFrom(peers)).toEqual(SLOTS)
+})
+
+it.each<[string, Marks[], Partial<State>]>([
+  ['the copy has the checksum that the row had before later writes', [marksOf(2)], {}],
+  ['the only peer has a gap', [marksOf(2, 5, 6)], {}],
+  ['a peer is below the floor of the other', [{ ...marksOf(2, 5, 6), floor: 2 }, marksOf(0, 3, 6)], {}],
+  ['the node has merged slots out of order', [marksOf(4)], { marks: marksOf(4, 6, 6) }],
+  ['the node has received part of a snapshot', [marksOf(6)], { syncMark: { cursor: 'ss1', upTo: 9, floor: 0 } }],
+])('leaves a row damaged if %s', async (_, peers, own) => {
+  expect(await repairFrom(peers, own)).toBeNull()
+})
