@@ -75,7 +75,8 @@ export class PastState {
    */
   scan(range: ScanRange, keysOnly: boolean): Iterable<Keyed<PatchEntry | undefined>> {
     const [prefix, from, to, isReverse] = range
-    const stored = this.#view.scan(prefix, from, to, isReverse, (key) => keysOnly || this.#undone.has(key))
+    const needsNoEntry = (key: string) => this.#undone.has(key) || (keysOnly && this.#view.isDamaged?.(key) !== true)
+    const stored = this.#view.scan(prefix, from, to, isReverse, needsNoEntry)
     return this.#undone.size === 0 ? stored : mergeScans([this.#undoneIn(range), stored], isReverse)
   }
 

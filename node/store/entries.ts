@@ -81,10 +81,9 @@ export class Entries extends MergedTable<Entry> {
 
   /** Live entries in the range, in key order or in reverse. See `ReadView.scan`. */
   *scanLiving(range: ScanRange, isReplaced?: (key: string) => boolean): IterableIterator<Keyed<Entry>> {
-    const substitute =
-      isReplaced && ((key: string) => (isReplaced(key) && !this.damaged.has(key) ? PLACEHOLDER : undefined))
+    const substitute = isReplaced && ((key: string) => (isReplaced(key) ? PLACEHOLDER : undefined))
     for (const found of scanLive(this.#gaps, range, (part) => this.scan(part, substitute))) {
-      if (found[1].slot === UNKNOWN_SLOT) throw this.damageAt(found[0])
+      if (found[1].slot === UNKNOWN_SLOT && isReplaced?.(found[0]) !== true) throw this.damageAt(found[0])
       yield found
     }
   }

@@ -136,6 +136,7 @@ export class Ledger {
         this.#pending.mergeEntry(key)
         return this.#entries.get(key)
       },
+      isDamaged: (key) => entries.damaged.has(key),
       isLost: (key) => entries.lost.size > 0 && settled().#entries.lost.has(key),
       scan: (prefix, from, to = '', isReverse = false, isReplaced) =>
         settled().#entries.scanLiving([prefix, from, to, isReverse], isReplaced),

@@ -7,7 +7,7 @@ import { successorKey } from '../shared/sorted-keys.ts'
 import type { KeyRange } from './cursor.ts'
 import { DamagedRowError, StoreError } from './errors.ts'
 import { type Frozen, Overlay } from './overlay.ts'
-import { type FrozenRows, type Row, scanBack, type Tables, textOf } from './tables.ts'
+import { type FrozenRows, isUnknownRow, type Row, scanBack, type Tables, textOf, UNKNOWN_ROW } from './tables.ts'
 import { Tombstones } from './tombstones.ts'
 
 /** Describes how to handle one kind of row: entries or sessions. */
@@ -32,8 +32,6 @@ type TableDisk = Pick<Tables, 'place' | 'get' | 'scan' | 'scanBack' | 'count' | 
 export const UNKNOWN_SLOT = -1
 /** The slot of a placeholder that deletes a damaged row from the disk without leaving a tombstone. */
 const ABSENT_SLOT = -2
-/** The encoding of a row whose content is unknown. */
-const UNKNOWN_BYTES = new Uint8Array()
 
 /**
  * A table that is built by merging the chosen decrees. The store has one for entries and one for sessions. Changes are
@@ -123,8 +121,8 @@ export class MergedTable<T extends { readonly slot: number }> {
   }
 
   /**
-   * Records that a write could not be merged into a damaged row. The next checkpoint replaces the row with an empty
-   * one, so that the outdated content cannot be mistaken for a repair.
+   * Records that a write could not be merged into a damaged row. The next checkpoint replaces the row with
+   * `UNKNOWN_ROW`, so that the outdated content cannot be mistaken for a repair.
    */
   protected setUnknown(key: string, before: T): void {
     this.set(key, this.kind.unknown, before)
@@ -140,7 +138,7 @@ export class MergedTable<T extends { readonly slot: number }> {
   /** Whether `bytes` is exactly the row or tombstone that was stored for a damaged key. */
   isCopy(key: string, bytes: Uint8Array): boolean {
     const held = this.getIncludingDeleted(key)
-    if (held === undefined || bytes.length === 0 || this.#overlay.get(key) !== undefined) return false
+    if (held === undefined || isUnknownRow(bytes) || this.#overlay.get(key) !== undefined) return false
     const { isDead, table, deleted } = this.kind
     return this.#tables.integrity?.isCopy(isDead(held) ? deleted : table, Buffer.from(key), bytes) === true
   }
@@ -233,7 +231,7 @@ export class MergedTable<T extends { readonly slot: number }> {
       this.#unchanged(this.#tombstones.scan(prefix, from)),
     ]
     for (const row of mergeScans(sources)) {
-      if (row[1].length === 0) throw this.damageAt(row[0])
+      if (isUnknownRow(row[1])) throw this.damageAt(row[0])
       yield row
     }
   }
@@ -243,7 +241,7 @@ export class MergedTable<T extends { readonly slot: number }> {
   }
 
   #encode(row: T): Uint8Array {
-    return row.slot === UNKNOWN_SLOT ? UNKNOWN_BYTES : this.kind.encode(row)
+    return row.slot === UNKNOWN_SLOT ? UNKNOWN_ROW : this.kind.encode(row)
   }
 
   /** Returns the key's latest row or tombstone in the on-disk encoding. */
@@ -353,7 +351,7 @@ export class MergedTable<T extends { readonly slot: number }> {
   /** Decodes a stored row. Returns undefined if the row is damaged. */
   #read<R>(key: string, bytes: Uint8Array, read: (bytes: Uint8Array) => R): R | undefined {
     try {
-      if (bytes.length > 0) return read(bytes)
+      if (!isUnknownRow(bytes)) return read(bytes)
     } catch {
       // On storage without checksums, a decoding error is the only symptom of damage.
     }
@@ -383,6 +381,6 @@ function bytesOf(row: Row): Uint8Array {
 }
 
 function unknownIfCorrupt(thrown: unknown): Uint8Array {
-  if (thrown instanceof StoreError && thrown.code === 'corrupt') return UNKNOWN_BYTES
+  if (thrown instanceof StoreError && thrown.code === 'corrupt') return UNKNOWN_ROW
   throw thrown
 }

@@ -10,6 +10,8 @@ import type { StorageUsage } from './storage.ts'
 export interface ReadView {
   /** Returns the key's entry, or undefined if the key does not exist. */
   get(key: string): Entry | undefined
+  /** Whether the key's entry is known to be damaged on this node. It is then uncertain whether the key exists. */
+  isDamaged?(key: string): boolean
   /** Whether the key's entry is damaged on every member. */
   isLost?(key: string): boolean
   /**

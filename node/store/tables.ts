@@ -35,6 +35,13 @@ export interface Row {
   readonly value: Uint8Array
 }
 
+/** The stored value of a row whose content is unknown because of damage. It is not a valid protobuf message. */
+export const UNKNOWN_ROW = Buffer.from('\x07unknown')
+
+export function isUnknownRow(value: Uint8Array): boolean {
+  return value.length === UNKNOWN_ROW.length && UNKNOWN_ROW.equals(value)
+}
+
 /** Decodes a row's key to a string. */
 export function textOf(key: Uint8Array): string {
   return decodeString(asBuffer(key), 0, key.length)

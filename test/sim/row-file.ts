@@ -5,6 +5,7 @@ import { CheckedTables, type RowFile } from '../../node/store/checked/tables.ts'
 import { StoreError } from '../../node/store/errors.ts'
 import type { MemoryTables } from '../../node/store/memory-tables.ts'
 import type { Row } from '../../node/store/tables.ts'
+import { isUnknownRow } from '../../node/store/tables.ts'
 import type { Random } from '../support/random.ts'
 
 export const ROW_DAMAGES = ['value damaged', 'key damaged', 'row hidden', 'row outdated', 'row resurrected'] as const
@@ -96,7 +97,7 @@ export class SimRowFile {
     return [...this.#wrong[table].keys()].filter((key) => this.#written[table].has(key))
   }
 
-  /** The keys of the entries or sessions that the node has stored as empty rows, because their content is unknown. */
+  /** The keys of the entries or sessions that the node has stored as `UNKNOWN_ROW`, because their content is unknown. */
   blank(table: FileTable): readonly string[] {
     return [...this.#blank[table].keys()]
   }
@@ -156,7 +157,7 @@ export class SimRowFile {
       else this.#written[table].set(name, value)
       if (table === 'manifest' || (table === 'state' && SUMMARY_KEY.equals(key))) continue
       const content = value === null ? null : verifyChecksum(table, key, value)
-      if (content?.length === 0 && table !== 'expiries') this.#blank[table].set(name, content)
+      if (content !== null && isUnknownRow(content)) this.#blank[table].set(name, content)
       else this.#blank[table].delete(name)
       this.#intact.apply([{ table, key, value: content }])
     }

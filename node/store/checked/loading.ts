@@ -1,6 +1,6 @@
 import { StoreError } from '../errors.ts'
 import { readState, STATE_KEY } from '../state.ts'
-import { type Row, TABLES } from '../tables.ts'
+import { type Row, TABLES, UNKNOWN_ROW } from '../tables.ts'
 import {
   checksumOf,
   type FileChange,
@@ -59,7 +59,7 @@ export function loadManifest(place: string, rowsOf: (table: FileTable) => Iterab
     }
     // The key may have been written or deleted since its bit flipped. Unless it has a newer row, its content is unknown.
     for (const key of flipped.filter((each) => checksumIn(manifest.of(table), each) === undefined)) {
-      const unknown = sealedRow(table, key, new Uint8Array())
+      const unknown = sealedRow(table, key, table === 'expiries' ? new Uint8Array() : UNKNOWN_ROW)
       manifest.set(table, key, storedChecksum(unknown.value))
       changes.push(unknown)
     }

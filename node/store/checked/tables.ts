@@ -3,6 +3,7 @@ import { prefixUpperBound } from '../../shared/sorted-keys.ts'
 import { DamagedRowError, StoreError } from '../errors.ts'
 import {
   type Integrity,
+  isUnknownRow,
   type Row,
   type RowChange,
   type Snapshot,
@@ -145,8 +146,7 @@ export class CheckedTables implements Tables, Integrity {
       matching(table, item, reader.get(table, item.key)) ??
       findIn(unwritten, table, item) ??
       this.#findAgain(table, item)
-    // Only the expiry index has empty values. In other tables, an empty value stands for a row whose content is unknown.
-    if (value !== null && (value.length > 0 || table === 'expiries')) return value
+    if (value !== null && !isUnknownRow(value)) return value
     this.onDamage(table, item.key)
     return null
   }

@@ -34,9 +34,15 @@ describe('damaged data', () => {
       markDamaged(directory, 'Damaged.')
       expect(await setAside(directory)).toBe(join(directory, 'damaged'))
       expect(wasSetAside(directory)).toBe(true)
-      expect(readdirSync(join(directory, 'damaged')).sort()).toEqual(['damage-found', 'data.mdb', 'journal-1'])
+      expect(readdirSync(join(directory, 'damaged')).sort()).toEqual([
+        'damage-found',
+        'data.mdb',
+        'journal-1',
+        'journal-synced',
+      ])
       const store = await openLmdbStore(directory)
       expect(store.view.get('a')).toBeUndefined()
+      await store.write([merge(1, { entries: { a: 'A' } })])
       await store.close()
     }
     expect(existsSync(join(directory, 'damage-found'))).toBe(false)
