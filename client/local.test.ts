@@ -388,7 +388,7 @@ describe('cluster membership', () => {
     await first.db.put('k', 'kept')
     await first.cluster.close()
     const data = join(directory, 'node-1', 'data.mdb')
-    writeFileSync(data, readFileSync(data).fill(1, 9_000, 9_001))
+    writeFileSync(data, readFileSync(data).fill(0, 4_096, 8_192))
     for (let attempt = 0; attempt < 2; attempt += 1) {
       const error = await failure(startCluster({ directory }))
       expect(error.code).toBe('internal')

@@ -63,7 +63,7 @@ export async function* salvageBackup(directory: string): AsyncGenerator<Uint8Arr
 
 /** Returns a sentence that explains how to run `salvageBackup`. */
 export function salvageAdvice(directory: string): string {
-  return `To save what is readable, run: decree-client backup --skip-damaged --directory ${directory} FILE`
+  return `To save what is readable, run \`decree-client backup --skip-damaged --directory ${directory} FILE\`.`
 }
 
 function* allPieces(state: BackupState, snapshot: StoreSnapshot, { verifyFirst }: BackupRequest): Iterable<Uint8Array> {

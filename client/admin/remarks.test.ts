@@ -24,7 +24,7 @@ it('reports differences for each pair of nodes, and unreadable records', () => {
   expect(hasFaults(servers)).toBe(true)
   expect(remarks(servers)).toEqual([
     'a:1 and b:1 hold different data: the key "k \\"1\\"" and 1 more',
-    'a:1 cannot read the session s7, and no other node could supply a copy',
+    'a:1 cannot read the session s7, and no other node has supplied a copy',
     'b:1 and c:1 hold different data: the session s8',
   ])
 })

@@ -148,7 +148,8 @@ function ownedBy(owner: string, layers: Layers, limit: number): Set<string> {
   const owned = new Set<string>()
   for (const key of layers.owned?.(owner) ?? []) {
     // A lost key must not keep its owner alive, along with the owner's other keys.
-    if (!layers.isLost(key) && layers.head(key)?.owner === owner) owned.add(key)
+    if (layers.isLost(key)) continue
+    if (layers.head(key)?.owner === owner) owned.add(key)
     if (owned.size > limit) break
   }
   return owned

@@ -47,7 +47,7 @@ describe('a data directory', () => {
   const file = () => join(data, 'data.mdb')
 
   const remedy = () =>
-    `restore a backup, or if there are other members, list them in --node-ips and start the node with --join. To save what is readable, run: decree-client backup --skip-damaged --directory ${data} FILE`
+    `restore a backup, or if there are other members, list them in --node-ips and start the node with --join. To save what is readable, run \`decree-client backup --skip-damaged --directory ${data} FILE\`.`
 
   /**
    * Modifies a stopped node's data file, and returns the server's startup error. Also checks that the server leaves the

@@ -179,7 +179,6 @@ export const STATE_LOSS_FAULTS: readonly Fault[] = [
       world.schedule.after(random.between(50, 1_000), () => {
         if (!world.isStorm || machine.identity !== identity || !mayLoseStore(world, machine)) return
         machine.crash('power')
-        machine.endShadow()
         revert()
         world.note(`${machine.name} has an older copy of its disk`)
         damage.recordLoss({ type: 'reverted', progress: promised.counter + (accepted?.slot ?? 0) })

@@ -90,6 +90,8 @@ export class MachineDamage {
 
   recordLoss(loss: Loss): void {
     this.#loss = loss
+    // The checker forgets the node's durable state, so it could no longer judge an old process's messages.
+    this.#machine.endShadow()
     this.#world.truth.lostDisk(this.#machine.identity)
   }
 

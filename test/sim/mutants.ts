@@ -506,7 +506,7 @@ export const MUTANTS: readonly Mutant[] = [
     'building.timeMs = this.#timeMs(building.timeMs)',
     'building.timeMs = this.#host.clockMs() ?? 0',
   ),
-  mutant('sessions in use are dropped', 'node/exec/expiry.ts', ' || hasPendingChanges(layers, id)', ''),
+  mutant('sessions in use are dropped', 'node/exec/expiry.ts', ': hasPendingChanges(layers, id)', ': false'),
   mutant(
     '|| ignores its left side',
     'lang/compile/operators.ts',

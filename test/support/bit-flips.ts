@@ -25,7 +25,10 @@ export async function flipBits(
     const files = filesIn(directory)
     const outcomes = { sound: 0, refused: 0 }
     for (let flip = 0; flip < count; flip += 1) {
-      const [name, bytes] = random.pick([...files].filter(([, { length }]) => length > 0))
+      // After a clean stop, nearly all live data is in the data file, so every other trial aims at that file.
+      const [name, bytes] = random.pick(
+        [...files].filter(([each, { length }]) => (flip % 2 === 0 ? each === 'data.mdb' : length > 0)),
+      )
       const bit = random.below(bytes.length * 8)
       rmSync(directory, { recursive: true })
       for (const [other, content] of files) write(join(directory, other), content)

@@ -60,12 +60,12 @@ export const MACHINE_CASES = {
   'data-damaged': [
     {
       servers: healthy({ [B]: { faults: ['a', 'b'].map((key) => ({ key, session: '', other: '' })) } }),
-      fragments: [`${B} cannot read the key "a" and 1 more`, 'exits when a program needs this data', '--join'],
+      fragments: [`${B} cannot read the key "a" and 1 more`, 'Programs that need this data fail', 'Start all members'],
       nodes: [B],
     },
     {
       servers: healthy({ [A]: { faults: [{ key: 'a', session: '', other: '' }] } }, [A]),
-      fragments: ['restore the latest backup'],
+      fragments: ['backup --skip-damaged'],
       nodes: [A],
       also: ['no-spare'],
     },
