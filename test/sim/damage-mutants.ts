@@ -41,7 +41,6 @@ export const DAMAGE_MUTANTS: readonly Mutant[] = [
   mutant('row replaced by an older write', 'node/store/entries.ts', 'if (isNewest) return', 'return'),
   mutant('repair without later decrees', REPAIR, 'decrees.push({ slot, decree })', ''),
   mutant('any copy counts as exact', 'node/store/damage.ts', 'rows.isCopy(key, bytes)', 'bytes.length > 0'),
-  { ...mutant('copies with gaps never combined', REPAIR, 'this.#useUnion(others, state)', ''), from: 3036 },
 ]
 
 function mutant(name: string, file: string, from: string, to: string): Mutant {

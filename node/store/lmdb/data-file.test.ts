@@ -132,6 +132,16 @@ it('is not rewritten because of a damaged value, and remembers the damage after 
   expect(rewrites).toEqual([])
 })
 
+it('does not replace a damaged row with a write that may be older than the row', async () => {
+  slot += 1
+  await write({ 'key-1200': 'from slot 3' })
+  flipBitIn(directory, 'from slot 3')
+  await store.write([merge(2, { entries: { 'key-1200': 'from slot 2' } })])
+  expect(() => store.view.get('key-1200')).toThrow('damaged')
+  await write({ 'key-1200': 'from slot 4' })
+  expect(store.view.get('key-1200')?.value).toBe('from slot 4')
+})
+
 it('rebuilds a lost manifest from the rows, but only if they are complete', async () => {
   const loseManifest = async (): Promise<void> => {
     await store.close()
