@@ -535,6 +535,8 @@ export class Machine {
         }
       },
       saving: () => {
+        // A backlog of patches would postpone the checkpoint, which would then include later writes too.
+        this.#store?.recorder.ledger.mergePending()
         const writes = [...[...this.#unsynced].flat(), ...this.#unwritten]
         return () => this.#onFilesRewritten(writes)
       },
