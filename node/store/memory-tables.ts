@@ -1,7 +1,16 @@
 import type { ScanRange } from '../../lang/index.ts'
 import { type Keyed, mergeScans } from '../shared/merge-scans.ts'
 import { SortedKeys, successorKey } from '../shared/sorted-keys.ts'
-import { forEachTable, type Row, type RowChange, type Snapshot, TABLES, type Table, type Tables } from './tables.ts'
+import {
+  forEachTable,
+  latin1Of,
+  type Row,
+  type RowChange,
+  type Snapshot,
+  TABLES,
+  type Table,
+  type Tables,
+} from './tables.ts'
 
 /** An in-memory implementation of the store's tables. It has no `commit`: the caller decides when to apply changes. */
 export class MemoryTables implements Omit<Tables, 'commit'> {
@@ -160,8 +169,3 @@ class MemoryTable {
 }
 
 const NOTHING: Uint8Array = new Uint8Array()
-
-/** Converts a key to a string with one character per byte. */
-function latin1Of(key: Uint8Array): string {
-  return Buffer.from(key.buffer, key.byteOffset, key.byteLength).toString('latin1')
-}

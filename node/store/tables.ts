@@ -188,3 +188,8 @@ export function* walk<T = Table>(
     next = last
   }
 }
+
+/** Converts a key to a string with one character per byte. */
+export function latin1Of(key: Uint8Array): string {
+  return asBuffer(key).toString('latin1')
+}

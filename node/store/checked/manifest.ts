@@ -1,7 +1,6 @@
-import { asBuffer } from '../../codec/records.ts'
 import { LIMITS } from '../../shared/limits.ts'
 import { partitionPoint } from '../../shared/sorted-keys.ts'
-import { forEachTable, type Row, TABLES, type Table } from '../tables.ts'
+import { forEachTable, latin1Of, type Row, TABLES, type Table } from '../tables.ts'
 import { forEachChecksum, type Item, itemsOf, seek, setChecksum, split, withItem } from './block.ts'
 import { type FileChange, type FileRow, sealedRow, verifyChecksum } from './checksum.ts'
 
@@ -23,8 +22,6 @@ interface Block {
 
 /** The keys and checksums of one table, as blocks in key order. */
 export type Listing = readonly Block[]
-
-const latin1Of = (key: Uint8Array): string => asBuffer(key).toString('latin1')
 
 function indexOf(listing: Listing, key: Uint8Array): number {
   const text = latin1Of(key)

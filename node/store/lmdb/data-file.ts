@@ -99,7 +99,7 @@ async function findFault(pages: PageFile): Promise<string | null> {
  * Writes a new data file into `directory`, with every row in `pages` that the manifest lists. The old trees are not
  * needed, so a damaged branch page loses nothing, and even a copy in a free page can supply a row.
  */
-export async function rewrite(
+async function rewrite(
   directory: string,
   pages: PageFile,
   manifest: Manifest,
