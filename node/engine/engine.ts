@@ -682,7 +682,10 @@ export class Engine {
     const isUrgent = request.to === this.#core?.state.leader
     this.#host.serve(request, isUrgent, (piece) => {
       if (this.#core === null) return
-      if (piece === null) return this.#step({ type: 'unserved', node: request.to })
+      if (piece === null) {
+        this.#repair.noteUnserved(request.to, request, this.#core.state.tick)
+        return this.#step({ type: 'unserved', node: request.to })
+      }
       const { chunk, cursor } = piece
       const { to, nonce, after, upTo } = request
       // We have dropped the tombstones up to slot `floor`, so a receiver that is behind that slot could miss deletions.

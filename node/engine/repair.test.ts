@@ -38,11 +38,8 @@ function stateOf(marks: Marks, more: Partial<State> = {}): State {
   return { config: { members: MEMBERS, version: 1 }, marks, recent, ...settled, ...more } as unknown as State
 }
 
-/**
- * Lets a node that has merged all slots repair its session from peers with the given marks. Returns the slots that the
- * repaired row reflects, or null if the row is still damaged.
- */
-async function repairFrom(peers: readonly Marks[], own: Partial<State> = {}): Promise<readonly number[] | null> {
+/** Returns the store of a node that has merged all slots, but cannot read its session. */
+async function damagedStore(): Promise<Store> {
   const directory = mkdtempSync(join(tmpdir(), 'decree-repair-'))
   onTestFinished(() => rmSync(directory, { recursive: true }))
   await (await mergeInto(await openLmdbStore(directory), marksOf(2))).close()
@@ -50,9 +47,15 @@ async function repairFrom(peers: readonly Marks[], own: Partial<State> = {}): Pr
   const store = await mergeInto(await openLmdbStore(directory), marksOf(6))
   expect(() => store.view.session('s1')).toThrow('damaged')
   store.view.mergePending?.({ isSpent: false, charge: () => false })
+  // The checkpoint waits until the file has been mended.
+  await store.measure(true)
+  return store
+}
 
+/** Returns a function that adds a node to a network without delays. */
+function network(): (id: string, store: Store, state: State) => Repair {
   const nodes = new Map<string, { readonly repair: Repair; readonly state: State }>()
-  const add = (id: string, { view, merged }: Store, state: State): Repair => {
+  return (id, { view, merged }, state) => {
     const send = (to: string, body: MessageBody): void => {
       const node = nodes.get(to)
       node?.repair.receive({ cluster: '', from: id, to, body }, node.state)
@@ -61,6 +64,14 @@ async function repairFrom(peers: readonly Marks[], own: Partial<State> = {}): Pr
     nodes.set(id, { repair, state })
     return repair
   }
+}
+
+/**
+ * Repairs the session from peers with the given marks. Returns the slots that the repaired row reflects, or null if the
+ * row is still damaged.
+ */
+async function repairFrom(peers: readonly Marks[], own: Partial<State> = {}): Promise<readonly number[] | null> {
+  const [store, add] = [await damagedStore(), network()]
   for (const [index, marks] of peers.entries())
     add('bc'.charAt(index), await mergeInto(await openMemoryStore(), marks), stateOf(marks))
   const repair = add('a', store, stateOf(marksOf(6), own))
@@ -72,6 +83,7 @@ it.each([
   ['an up-to-date peer', [marksOf(6)]],
   ['a peer that lacks only recent decrees', [marksOf(4)]],
   ['two peers that have all slots between them', [marksOf(2, 5, 6), marksOf(0, 3, 6)]],
+  ['two such peers, of which one is below the floor', [{ ...marksOf(2, 5, 6), floor: 2 }, marksOf(0, 3, 6)]],
 ])('repairs a row from %s', async (_, peers) => {
   expect(await repairFrom(peers)).toEqual(SLOTS)
 })
@@ -79,9 +91,38 @@ it.each([
 it.each<[string, Marks[], Partial<State>]>([
   ['the copy has the checksum that the row had before later writes', [marksOf(2)], {}],
   ['the only peer has a gap', [marksOf(2, 5, 6)], {}],
-  ['a peer is below the floor of the other', [{ ...marksOf(2, 5, 6), floor: 2 }, marksOf(0, 3, 6)], {}],
   ['the node has merged slots out of order', [marksOf(4)], { marks: marksOf(4, 6, 6) }],
   ['the node has received part of a snapshot', [marksOf(6)], { syncMark: { cursor: 'ss1', upTo: 9, floor: 0 } }],
 ])('leaves a row damaged if %s', async (_, peers, own) => {
   expect(await repairFrom(peers, own)).toBeNull()
+})
+
+it('does not bring back a row from a peer that missed its deletion, when the tombstone is gone', async () => {
+  const [store, add] = [await damagedStore(), network()]
+  const marks = { ...marksOf(6), floor: 2 }
+  const empty = await mergeInto(await openMemoryStore(), marksOf(0))
+  await empty.write([{ type: 'marks', ...marksOf(2), floor: 2 }])
+  add('b', empty, stateOf({ ...marksOf(2), floor: 2 }))
+  add('c', await mergeInto(await openMemoryStore(), marksOf(1)), stateOf(marksOf(1)))
+  const repair = add('a', store, stateOf(marks))
+  for (let tick = 1; tick < 100; tick += 1) repair.tick(stateOf(marks, { tick }))
+  expect([...(store.view.session('s1')?.results.keys() ?? [])]).toEqual([5, 6])
+})
+
+it.each<[string, boolean, (tick: number) => string | null]>([
+  ['is stuck before the row', true, () => 'ea'],
+  ['is stuck after the row', false, () => 'ss2'],
+  ['advances', false, (tick) => `e${Math.floor(tick / 500)}`],
+  ['has stopped asking', false, (tick) => (tick < 900 ? 'ea' : null)],
+])('if the only readable copy is on a lagging member that %s, the row is lost: %s', async (_, isLost, cursorAt) => {
+  const [store, add] = [await damagedStore(), network()]
+  add('b', await damagedStore(), stateOf(marksOf(6)))
+  add('c', await mergeInto(await openMemoryStore(), marksOf(2)), stateOf(marksOf(2)))
+  const repair = add('a', store, stateOf(marksOf(6)))
+  for (let tick = 1; tick < 1_200; tick += 1) {
+    const cursor = cursorAt(tick)
+    if (cursor !== null) repair.noteUnserved('c', { after: 2, cursor }, tick)
+    repair.tick(stateOf(marksOf(6), { tick }))
+  }
+  expect(() => store.view.session('s1')).toThrow(expect.objectContaining({ isLost }))
 })

@@ -1,3 +1,4 @@
+import { compareKeys } from '../../lang/values.ts'
 import { RowCopies } from '../../proto/gen/decree/v1/record.ts'
 import {
   type ChosenDecree,
@@ -9,7 +10,7 @@ import {
   majority,
   type NodeId,
 } from '../core/index.ts'
-import { type MergedRows, mergeCopies } from '../store/index.ts'
+import { type MergedRows, mergeCopies, withoutSlotsUpTo } from '../store/index.ts'
 import { recordAt } from './faults.ts'
 import type { EngineOptions } from './host.ts'
 
@@ -21,6 +22,8 @@ const REQUEST_TICKS = 25
 const ROWS_MAX = 256
 /** After damage is found, all rows are verified at this many bytes per tick, which takes a few milliseconds. */
 const URGENT_SCRUB_BYTES = 128 * 1024
+/** A member counts as stuck once this node's damage has blocked its snapshot at one place for this long. */
+const STUCK_TICKS = 1_000
 /** A request's nonce is this number plus the configuration version. The core and `Comparison` use smaller nonces. */
 const NONCE_MIN = 2 ** 53 - 2 ** 32
 
@@ -41,12 +44,20 @@ interface Offer extends RowCopies {
   readonly version: number
 }
 
+/** The start of a snapshot chunk. */
+interface ChunkRequest {
+  readonly after: number
+  readonly cursor: string
+}
+
 /** Replaces this node's damaged rows with other members' copies. See "Damaged rows" in docs/internals/protocol.md. */
 export class Repair {
   readonly #options: Pick<EngineOptions, 'id' | 'log' | 'view'>
   readonly #host: RepairHost
   readonly #damage: MergedRows['damage']
   readonly #offers = new Map<NodeId, Offer>()
+  /** The chunk that each member is waiting for, with the ticks of the first and the latest failure to read it. */
+  readonly #blocked = new Map<NodeId, ChunkRequest & { readonly since: number; readonly until: number }>()
   /** The rows of the latest request that are still damaged. */
   #wanted: readonly string[] = []
   /** Goes through the damaged rows in turn, so that unrepairable rows do not hold up the others. */
@@ -71,14 +82,24 @@ export class Repair {
     if (damage.integrity?.isSuspect === true) damage.integrity.scrub(URGENT_SCRUB_BYTES)
     if (this.#options.view.isMerging === true) return
     this.#logChange()
-    if (damage.count === 0) this.#offers.clear()
-    else this.#repair(state)
+    if (damage.count > 0) this.#repair(state)
+    else if (this.#offers.size + this.#blocked.size > 0) {
+      this.#offers.clear()
+      this.#blocked.clear()
+    }
     if (!damage.wantsCheckpoint || state.tick < this.#checkpointAt) return
     this.#checkpointAt = Number.POSITIVE_INFINITY
     this.#host.checkpoint(() => {
       // A checkpoint lists all damaged rows, so it must be rare while there are many.
       this.#checkpointAt = state.tick + damage.count / ROWS_MAX
     })
+  }
+
+  /** Records that a damaged row kept this node from serving a chunk to a member. */
+  noteUnserved(member: NodeId, { after, cursor }: ChunkRequest, tick: number): void {
+    const last = this.#blocked.get(member)
+    const isRepeated = last?.after === after && last.cursor === cursor
+    this.#blocked.set(member, { after, cursor, since: isRepeated ? last.since : tick, until: tick })
   }
 
   #logChange(): void {
@@ -99,7 +120,7 @@ export class Repair {
     if (state.tick < this.#requestAt && !(hadRequest && this.#wanted.length === 0)) return
     this.#useUnion(others, state)
     for (const at of this.#wanted) this.#damage.reread(at)
-    if (isSettled(state) && this.#damage.integrity?.isMending !== true) this.#giveUp(others)
+    if (isSettled(state) && this.#damage.integrity?.isMending !== true) this.#giveUp(others, state)
     this.#requestAt = state.tick + REQUEST_TICKS
     this.#offers.clear()
     this.#wanted = this.#nextRows()
@@ -147,28 +168,40 @@ export class Repair {
    */
   #useUnion(others: readonly Member[], state: State): void {
     // A copy from before a membership change may lack slots that its sender had to merge for that change.
-    const all = others
+    const offers = others
       .flatMap(({ id }) => this.#offers.get(id) ?? [])
       .filter(({ version }) => version === state.config.version)
-    const floor = Math.max(0, ...all.map((offer) => offer.floor))
-    // A member below another member's floor may hold a row whose tombstone has been dropped.
-    const offers = all.filter(({ complete }) => complete >= floor)
+    const floor = Math.max(0, ...offers.map((offer) => offer.floor))
     const revision = Math.max(0, ...offers.map((offer) => offer.revision))
     for (const at of this.#wanted) {
       const sources = offers.flatMap((offer) =>
         offer.copies.filter((copy) => copy.at === at && !copy.damaged).map((copy) => ({ offer, copy })),
       )
       if (sources.length + majority(state.config) <= state.config.members.length) continue
+      // A member below the floor may hold a row whose tombstone has been dropped. Its copy counts only for the slots
+      // after the floor, so another member must supply the slots up to the floor.
+      if (sources.every(({ offer }) => offer.complete < floor)) continue
+      const copies = sources.map(({ offer, copy }) => (offer.complete < floor ? withoutSlotsUpTo(floor, copy) : copy))
       let upTo = Math.max(0, Math.min(...sources.map(({ offer }) => offer.after)) - 2)
       while (upTo < state.marks.complete && sources.some(({ offer }) => covers(offer, upTo + 1))) upTo += 1
-      this.#use({ copies: [sources.map(({ copy }) => copy).reduce(mergeCopies)], revision, upTo, floor }, state)
+      this.#use({ copies: [copies.reduce(mergeCopies)], revision, upTo, floor }, state)
     }
   }
 
-  /** Gives up on the requested rows that all other members have reported as damaged too. */
-  #giveUp(others: readonly Member[]): void {
+  /** Whether the member has just failed again to catch up, and its snapshot has not reached the row `at`. */
+  #isStuckBefore(at: string, member: NodeId, tick: number): boolean {
+    const blocked = this.#blocked.get(member)
+    if (blocked === undefined || compareKeys(at, blocked.cursor) <= 0) return false
+    return blocked.until - blocked.since >= STUCK_TICKS && tick - blocked.until <= 2 * REQUEST_TICKS
+  }
+
+  /**
+   * Gives up on the requested rows for which every other member's copy is damaged too, or belongs to a stuck member.
+   * A stuck member's copy may be out of date, and the member cannot catch up until the row is replaced.
+   */
+  #giveUp(others: readonly Member[], { tick }: State): void {
     const lacks = ({ id }: Member, at: string) =>
-      this.#offers.get(id)?.copies.some((copy) => copy.at === at && copy.damaged)
+      this.#offers.get(id)?.copies.some((copy) => copy.at === at && (copy.damaged || this.#isStuckBefore(at, id, tick)))
     const lost = this.#wanted.filter((at) => others.every((other) => lacks(other, at)) && this.#damage.giveUp(at))
     if (lost[0] === undefined) return
     const fields = { ...recordAt(lost[0]), ...(lost.length === 1 ? {} : { further: lost.length - 1 }) }

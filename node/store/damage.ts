@@ -177,6 +177,11 @@ export class Damage {
   }
 }
 
+/** Treats a copy as absent unless it was written after `slot`. */
+export function withoutSlotsUpTo(slot: number, copy: RowCopy): RowCopy {
+  return copy.row.length > 0 && slotOf(copy.row) > slot ? copy : { ...copy, row: Buffer.alloc(0) }
+}
+
 /** Merges two members' copies of a row, as a node would if it synced from both. */
 export function mergeCopies(one: RowCopy, other: RowCopy): RowCopy {
   if (one.row.length === 0 || other.row.length === 0) return one.row.length === 0 ? other : one

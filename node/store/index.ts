@@ -2,7 +2,7 @@ export type { Backend, OpenBackend, Pair } from './backend.ts'
 export { createStorage } from './backend-storage.ts'
 export type { ChunkRead } from './chunk.ts'
 export type { ComparisonResult, UnequalRow } from './compare-rows.ts'
-export { mergeCopies } from './damage.ts'
+export { mergeCopies, withoutSlotsUpTo } from './damage.ts'
 export { type DurableStore as Store, openStore } from './durable-store.ts'
 export {
   DamagedRowError,

@@ -1,3 +1,4 @@
+import { isOfKind } from '../../node/codec/session-name.ts'
 import { FILE_TABLES, type FileTable } from '../../node/store/checked/checksum.ts'
 import { recover } from '../../node/store/recorder.ts'
 import { readState } from '../../node/store/state.ts'
@@ -143,6 +144,28 @@ export const ROW_FAULTS: readonly Fault[] = [
     },
   },
 ]
+
+/** Damages a session on all members but one. That member has missed writes, and needs a snapshot to catch up. */
+export const CURRENT_COPIES_DAMAGED: Fault = {
+  name: 'current copies damaged',
+  strike: ({ isSetUp, machines, schedule, truth }, random) => {
+    if (!isSetUp || !truth.isFormedEverywhere) return false
+    const absent = random.pick(machines)
+    const others = machines.filter((machine) => machine !== absent)
+    absent.crash()
+    schedule.after(500, () => {
+      for (const machine of others) machine.crash()
+      const stored = others.map(({ disk }) => disk.rowFile?.targets('sessions', 'value damaged') ?? [])
+      const session = stored.flat().find((id) => isOfKind('client', id) && stored.every((ids) => ids.includes(id)))
+      if (session !== undefined) {
+        truth.decrees.lostSessions.add(session)
+        for (const { disk } of others) disk.rowFile?.damage('sessions', session, 'value damaged')
+      }
+      for (const machine of machines) machine.start()
+    })
+    return true
+  },
+}
 
 /** Faults that make a node lose state that it has acknowledged. */
 export const STATE_LOSS_FAULTS: readonly Fault[] = [

@@ -22,6 +22,10 @@ export const DAMAGE_MUTANTS: readonly Mutant[] = [
   mutant('manifest trusted without its summary', 'node/store/checked/loading.ts', ' && listed.summary === summary', ''),
   // Damage is local.
   mutant('serving a bad row stops the node', 'node/engine-storage.ts', '!isDamage(error) && ', ''),
+  {
+    ...mutant('stuck member awaited forever', REPAIR, 'blocked.until - blocked.since >= STUCK_TICKS', 'false'),
+    from: 556,
+  },
   // A damaged node does not lead while a sound node can.
   mutant(
     'leader stays',

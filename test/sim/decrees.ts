@@ -28,10 +28,11 @@ interface Written {
   readonly isDelete: boolean
 }
 
-/** The cases of key expiry and key ownership that the simulation should exercise. */
+/** The cases of expiry and key ownership that the simulation should exercise. */
 type Event = Extract<
   WitnessName,
   | 'expired key deleted'
+  | 'lost session expired'
   | 'owned key deleted with its owner'
   | 'expired key kept after an outage'
   | 'owner expired in several decrees'
@@ -48,6 +49,8 @@ export class Decrees {
   /** Checks that a backup is restored correctly. Null if this run does not restore a backup. */
   restore: RestoreTruth | null = null
   readonly modules = new ModuleTruth()
+  /** The sessions that may expire early, because a fault has damaged all their current copies. */
+  readonly lostSessions = new Set<string>()
   readonly #access = new AccessTruth()
   readonly #bounds: DecreeBounds
   readonly #witness: (what: Event) => void
@@ -305,7 +308,9 @@ export class Decrees {
     if (isUsed) fail(`slot ${slot} drops ${session}, which it uses`)
     const idleMs = timeMs - (this.#touched.get(session) ?? timeMs)
     const idleMsMin = isOfKind('client', session) ? this.#bounds.sessionIdleMs : ONE_SHOT_IDLE_MS
-    if (idleMs <= idleMsMin) fail(`slot ${slot} drops ${session} after ${idleMs} ms`)
+    if (idleMs > idleMsMin) return
+    if (!this.lostSessions.has(session)) fail(`slot ${slot} drops ${session} after ${idleMs} ms`)
+    this.#witness('lost session expired')
   }
 }
 

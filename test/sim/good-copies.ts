@@ -30,7 +30,7 @@ export function hasGoodCopy({ machines, truth }: World, record: string, excluded
   // Every write reaches a majority, and so at least one of the holders.
   if (holders.length > config.members.length / 2) return true
   // A write does not replace a damaged session. If a majority without a holder chose one, no copy would be current.
-  const mayMissWrites = staying.length - holders.length > config.members.length / 2
+  const mayMissWrites = config.members.length - holders.length > config.members.length / 2
   if (mayMissWrites && positionOf(record).table === 'sessions') return false
   return holders.some(({ engine }) => engine?.core?.state.durableComplete === truth.slots)
 }

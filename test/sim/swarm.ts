@@ -3,7 +3,7 @@ import { HEAD_BYTES } from '../../node/store/wal/frame.ts'
 import type { WatchOptions } from '../../node/watch/index.ts'
 import type { Random } from '../support/random.ts'
 import type { SimClientOptions } from './client.ts'
-import { ROW_FAULTS, STATE_LOSS_FAULTS } from './damage-faults.ts'
+import { CURRENT_COPIES_DAMAGED, ROW_FAULTS, STATE_LOSS_FAULTS } from './damage-faults.ts'
 import { FAULTS, type Fault, LEADER_CRASH_DURING_CATCH_UP } from './faults.ts'
 import type { MachineOptions } from './machine.ts'
 import { LOST_ON_JOINING } from './member-faults.ts'
@@ -58,7 +58,22 @@ export function drawSwarm(random: Random, hasModules: boolean): Swarm {
   const damage = random.stream('damage')
   if (!damage.chance(DAMAGE_SHARE)) return swarm
   const damaged = withDamage(swarm, damage)
+  if (random.stream('stuck').chance(0.04)) return withStuckMember(damaged)
   return random.stream('busy').chance(0.15) ? withRacingRepairs(damaged) : damaged
+}
+
+/** A scenario in which a lagging member cannot catch up until the cluster gives up on a damaged session. */
+function withStuckMember(swarm: Swarm): Swarm {
+  const racing = withRacingRepairs(swarm)
+  return {
+    ...racing,
+    leavesMinorityDown: false,
+    faults: [{ fault: CURRENT_COPIES_DAMAGED, everyMs: 10_000 }],
+    machine: (drawn) => {
+      const { core, ...options } = racing.machine(drawn)
+      return { ...options, core: { ...core, recentSlotsMax: 4 } }
+    },
+  }
 }
 
 /** A scenario in which rows are repaired while they are being written, and while their node fetches missed decrees. */

@@ -104,6 +104,7 @@ export const WITNESSES = [
   'lost log tail detected by the sync mark',
   'reverted disk detected by a peer',
   'backup skipped a damaged row',
+  'lost session expired',
 ] as const
 
 /**
