@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
+import { LATEST } from '../../proto/wire/features.ts'
 import type { Config } from '../core/index.ts'
-import { FEATURE_LEVEL } from '../exec/index.ts'
 import { PeerStatusExchange } from './peer-status.ts'
 
 const CONFIG: Config = {
@@ -26,19 +26,19 @@ function createExchange() {
 test('a feature can be used once every member is known to support it', () => {
   const { exchange, reportLevel } = createExchange()
   expect(exchange.findMemberBelow(1, CONFIG, 1_500)).toEqual({ address: 'b:1', isOutdated: false, isAway: false })
-  reportLevel('b', FEATURE_LEVEL + 1)
+  reportLevel('b', LATEST.level + 1)
   reportLevel('c', 0)
   expect(exchange.findMemberBelow(1, CONFIG, 60_000)).toEqual({ address: 'c:1', isOutdated: true })
-  reportLevel('c', FEATURE_LEVEL)
+  reportLevel('c', LATEST.level)
   expect(exchange.findMemberBelow(1, CONFIG, 1_500)).toBeNull()
-  expect(exchange.findMemberBelow(FEATURE_LEVEL + 1, CONFIG, 1_500)).toEqual({ address: 'a:1', isOutdated: true })
+  expect(exchange.findMemberBelow(LATEST.level + 1, CONFIG, 1_500)).toEqual({ address: 'a:1', isOutdated: true })
   const joining = { ...CONFIG, change: { add: { id: 'd', address: 'd:1' }, remove: null, timeMs: 0 } }
   expect(exchange.findMemberBelow(1, joining, 1_500)).toEqual({ address: 'd:1', isOutdated: false, isAway: false })
 })
 
 test('a member that has not responded within two seconds of startup is reported as away', () => {
   const { exchange, reportLevel } = createExchange()
-  reportLevel('b', FEATURE_LEVEL)
+  reportLevel('b', LATEST.level)
   expect(exchange.findMemberBelow(1, CONFIG, 3_000)).toEqual({ address: 'c:1', isOutdated: false, isAway: false })
   expect(exchange.findMemberBelow(1, CONFIG, 3_001)).toEqual({ address: 'c:1', isOutdated: false, isAway: true })
 })

@@ -1,5 +1,6 @@
+import { LATEST } from '../../proto/wire/features.ts'
 import { type Config, type Core, membersAndLearner, type NodeId } from '../core/index.ts'
-import { FEATURE_LEVEL, type LaggingMember } from '../exec/index.ts'
+import type { LaggingMember } from '../exec/index.ts'
 import type { PeerReport, PingMessage } from '../peer/index.ts'
 import type { AccessControl } from './access-control.ts'
 import type { Capacity } from './capacity.ts'
@@ -34,7 +35,7 @@ export class PeerStatusExchange {
    * node started.
    */
   constructor(id: NodeId, localAdmin: string | undefined, startedMs: number, sources: Sources) {
-    this.#levels.set(id, FEATURE_LEVEL)
+    this.#levels.set(id, LATEST.level)
     this.#localAdmin = localAdmin
     this.#startedMs = startedMs
     this.#sources = sources
@@ -47,7 +48,7 @@ export class PeerStatusExchange {
   localStatus(state: Core['state'] | null): PeerReport {
     const { capacity, time, watching } = this.#sources
     return {
-      level: FEATURE_LEVEL,
+      level: LATEST.level,
       localAdmin: this.#localAdmin ?? '',
       watched: watching.hasReaders,
       servedMs: Math.min(REPORTED_UPTIME_MS_MAX, Math.floor(time.servedMs)),

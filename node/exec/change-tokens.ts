@@ -1,7 +1,7 @@
 import { ACCESS_KEY, type Caller, isValid, type Token, Tokens } from '../access/index.ts'
 import { GRANTS_KEY } from '../codec/modules.ts'
 import { checkAdminAccess } from './access.ts'
-import { checkFeature, FEATURES } from './features.ts'
+import { checkFeature } from './features.ts'
 import type { ChangeContext } from './host.ts'
 import { overloadedFailure } from './refusals.ts'
 import { type Failure, failed, type Respond, type Response, type TokenRequest } from './requests.ts'
@@ -46,7 +46,7 @@ export function changeTokens(
   if ('code' in changed) return answer(changed)
   if (changed === all) return answer(tokenListResponse(tokens, layers.revision))
   const addsGrants = request.type === 'add' && (request.token.call ?? []).length > 0
-  const unsupported = addsGrants ? checkFeature(FEATURES.modules, layers.view, context.memberBelow) : null
+  const unsupported = addsGrants ? checkFeature('modules', layers.view, context.memberBelow) : null
   if (unsupported !== null) return answer(unsupported)
   const next = new Tokens(changed)
   const value = next.encode()
@@ -96,7 +96,7 @@ function addToken(
       `${why}. So the first one must allow administration and never expire: use --admin without --expires.`,
     )
   }
-  return checkFeature(FEATURES.tokens, layers.view, context.memberBelow) ?? [{ ...token, createdMs }]
+  return checkFeature('tokens', layers.view, context.memberBelow) ?? [{ ...token, createdMs }]
 }
 
 function revokeToken(all: readonly Token[], name: string, { timeMs }: Context): readonly Token[] | Failure {

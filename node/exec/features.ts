@@ -1,38 +1,16 @@
+import { FEATURES } from '../../proto/wire/features.ts'
 import type { ReadView } from '../store/index.ts'
 import type { MemberBelow } from './host.ts'
 import { overloadedFailure } from './refusals.ts'
 import { type Failure, failed } from './requests.ts'
 
-/**
- * This build's feature level, which nodes report to each other. Increment it when a new feature produces decrees that
- * older versions cannot handle.
- */
-export const FEATURE_LEVEL = 4
-
-/** A feature that all members must support before any decree uses it. */
-interface Feature {
-  /** The feature level of the first version that supports this feature. */
-  readonly level: number
-  /** The feature's name in error messages, in the plural. */
-  readonly name: string
-  /** Whether the cluster already uses the feature. If so, there is no need to check the members again. */
-  isUsed(view: ReadView): boolean
-}
-
-export const FEATURES = {
-  /** Older versions would treat expiring entries as permanent. */
-  expiry: { level: 1, name: 'keys that expire', isUsed: (view) => view.expires },
-  /** Older versions would serve clients that have no token. */
-  tokens: { level: 1, name: 'access tokens', isUsed: (view) => view.isSecured },
-  /** Older versions would lose an entry's owner. */
-  owners: { level: 2, name: 'keys that own others', isUsed: (view) => view.isTracked },
-  /** Older versions cannot run stored programs, and would drop a token's permission to call them. */
-  modules: { level: 4, name: 'stored programs', isUsed: (view) => view.hasModules },
-} satisfies Record<string, Feature>
+/** The flags that show that the cluster already uses a feature, so that the members need no further check. */
+const IN_USE = { expiry: 'expires', tokens: 'isSecured', owners: 'isTracked', modules: 'hasModules' } as const
 
 /** Returns a failure if the cluster cannot use the feature yet, otherwise null. */
-export function checkFeature(feature: Feature, view: ReadView, memberBelow: MemberBelow): Failure | null {
-  const member = feature.isUsed(view) ? null : memberBelow(feature.level)
+export function checkFeature(name: keyof typeof IN_USE, view: ReadView, memberBelow: MemberBelow): Failure | null {
+  const feature = FEATURES[name]
+  const member = view[IN_USE[name]] ? null : memberBelow(feature.level)
   if (member === null) return null
   if (typeof member === 'string') return failed('invalid_argument', `${member} has no ${feature.name}`)
   const { address, isOutdated, isAway } = member
@@ -57,8 +35,8 @@ export function checkEntryFeatures(
     hasOwners ||= owner !== undefined
   }
   return (
-    (expires ? checkFeature(FEATURES.expiry, view, memberBelow) : null) ??
-    (hasOwners ? checkFeature(FEATURES.owners, view, memberBelow) : null)
+    (expires ? checkFeature('expiry', view, memberBelow) : null) ??
+    (hasOwners ? checkFeature('owners', view, memberBelow) : null)
   )
 }
 
@@ -81,10 +59,8 @@ export function mayTrackCreation(view: ReadView, memberBelow: MemberBelow): bool
  * keeps such a member out, because this feature does not change the storage format.
  */
 export function mayDeferDeletes(memberBelow: MemberBelow): boolean {
-  return memberBelow(DEFERRED_DELETES_LEVEL) === null
+  return memberBelow(FEATURES.deferredDeletes.level) === null
 }
-
-const DEFERRED_DELETES_LEVEL = 3
 
 /**
  * How long a client should wait before retrying if we do not know a member's feature level yet. The delay equals the

@@ -12,7 +12,7 @@ import {
   summaryOf,
 } from '../codec/modules.ts'
 import { checkAdminAccess } from './access.ts'
-import { checkFeature, FEATURES } from './features.ts'
+import { checkFeature } from './features.ts'
 import type { ChangeContext } from './host.ts'
 import type { Layers } from './layers.ts'
 import { overloadedFailure } from './refusals.ts'
@@ -92,7 +92,7 @@ function deploy(
     checkHash(name, current, expectedHash) ??
     checkLimit('The size of the compiled module in bytes', whole.byteLength, MODULE_LIMITS.storedBytesMax) ??
     checkLimit('The number of modules', count, MODULE_LIMITS.modulesMax) ??
-    checkFeature(FEATURES.modules, layers.view, context.memberBelow) ??
+    checkFeature('modules', layers.view, context.memberBelow) ??
     (context.shortage === null ? null : overloadedFailure(context.shortage, SHORTAGE_RETRY_MS))
   return refusal ?? { type: 'change', name, summary: encodeModule(summaryOf(stored)), whole }
 }

@@ -6,7 +6,7 @@ import { GRANTS_KEY, isValidModuleEntry, keysOfModule, SUMMARY_PREFIX } from '..
 import { LIMITS } from '../shared/limits.ts'
 import { reasonOf } from '../shared/reason.ts'
 import { decodePatch, type Patch } from '../store/index.ts'
-import { checkEntryFeatures, checkFeature, FEATURES, mayTrackCreation } from './features.ts'
+import { checkEntryFeatures, checkFeature, mayTrackCreation } from './features.ts'
 import type { ChangeContext } from './host.ts'
 import type { Layers } from './layers.ts'
 import { overloadedFailure } from './refusals.ts'
@@ -92,9 +92,9 @@ export function restoreChunk(term: Term, chunk: RestoreChunk, respond: Respond, 
   for (const [key, { value, owner }] of patch.entries) bytes += entryBytes(key, value, owner)
   const hasModules = [...patch.entries.keys()].some(isModuleKey)
   const refusal =
-    (hasModules ? checkFeature(FEATURES.modules, layers.view, limits.memberBelow) : null) ??
+    (hasModules ? checkFeature('modules', layers.view, limits.memberBelow) : null) ??
     checkEntryFeatures(patch.entries.values(), layers.view, limits.memberBelow) ??
-    (patch.entries.has(ACCESS_KEY) ? checkFeature(FEATURES.tokens, layers.view, limits.memberBelow) : null)
+    (patch.entries.has(ACCESS_KEY) ? checkFeature('tokens', layers.view, limits.memberBelow) : null)
   if (refusal !== null) return answer(refusal)
   const { building } = layers
   if (bytes > limits.batchBytesMax) {

@@ -1,12 +1,12 @@
 import { BackupEntryTag, BackupPieceTag } from '../../proto/gen/decree/v1/store.tags.ts'
 import { BackupPiece } from '../../proto/gen/decree/v1/store.ts'
 import { encoded, encodedBy } from '../../proto/wire/encode.ts'
+import { FEATURES } from '../../proto/wire/features.ts'
 import { ACCESS_KEY } from '../access/index.ts'
 import { prefixUpperBound } from '../shared/sorted-keys.ts'
 import type { Row } from './connection.ts'
 import type { Connector } from './connector.ts'
 import { endsRange, toBytes, toName, writeState } from './rows.ts'
-import { MODULES_FORMAT } from './statements.ts'
 
 /** Maximum rows per `BackupPiece`. */
 const ROWS_MAX = 1_000
@@ -38,7 +38,7 @@ export async function* readBackup(connector: Connector): AsyncGenerator<Uint8Arr
       expires: Number(found?.expiring) > 0,
       tokens: tokens.some(({ value }) => value !== null),
       tracked: false,
-      modules: Number(meta?.format) >= MODULES_FORMAT,
+      modules: Number(meta?.format) >= FEATURES.modules.postgres,
     }
     yield encoded(BackupPiece, { state, entries: [] })
     for (let from: Buffer | null = Buffer.alloc(0); from !== null; ) {

@@ -1,5 +1,6 @@
 import { setTimeout as pause } from 'node:timers/promises'
 import type { Client } from 'pg'
+import { LATEST } from '../../proto/wire/features.ts'
 import { addressIn } from './address.ts'
 import { type Connection, type ServerState, wrapClient } from './connection.ts'
 import {
@@ -11,14 +12,7 @@ import {
   sqlStateOf,
 } from './failures.ts'
 import { Horizons } from './horizons.ts'
-import {
-  type Engine,
-  MODULES_FORMAT,
-  REVISIONS_PER_TRANSACTION,
-  type Statements,
-  statementsFor,
-  storeIdOf,
-} from './statements.ts'
+import { type Engine, REVISIONS_PER_TRANSACTION, type Statements, statementsFor, storeIdOf } from './statements.ts'
 
 export interface ConnectorOptions {
   /** `postgres://user:password@host:port/database`, optionally with `?schema=name`. */
@@ -275,10 +269,10 @@ export class Connector {
   }
 
   #checkFormat({ format, store }: Readonly<Record<string, unknown>>): string {
-    if (Number(format) <= MODULES_FORMAT) return storeIdOf(store)
+    if (Number(format) <= LATEST.postgres) return storeIdOf(store)
     throw new PostgresRefusal(
       'version_mismatch',
-      `The tables in ${this.address} have the format ${format}, and this server supports formats up to ${MODULES_FORMAT}. Use a newer version.`,
+      `The tables in ${this.address} have the format ${format}, and this server supports formats up to ${LATEST.postgres}. Use a newer version.`,
     )
   }
 

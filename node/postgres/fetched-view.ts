@@ -1,6 +1,7 @@
 import type { ScanRange } from '../../lang/index.ts'
 import { endOfScan, maxKey } from '../../lang/keys.ts'
 import { compareKeys } from '../../lang/values.ts'
+import { FEATURES } from '../../proto/wire/features.ts'
 import { type Entry, type ReadView, type RecordCounts, type Session, StoreError } from '../store/index.ts'
 
 /** What a batch must read from the database. */
@@ -40,11 +41,12 @@ const NOTHING_HELD: RecordCounts = { entries: 0, tombstones: 0, sessions: 0, exp
 
 /**
  * Returns null if this backend supports the given feature level (see `FEATURES`). Otherwise returns the backend's name,
- * for use in an error message. Levels above 1 are unsupported, because our tables do not store a key's owner or
+ * for use in an error message. Our tables do not store a key's owner or
  * creation revision.
  */
 export function memberBelow(level: number): string | null {
-  return level > 1 ? 'a cluster that keeps its data in PostgreSQL' : null
+  const isMissing = Object.values(FEATURES).some((feature) => feature.level === level && feature.postgres === null)
+  return isMissing ? 'a cluster that keeps its data in PostgreSQL' : null
 }
 
 /** Holds the data that a database transaction has fetched so far, and lets the executor read that data. */

@@ -1,4 +1,5 @@
 import { hash, randomUUID } from 'node:crypto'
+import { FEATURES } from '../../proto/wire/features.ts'
 
 /** A statement that is prepared once for each connection. */
 export interface Statement {
@@ -12,20 +13,12 @@ export interface Statement {
  */
 export type Engine = 'postgres' | 'cockroach' | 'yugabyte'
 
-/** The version of the table format. */
-const FORMAT = 1
 /**
- * The table format version for stores that use modules. A store switches to this version as soon as a module is
- * deployed or a token is granted permission to call a stored program. The switch locks out older Decree servers, which
- * would drop such permissions when rewriting the access tokens.
- */
-export const MODULES_FORMAT = 2
-/**
- * Appended to the store's id when the store is upgraded to `MODULES_FORMAT`. Changing the id locks out older Decree
+ * Appended to the store's id when the store first uses modules. Changing the id locks out older Decree
  * servers that are already connected. Those servers check the format only when they connect, but they check the id in
  * every transaction.
  */
-const MODULES_SUFFIX = `, format ${MODULES_FORMAT}`
+const MODULES_SUFFIX = `, format ${FEATURES.modules.postgres}`
 
 /** The id of a store, from the column `meta.store`. */
 export function storeIdOf(column: unknown): string {
@@ -144,12 +137,12 @@ export function statementsFor(engine: Engine, schema: string, revisions: number)
           ]
         : [`CREATE SEQUENCE IF NOT EXISTS ${sequence}`, `SELECT nextval(${literal(sequence)})`]),
       // Generate the store id here, because YugabyteDB before 2025.1 provides `gen_random_uuid()` only in an extension.
-      `INSERT INTO ${meta} VALUES (1, ${FORMAT}, '${randomUUID()}', 0, NULL) ON CONFLICT DO NOTHING`,
+      `INSERT INTO ${meta} VALUES (1, ${FEATURES.base.postgres}, '${randomUUID()}', 0, NULL) ON CONFLICT DO NOTHING`,
       ...(isPostgres ? ['COMMIT'] : []),
     ],
     meta: `SELECT format, store FROM ${meta}`,
-    useModulesFormat: `UPDATE ${meta} SET format = ${MODULES_FORMAT}, store = store || ${literal(MODULES_SUFFIX)}
-      WHERE id = 1 AND format < ${MODULES_FORMAT}`,
+    useModulesFormat: `UPDATE ${meta} SET format = ${FEATURES.modules.postgres}, store = store || ${literal(MODULES_SUFFIX)}
+      WHERE id = 1 AND format < ${FEATURES.modules.postgres}`,
     /**
      * Returns a row if the entries are ordered by a hash of their keys. This statement exists only for YugabyteDB,
      * because the other engines never use hash ordering.

@@ -1,5 +1,6 @@
 import { EntryRow, SessionRow, Chunk as WireChunk } from '../../proto/gen/decree/v1/record.ts'
-import { formatFor, isKnownFormat, LATEST_FORMAT } from '../../proto/wire/entries-format.ts'
+import { formatFor, isKnownFormat } from '../../proto/wire/entries-format.ts'
+import { LATEST } from '../../proto/wire/features.ts'
 import { cursorOf, type Position } from './cursor.ts'
 import { type Entry, entryOfRow, type Session, sessionOfRow, slotOf } from './rows.ts'
 import { type Pausable, type Rows, textOf, walk } from './tables.ts'
@@ -78,7 +79,7 @@ export function* readChunk(
 export function decodeChunk(bytes: Uint8Array): Chunk {
   const { format, revision, timeMs, entries, sessions } = WireChunk.decode(bytes)
   if (!isKnownFormat(format))
-    throw new Error(`a chunk of format ${format}; this node reads formats up to ${LATEST_FORMAT}`)
+    throw new Error(`a chunk of format ${format}; this node reads formats up to ${LATEST.entries}`)
   return {
     revision,
     timeMs,

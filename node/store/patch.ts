@@ -2,7 +2,8 @@ import type { BinaryWriter } from '@bufbuild/protobuf/wire'
 import type { Value } from '../../lang/index.ts'
 import { PatchEntryTag, PatchTag, RecordedResultTag, SessionUpdateTag } from '../../proto/gen/decree/v1/record.tags.ts'
 import { encodedBy } from '../../proto/wire/encode.ts'
-import { formatFor, isKnownFormat, LATEST_FORMAT } from '../../proto/wire/entries-format.ts'
+import { formatFor, isKnownFormat } from '../../proto/wire/entries-format.ts'
+import { LATEST } from '../../proto/wire/features.ts'
 import { WireReader } from '../../proto/wire/reader.ts'
 import { longLivedValueReader, type ReadValue } from '../codec/encoded-value.ts'
 import { writeValueField } from '../codec/value-writer.ts'
@@ -100,7 +101,7 @@ export function decodePatch(bytes: Uint8Array, readValue = longLivedValueReader(
     return true
   })
   if (!isKnownFormat(format))
-    throw new Error(`a patch of format ${format}; this node reads formats up to ${LATEST_FORMAT}`)
+    throw new Error(`a patch of format ${format}; this node reads formats up to ${LATEST.entries}`)
   return { revision, timeMs, entries, sessions, replaced, isWhole }
 }
 

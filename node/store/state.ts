@@ -1,4 +1,5 @@
 import { type Accepted as AcceptedMark, State as WireState } from '../../proto/gen/decree/v1/record.ts'
+import { FEATURES, LATEST, newestOf } from '../../proto/wire/features.ts'
 import { asBuffer, decodeBallot, decodeConfig, decodeNodeId, encodeConfig } from '../codec/records.ts'
 import type { Accepted } from '../core/index.ts'
 import { NO_BALLOT, NO_MARKS } from '../core/types.ts'
@@ -7,31 +8,6 @@ import type { ReadView, Restored } from './store.ts'
 import type { RowChange, Snapshot } from './tables.ts'
 import { STORE_ID_BYTES } from './wal/frame.ts'
 import type { LogPosition } from './wal/log.ts'
-
-/** The base format version of the store. It covers the tables, their records and the log. */
-export const STORE_FORMAT = 4
-/**
- * Storing an expiring entry permanently upgrades a store to this format. The upgrade locks out older releases, which
- * would keep the entry forever.
- */
-const EXPIRING_FORMAT = 5
-/**
- * Storing an access token permanently upgrades a store to this format. The upgrade locks out older releases, which
- * would serve unauthenticated clients.
- */
-const SECURED_FORMAT = 6
-/**
- * Storing an entry with a `created` or `owner` field permanently upgrades a store to this format. The upgrade locks out
- * older releases, which would lose these fields.
- */
-const TRACKED_FORMAT = 7
-/**
- * Storing a module, or a grant to call one of its programs, permanently upgrades a store to this format. The upgrade
- * locks out older releases, which would drop the grants.
- */
-const MODULES_FORMAT = 8
-/** The newest store format that this release can read. */
-export const LATEST_STORE_FORMAT = MODULES_FORMAT
 
 /**
  * The record that holds all persistent state other than entries, sessions and decrees. Writing this record is the final
@@ -75,7 +51,7 @@ export interface StoreLog {
 
 export function stateChange(state: NodeState, accepted: Accepted | null, log: StoreLog): RowChange {
   const { identity, pledge, config, promised, marks, sync, revision, timeMs, expires, isSecured, isTracked } = state
-  const format = formatOf(state)
+  const format = newestOf({ expiry: expires, tokens: isSecured, owners: isTracked, modules: state.hasModules }).disk
   const record: WireState = {
     format,
     identity: identity ?? '',
@@ -91,19 +67,11 @@ export function stateChange(state: NodeState, accepted: Accepted | null, log: St
     log: log.position,
     collectedRevision: state.collectedRevision,
     damaged: [...state.damaged],
-    expires: format > EXPIRING_FORMAT && expires,
-    secured: format > SECURED_FORMAT && isSecured,
-    tracked: format > TRACKED_FORMAT ? isTracked : undefined,
+    expires: format > FEATURES.expiry.disk && expires,
+    secured: format > FEATURES.tokens.disk && isSecured,
+    tracked: format > FEATURES.owners.disk ? isTracked : undefined,
   }
   return { table: 'state', key: STATE_KEY, value: WireState.encode(record).finish() }
-}
-
-/** Returns the oldest format that supports every feature the store has used. */
-function formatOf({ expires, isSecured, isTracked, hasModules }: NodeState): number {
-  if (hasModules) return MODULES_FORMAT
-  if (isTracked) return TRACKED_FORMAT
-  if (isSecured) return SECURED_FORMAT
-  return expires ? EXPIRING_FORMAT : STORE_FORMAT
 }
 
 /**
@@ -120,13 +88,13 @@ export function readState(
   if (bytes === undefined) return { state: EMPTY_STATE, accepted: undefined, log: null }
   const record = WireState.decode(bytes)
   const { format, identity, pledge, config, promised, accepted, sync } = record
-  if (format > LATEST_STORE_FORMAT) {
+  if (format > LATEST.disk) {
     throw new StoreError(
       'newer_format',
-      `${place} was written by a newer release, in format ${format}; this node reads formats up to ${LATEST_STORE_FORMAT}.`,
+      `${place} was written by a newer release, in format ${format}; this node reads formats up to ${LATEST.disk}.`,
     )
   }
-  if (format < STORE_FORMAT) throw new Error(`the state has the unexpected format ${format}`)
+  if (format < FEATURES.base.disk) throw new Error(`the state has the unexpected format ${format}`)
   // Older releases did not record `collectedRevision`. If it is missing, assume that all tombstones have been dropped.
   const { complete, from, applied, floor, revision, timeMs, collectedRevision = revision } = record
   if (applied < complete) throw new Error(`the state is complete up to ${complete} but applied up to ${applied} only`)
@@ -140,10 +108,10 @@ export function readState(
       sync: sync ?? null,
       revision,
       timeMs,
-      expires: format === EXPIRING_FORMAT || record.expires,
-      isSecured: format === SECURED_FORMAT || record.secured,
-      isTracked: format === TRACKED_FORMAT || record.tracked === true,
-      hasModules: format === MODULES_FORMAT,
+      expires: format === FEATURES.expiry.disk || record.expires,
+      isSecured: format === FEATURES.tokens.disk || record.secured,
+      isTracked: format === FEATURES.owners.disk || record.tracked === true,
+      hasModules: format === FEATURES.modules.disk,
       collectedRevision,
       damaged: record.damaged,
     },

@@ -1,28 +1,11 @@
+import { FEATURES, LATEST } from './features.ts'
+
 /** Optional entry attributes, which older versions may not support. An attribute is absent if it is 0 or empty. */
 interface EntryAttributes {
   readonly expiresMs?: number
   readonly created?: number
   readonly owner?: string
 }
-
-/**
- * The format required if an entry has an expiry time. Older versions must reject such an entry, because they would
- * treat it as permanent.
- */
-const EXPIRING_FORMAT = 2
-/**
- * The format required if the data includes access tokens. Older versions must reject such data, because they would
- * serve it without access control.
- */
-const SECURED_FORMAT = 3
-/** The format required if an entry has a `created` or `owner` attribute, which older versions would drop. */
-const TRACKED_FORMAT = 4
-/**
- * The format required for stored modules, and for tokens with permission to call stored programs. Older versions would
- * drop that permission.
- */
-const MODULES_FORMAT = 5
-export const LATEST_FORMAT = MODULES_FORMAT
 
 /** The prefix of all hidden keys that belong to stored modules (`node/codec/modules.ts`). */
 export const MODULE_KEY_PREFIX = '\0module'
@@ -36,19 +19,19 @@ export function isModuleKey(key: string): boolean {
  * format that they do not know, rather than misread the entries.
  */
 export function formatFor(entries: Iterable<readonly [key: string, traits: EntryAttributes]>): number {
-  let format = 1
+  let format: number = FEATURES.base.entries
   for (const [key, { expiresMs = 0, created = 0, owner = '' }] of entries) {
-    if (isModuleKey(key)) return MODULES_FORMAT
-    if (created !== 0 || owner !== '') format = TRACKED_FORMAT
-    else if (key.startsWith('\0')) format = Math.max(format, SECURED_FORMAT)
-    else if (expiresMs !== 0) format = Math.max(format, EXPIRING_FORMAT)
+    if (isModuleKey(key)) return FEATURES.modules.entries
+    if (created !== 0 || owner !== '') format = FEATURES.owners.entries
+    else if (key.startsWith('\0')) format = Math.max(format, FEATURES.tokens.entries)
+    else if (expiresMs !== 0) format = Math.max(format, FEATURES.expiry.entries)
   }
   return format
 }
 
 /** Whether this build can read the format. */
 export function isKnownFormat(format: number): boolean {
-  return format >= 1 && format <= LATEST_FORMAT
+  return format >= 1 && format <= LATEST.entries
 }
 
 /**

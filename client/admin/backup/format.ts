@@ -3,31 +3,11 @@ import { quoted } from '../../../lang/tools/visible.ts'
 import { compareKeys } from '../../../lang/values.ts'
 import type { PatchEntry } from '../../../proto/gen/decree/v1/record.ts'
 import type { BackupEntry, BackupState } from '../../../proto/gen/decree/v1/store.ts'
+import { FEATURES, LATEST, newestOf } from '../../../proto/wire/features.ts'
 import { formatValue, parseEncoding } from '../../json/value.ts'
 import { encodeValue } from '../../value.ts'
 
 // A backup is a gzipped file of JSON lines: a header, the entries in key order, and a trailer.
-
-const FORMAT = 1
-/**
- * The format version for backups that may contain expiring entries. Older releases would restore such entries as
- * permanent, so the higher version makes them reject the backup.
- */
-const EXPIRING_FORMAT = 2
-/**
- * The format version for backups with access tokens, which are stored under a key that older releases do not recognize.
- */
-const SECURED_FORMAT = 3
-/**
- * The format version for backups whose entries may have `created` or `owner` fields. Older releases would drop these
- * fields during a restore.
- */
-const TRACKED_FORMAT = 4
-/**
- * The format version for backups that may contain stored modules or their call permissions. Both are stored under keys
- * that older releases do not recognize.
- */
-const MODULES_FORMAT = 5
 
 /** The header of a backup: metadata about the snapshot. */
 export type BackupHead = Omit<BackupState, 'entries'>
@@ -47,17 +27,15 @@ export class LineError extends Error {
   override readonly name = 'LineError'
 }
 
-function formatOf({ expires, tokens, tracked, modules }: BackupHead): number {
-  if (modules) return MODULES_FORMAT
-  if (tracked) return TRACKED_FORMAT
-  if (tokens) return SECURED_FORMAT
-  return expires ? EXPIRING_FORMAT : FORMAT
-}
-
 export function formatHead(head: BackupHead): string {
   const { cluster, slot, revision, timeMs } = head
   const time = new Date(timeMs).toISOString()
-  const format = formatOf(head)
+  const format = newestOf({
+    expiry: head.expires,
+    tokens: head.tokens,
+    owners: head.tracked,
+    modules: head.modules,
+  }).entries
   return `${JSON.stringify({ decree: 'backup', format, cluster, slot, revision, time })}\n`
 }
 
@@ -79,7 +57,7 @@ export function formatTrailer({ entries, sha256 }: BackupTrailer): string {
 export function parseHead(line: string): BackupHead | number | null {
   const head = parsedObject(line)
   if (head?.decree !== 'backup' || typeof head.format !== 'number') return null
-  if (head.format < FORMAT || head.format > MODULES_FORMAT) return head.format
+  if (head.format < FEATURES.base.entries || head.format > LATEST.entries) return head.format
   const { cluster, slot, revision, time } = head
   const timeMs = Date.parse(String(time))
   if (typeof cluster !== 'string' || !isCount(slot) || !isCount(revision) || !isCount(timeMs)) return null
@@ -88,10 +66,10 @@ export function parseHead(line: string): BackupHead | number | null {
     slot,
     revision,
     timeMs,
-    expires: head.format >= EXPIRING_FORMAT,
-    tokens: head.format >= SECURED_FORMAT,
-    tracked: head.format >= TRACKED_FORMAT,
-    ...(head.format >= MODULES_FORMAT && { modules: true }),
+    expires: head.format >= FEATURES.expiry.entries,
+    tokens: head.format >= FEATURES.tokens.entries,
+    tracked: head.format >= FEATURES.owners.entries,
+    ...(head.format >= FEATURES.modules.entries && { modules: true }),
   }
 }
 

@@ -1,9 +1,10 @@
 import { State as WireState } from '../../../proto/gen/decree/v1/record.ts'
+import { FEATURES } from '../../../proto/wire/features.ts'
 import { type FileTable, sealedRow, verifyChecksum } from '../checked/checksum.ts'
 import { diskSpaceAt } from '../directory.ts'
 import { DamagedRowError, StoreError } from '../errors.ts'
 import { isDeadRow } from '../rows.ts'
-import { STATE_KEY, STORE_FORMAT } from '../state.ts'
+import { STATE_KEY } from '../state.ts'
 import { TABLES } from '../tables.ts'
 import type { OnConversion } from './progress.ts'
 import type { Convert, LmdbTables } from './tables.ts'
@@ -32,7 +33,7 @@ export function conversionOf(tables: LmdbTables, onConversion: OnConversion): Co
     onConversion(done, all)
     return rows.map(({ key, value }) => {
       const table = tableOf(from, value)
-      const converted = from === 'state' ? WireState.encode({ ...state, format: STORE_FORMAT }).finish() : value
+      const converted = from === 'state' ? WireState.encode({ ...state, format: FEATURES.base.disk }).finish() : value
       return sealedRow(table, key, converted)
     })
   }

@@ -1,0 +1,33 @@
+/**
+ * The features that older releases lack, in the order in which they were added.
+ *
+ * - `level`: nodes report their level to each other. A leader uses a feature only if the members have reached its level.
+ * - `entries`: the format of a patch, snapshot chunk or backup that uses the feature.
+ * - `disk`: the format of a node's store from the feature's first use onwards.
+ * - `postgres`: the same for the tables in PostgreSQL, or null if the feature is not available there.
+ *
+ * A release rejects a format that it does not know. Each comment says what an older release would otherwise do.
+ */
+export const FEATURES = {
+  base: { level: 0, entries: 1, disk: 4, postgres: 1, name: 'keys' },
+  /** Keep expiring entries forever. */
+  expiry: { level: 1, entries: 2, disk: 5, postgres: 1, name: 'keys that expire' },
+  /** Serve clients that have no token. */
+  tokens: { level: 1, entries: 3, disk: 6, postgres: 1, name: 'access tokens' },
+  /** Drop an entry's `owner` and `created` attributes. */
+  owners: { level: 2, entries: 4, disk: 7, postgres: null, name: 'keys that own others' },
+  /** Bring back an owner whose deletion has begun. Only the level prevents that, because the formats are unchanged. */
+  deferredDeletes: { level: 3, entries: 4, disk: 7, postgres: null, name: 'deletions in several transactions' },
+  /** Drop a token's permission to call stored programs. */
+  modules: { level: 4, entries: 5, disk: 8, postgres: 2, name: 'stored programs' },
+} as const
+
+export type FeatureName = keyof typeof FEATURES
+
+/** This build's level, and the newest formats that it reads. */
+export const LATEST = FEATURES.modules
+
+/** Returns the newest of the features in use. Its formats can represent all the others. */
+export function newestOf(used: { readonly [name in FeatureName]?: boolean | undefined }) {
+  return FEATURES[(Object.keys(FEATURES) as FeatureName[]).findLast((name) => used[name]) ?? 'base']
+}
