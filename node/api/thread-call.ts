@@ -2,6 +2,7 @@ import type { IncomingHttpHeaders } from 'node:http'
 import { Metadata } from '@grpc/grpc-js'
 import { StoreService } from '../../proto/gen/decree/v1/store.ts'
 import { nextTick } from '../../proto/util/timers.ts'
+import { unshared } from '../../proto/wire/encode.ts'
 import type { NodeMessage, ThreadCall } from '../../proto/wire/thread-call.ts'
 import { asBuffer } from '../codec/records.ts'
 import type { Refusal, StreamCall } from './answer-stream.ts'
@@ -18,9 +19,8 @@ export class ServedThreadCall extends PausableCall implements StreamCall {
   readonly metadata: Metadata
   readonly path: string
   readonly #port: ThreadCall['port']
-  /** Callbacks from `write`, held back until the client acknowledges their frames. */
-  readonly #awaitingAck: (() => void)[] = []
-  readonly #ackIntervalBytes: number
+  /** For each outstanding acknowledgement, the callbacks from `write` that are held back until it arrives. */
+  readonly #awaitingAck: (() => void)[][] = []
   #bytesSinceAckRequest = 0
 
   constructor({ method, token, port, isEtcd = false }: ThreadCall) {
@@ -29,12 +29,9 @@ export class ServedThreadCall extends PausableCall implements StreamCall {
     if (token !== '') this.metadata.set('authorization', `Bearer ${token}`)
     this.path = StoreService[method].path
     this.#port = port
-    // A watch waits for an acknowledgement after every frame, so that a slow client receives its changes in fewer,
-    // larger frames.
-    this.#ackIntervalBytes = method === 'watch' ? 0 : ACK_INTERVAL_BYTES
     this.on('error', (refusal: Refusal) => this.#finish(refusal))
     port.on('message', (message: Uint8Array | null) => {
-      if (message === null) this.#awaitingAck.shift()?.()
+      if (message === null) for (const written of this.#awaitingAck.shift() ?? []) written()
       else this.arrived(asBuffer(message))
     })
     port.on('close', () => {
@@ -52,12 +49,17 @@ export class ServedThreadCall extends PausableCall implements StreamCall {
   }
 
   write(frame: Buffer, written: () => void): void {
-    this.#send(frame)
+    // Posting a view would clone the whole buffer behind it.
+    this.#send(unshared(frame))
     this.#bytesSinceAckRequest += frame.length
-    if (this.#bytesSinceAckRequest < this.#ackIntervalBytes) return nextTick(written)
-    this.#bytesSinceAckRequest = 0
-    this.#awaitingAck.push(written)
-    this.#send(null)
+    if (this.#bytesSinceAckRequest >= ACK_INTERVAL_BYTES) {
+      this.#bytesSinceAckRequest = 0
+      this.#awaitingAck.push([])
+      this.#send(null)
+    }
+    const held = this.#awaitingAck.at(-1)
+    if (held === undefined) nextTick(written)
+    else held.push(written)
   }
 
   end(): void {

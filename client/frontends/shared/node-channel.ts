@@ -66,3 +66,16 @@ export function nodeChannel({ address, callNode, token, isEtcd = false, credenti
 }
 
 const OK_STATUS: Status = { code: status.OK, details: '' }
+
+/** Hides the cluster's members from a session, so that the session never sends a request to another address. */
+export function withoutMembers(channel: Channel): Channel {
+  return {
+    ...channel,
+    open: (events) =>
+      channel.open({
+        ...events,
+        taken: (greeting) => events.taken({ ...greeting, members: undefined }),
+        received: (frame) => events.received({ ...frame, members: undefined }),
+      }),
+  }
+}

@@ -9,7 +9,7 @@ import { dialGrpc } from '../../session/grpc.ts'
 import type { Session } from '../../session/session.ts'
 import { Watches } from '../../watch/watches.ts'
 import { Admission, type ClusterTlsOptions } from './admission.ts'
-import { type CallNode, nodeChannel } from './node-channel.ts'
+import { type CallNode, nodeChannel, withoutMembers } from './node-channel.ts'
 import type { ServingOptions } from './options.ts'
 import { Outage } from './outage.ts'
 
@@ -169,13 +169,14 @@ export class SessionPool {
 
   async #open(token: string): Promise<PooledSession> {
     const credentials = this.#credentialsOf(token)
-    const servers = this.#servers
     const callNode = this.#callNode
     const isEtcd = this.#isEtcd
+    const servers = isEtcd ? this.#servers.slice(0, 1) : this.#servers
     const byNetwork = dialGrpc(credentials)
     const dial: Dial = (address) => {
       if (callNode === null || (address !== servers[0] && !isEtcd)) return byNetwork(address)
-      return nodeChannel({ address, callNode, token, isEtcd, credentials })
+      const channel = nodeChannel({ address, callNode, token, isEtcd, credentials })
+      return isEtcd ? withoutMembers(channel) : channel
     }
     const session = await connectSession({ servers }, undefined, dial)
     return { token, credentials, session, watches: new Watches(session) }
