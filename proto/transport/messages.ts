@@ -18,6 +18,13 @@ export function frameMessage(message: Uint8Array, reservedBytes = 0): Buffer {
   return framed
 }
 
+/** Returns the gRPC prefix for a message of this length. */
+export function messagePrefix(length: number): Buffer {
+  const prefix = Buffer.alloc(PREFIX_BYTES)
+  prefix.writeUInt32BE(length, 1)
+  return prefix
+}
+
 /** The status for a message that is compressed (INTERNAL) or too large (RESOURCE_EXHAUSTED). */
 export class InvalidMessage {
   readonly code: status

@@ -40,14 +40,19 @@ function serve(isRead = true, profile?: ServerProfile) {
   const sent: Buffer[] = []
   const socket = new Duplex({
     read: () => {},
-    write: (bytes: Buffer, _, done) => {
-      sent.push(bytes)
+    writev: (chunks, done) => {
+      server.writes += 1
+      for (let rest = Buffer.concat(chunks.map(({ chunk }) => chunk)); rest.length > 0; ) {
+        const size = 9 + rest.readUIntBE(0, 3)
+        sent.push(rest.subarray(0, size))
+        rest = rest.subarray(size)
+      }
       if (isRead) done()
     },
   })
   const streams: Stream[] = []
   const events: unknown[] = []
-  const server = { sent, streams, events, socket, why: '' }
+  const server = { sent, streams, events, socket, why: '', writes: 0 }
   const connection = new Http2Connection(
     {
       called: (_, accept) => {
@@ -124,6 +129,16 @@ describe('the server side of a connection', () => {
     expect([dataBytes(), sent.at(-1)?.[3]]).toEqual([65_535, DATA])
     await receive(numbersFrame(WINDOW_UPDATE, 0, 50_000))
     expect([dataBytes(), ...sent.slice(-2).map((bytes) => bytes[3])]).toEqual([100_005, HEADERS, RST_STREAM])
+  })
+
+  it('sends the frames of a large message in one write', async () => {
+    const server = serve()
+    await server.receive(opening(1), numbersFrame(WINDOW_UPDATE, 0, 2 ** 20))
+    const before = server.writes
+    const large = Buffer.alloc(650_000, 'pattern')
+    server.streams[0]?.write(large)
+    const data = server.sent.filter((bytes) => bytes[3] === DATA).map((bytes) => bytes.subarray(9))
+    expect([server.writes - before, Buffer.concat(data).subarray(5).equals(large)]).toEqual([1, true])
   })
 
   it.each([

@@ -214,7 +214,7 @@ export class Http2Connection implements StreamConnection {
     this.#events.closed?.(why)
   }
 
-  write(frames: Buffer, written?: WriteCallback): void {
+  write(frames: Uint8Array, written?: WriteCallback): void {
     if (this.#socket?.writable === true) this.#socket.write(frames, written)
   }
 
@@ -222,8 +222,14 @@ export class Http2Connection implements StreamConnection {
     return this.#sendsTableSizeUpdate ? Buffer.concat([EMPTY_TABLE, encodeHeaders(headers)]) : encodeHeaders(headers)
   }
 
-  writeData(bytes: Buffer, written?: WriteCallback): void {
-    this.#window -= bytes.length - FRAME_HEADER_BYTES
+  batch(act: () => void): void {
+    this.#socket?.cork()
+    act()
+    this.#socket?.uncork()
+  }
+
+  writeData(bytes: Uint8Array, payloadBytes: number, written?: WriteCallback): void {
+    this.#window -= payloadBytes
     this.write(bytes, written)
   }
 

@@ -49,9 +49,15 @@ export const UINT31_MAX = 2 ** 31 - 1
 
 export const EMPTY_BUFFER: Buffer = Buffer.alloc(0)
 
-/** Writes a frame header at the start of `bytes`. The remaining bytes are the payload. */
-export function writeFrameHeader(bytes: Buffer, type: number, flags: number, stream: number): Buffer {
-  bytes.writeUInt32BE((bytes.length - FRAME_HEADER_BYTES) * 256 + type, 0)
+/** Writes a frame header at the start of `bytes`. By default, the remaining bytes are the payload. */
+export function writeFrameHeader(
+  bytes: Buffer,
+  type: number,
+  flags: number,
+  stream: number,
+  payloadBytes = bytes.length - FRAME_HEADER_BYTES,
+): Buffer {
+  bytes.writeUInt32BE(payloadBytes * 256 + type, 0)
   bytes[4] = flags
   bytes.writeUInt32BE(stream, 5)
   return bytes

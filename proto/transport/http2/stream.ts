@@ -1,6 +1,6 @@
 import type { status } from '@grpc/grpc-js'
 import { nextTick } from '../../util/timers.ts'
-import { frameMessage, InvalidMessage, MessageReader } from '../messages.ts'
+import { frameMessage, InvalidMessage, MessageReader, messagePrefix, PREFIX_BYTES } from '../messages.ts'
 import {
   CANCEL,
   DATA,
@@ -56,16 +56,18 @@ export interface StreamConnection {
   readonly isReady: boolean
   /** The number of bytes of data that can be written now. */
   readonly room: number
-  write(frames: Buffer): void
+  write(frames: Uint8Array): void
+  /** Calls `act`, and passes everything that it writes to the OS in one system call. */
+  batch(act: () => void): void
   encodeHeaders(headers: Headers): Buffer
-  /** Writes one DATA frame. The payload must not exceed `room` bytes. */
-  writeData(frame: Buffer, written?: WriteCallback): void
+  /** Writes bytes that complete a DATA frame with a payload of `payloadBytes`, which must not exceed `room`. */
+  writeData(bytes: Uint8Array, payloadBytes: number, written?: WriteCallback): void
   forget(stream: Stream): void
 }
 
 /** Queued output: either data, which is subject to flow control, or complete frames. */
 interface Unsent {
-  bytes: Buffer
+  bytes: Uint8Array
   readonly kind: 'data' | 'frames' | 'last frames'
   readonly written?: WriteCallback | undefined
 }
@@ -115,18 +117,24 @@ export class Stream {
 
   /**
    * Sends a message. If the flow-control window is full, the message waits in a queue. The queue is unbounded, so the
-   * caller must use the `written` callback for backpressure.
+   * caller must use the `written` callback for backpressure. A large message is not copied, and must not be modified.
    */
   write(message: Uint8Array, written?: WriteCallback): void {
-    const bytes = frameMessage(message, FRAME_HEADER_BYTES)
-    if (
-      bytes.length - FRAME_HEADER_BYTES > this.#sendableBytes() ||
-      this.#unsent.length > 0 ||
-      this.#localState !== 'open'
-    ) {
-      return this.#enqueue({ bytes: bytes.subarray(FRAME_HEADER_BYTES), kind: 'data', written })
+    const size = PREFIX_BYTES + message.length
+    if (size > PAYLOAD_BYTES_MAX) return this.writeData([messagePrefix(message.length), message], written)
+    if (size > this.#sendableBytes() || this.#unsent.length > 0 || this.#localState !== 'open') {
+      return this.writeData([frameMessage(message)], written)
     }
-    this.#sendData(writeFrameHeader(bytes, DATA, 0, this.id), written)
+    this.#sendData(writeFrameHeader(frameMessage(message, FRAME_HEADER_BYTES), DATA, 0, this.id), size, written)
+  }
+
+  /** Like `write`, but adds no gRPC prefix. The parts must not be empty, and are not copied. */
+  writeData(parts: readonly Uint8Array[], written?: WriteCallback): void {
+    if (this.#localState !== 'open') return
+    for (const [index, bytes] of parts.entries()) {
+      this.#unsent.push({ bytes, kind: 'data', written: index === parts.length - 1 ? written : undefined })
+    }
+    this.adjustWindow(0)
   }
 
   /**
@@ -200,12 +208,17 @@ export class Stream {
   /** Adjusts the send window by `bytes`, and sends any queued data that now fits. */
   adjustWindow(bytes: number): void {
     this.#window += bytes
+    if (this.#unsent.length > 0) this.#connection.batch(() => this.#sendQueued())
+  }
+
+  #sendQueued(): void {
     for (let next = this.#unsent[0]; next !== undefined && this.#connection.isReady; next = this.#unsent[0]) {
       if (next.kind === 'data') {
         const size = Math.min(next.bytes.length, this.#sendableBytes())
         if (size <= 0) return
         const isWhole = size === next.bytes.length
-        this.#sendData(frame(DATA, 0, this.id, next.bytes.subarray(0, size)), isWhole ? next.written : undefined)
+        this.#connection.write(writeFrameHeader(Buffer.allocUnsafe(FRAME_HEADER_BYTES), DATA, 0, this.id, size))
+        this.#sendData(next.bytes.subarray(0, size), size, isWhole ? next.written : undefined)
         next.bytes = next.bytes.subarray(size)
         if (!isWhole) continue
       } else {
@@ -224,9 +237,9 @@ export class Stream {
     return Math.min(PAYLOAD_BYTES_MAX, this.#window, this.#connection.room)
   }
 
-  #sendData(bytes: Buffer, written: WriteCallback | undefined): void {
-    this.#window -= bytes.length - FRAME_HEADER_BYTES
-    this.#connection.writeData(bytes, written)
+  #sendData(bytes: Uint8Array, payloadBytes: number, written: WriteCallback | undefined): void {
+    this.#window -= payloadBytes
+    this.#connection.writeData(bytes, payloadBytes, written)
   }
 
   #enqueue(unsent: Unsent): void {
