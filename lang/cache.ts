@@ -3,6 +3,7 @@ import { withSourcePositions } from './diagnostics/blame.ts'
 import { TokenError } from './errors.ts'
 import { Lru } from './lru.ts'
 import { type ParseJob, type ParseOutcome, parseShape, parseStatements, treeOf } from './parse/parse.ts'
+import { PREPARSED } from './parse/preparsed.ts'
 import { type Scanned, scanProgram } from './parse/scan.ts'
 import { BoundProgram, type Program } from './program.ts'
 
@@ -71,9 +72,9 @@ export class ProgramCache {
   }
 
   /**
-   * Compiles a program if it is cached or small. Otherwise, returns a parse job, because parsing a large program would
-   * block the event loop. The caller must run the job with `parseShape` on another thread, and pass the outcome to
-   * `finish`. Throws a LanguageError if the program is invalid.
+   * Compiles a program if it is cached, built in or small. Otherwise, returns a parse job, because parsing a large
+   * program would block the event loop. The caller must run the job with `parseShape` on another thread, and pass the
+   * outcome to `finish`. Throws a LanguageError if the program is invalid.
    */
   prepare(text: string): Program | ParseJob {
     const known = this.#lookUpText(text)
@@ -82,6 +83,8 @@ export class ProgramCache {
       const scanned = scanProgram(text)
       const { shape, tokens, nesting } = scanned
       const isNew = this.#shapes.get(shape) === undefined && this.#errors.get(shape) === undefined
+      const preparsed = isNew ? PREPARSED.get(shape) : undefined
+      if (preparsed !== undefined) return this.#compileScanned(text, scanned, JSON.parse(preparsed))
       const isShallow = nesting <= INLINE_NESTING_MAX
       if (!isNew || (isShallow && tokens <= SMALL_TOKENS_MAX)) return this.#compileScanned(text, scanned)
       const budget = INLINE_PARSED_TOKENS_MAX - tokens / COPIED_PER_PARSED_TOKEN

@@ -2,11 +2,11 @@
 // formats. The `dependencies` and `peerDependencies` of package.json stay external. All other imported packages become
 // part of the bundle.
 import { cpSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
-import { dirname, join, posix, relative, resolve } from 'node:path'
+import { basename, dirname, join, posix, relative, resolve } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { build } from 'rolldown'
 import { esmExternalRequirePlugin } from 'rolldown/plugins'
-import { ENTRY_POINTS, EXPORTS, GRAMMAR, PACKAGE_DIRECTORY, REQUIRE_SHIM } from './layout.mjs'
+import { ENTRY_POINTS, EXPORTS, GRAMMAR, PACKAGE_DIRECTORY, PREPARSED, REQUIRE_SHIM } from './layout.mjs'
 import { collectPackageModules } from './licences.mjs'
 
 /** @import { BuildOptions, OutputOptions, Plugin } from 'rolldown' */
@@ -23,7 +23,12 @@ const PEER_DEPENDENCIES = Object.keys(manifest.peerDependencies)
 export async function bundle(directory) {
   /** @type {Set<string>} */
   const modules = new Set()
-  const plugins = [await precompileGrammar(directory), preserveModuleUrls(), collectPackageModules(modules)]
+  const plugins = [
+    await precompileGrammar(directory),
+    await preparsePrograms(directory),
+    preserveModuleUrls(),
+    collectPackageModules(modules),
+  ]
   /** @type {BuildOptions} */
   const options = { platform: 'node', external: isExternal, checks: { pluginTimings: false }, plugins }
   /** @type {OutputOptions} */
@@ -96,15 +101,37 @@ async function libraryChunks(options) {
  * @returns {Promise<Plugin>}
  */
 async function precompileGrammar(directory) {
-  const loader = join(directory, `${GRAMMAR}-loader.mjs`)
-  await build({ input: `${GRAMMAR}.ts`, platform: 'node', external: 'ohm-js', output: { file: loader } })
-  cpSync(`${GRAMMAR}.ohm`, join(directory, `${GRAMMAR}.ohm`))
-  const { shapeGrammar } = await import(pathToFileURL(resolve(loader)).href)
-  rmSync(loader)
+  const { shapeGrammar } = await importSource(`${GRAMMAR}.ts`, directory)
   const code = `export const GRAMMAR_RECIPE = ${JSON.stringify(shapeGrammar.toRecipe())}\n`
   writeFileSync(join(directory, `${GRAMMAR}-recipe.js`), code)
   const placeholder = resolve(`${GRAMMAR}-recipe.ts`)
   return { name: 'precompiled-grammar', load: (id) => (id === placeholder ? code : undefined) }
+}
+
+/**
+ * Parses the etcd port's programs, and returns a plugin that embeds their syntax trees in the bundles.
+ * @param {string} directory
+ * @returns {Promise<Plugin>}
+ */
+async function preparsePrograms(directory) {
+  const { parsedPrograms } = await importSource(PREPARSED.source, directory)
+  const code = `export const PREPARSED = new Map(${JSON.stringify(parsedPrograms)})\n`
+  const placeholder = resolve(PREPARSED.placeholder)
+  return { name: 'preparsed-programs', load: (id) => (id === placeholder ? code : undefined) }
+}
+
+/**
+ * Imports a TypeScript module through a temporary bundle in `directory`, next to a copy of the grammar.
+ * @param {string} input
+ * @param {string} directory
+ */
+async function importSource(input, directory) {
+  const file = join(directory, dirname(GRAMMAR), `${basename(input)}.mjs`)
+  await build({ input, platform: 'node', external: /^[^./]/, treeshake: false, output: { file } })
+  cpSync(`${GRAMMAR}.ohm`, join(directory, `${GRAMMAR}.ohm`))
+  const module = await import(pathToFileURL(resolve(file)).href)
+  rmSync(file)
+  return module
 }
 
 /**

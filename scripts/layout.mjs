@@ -31,6 +31,9 @@ export const CONSOLE_DIRECTORY = 'client/console'
  */
 export const GRAMMAR = 'lang/parse/grammar'
 
+/** The module that parses the etcd port's programs, and the placeholder that the build replaces with the results. */
+export const PREPARSED = { source: 'client/frontends/etcd/preparse.ts', placeholder: 'lang/parse/preparsed.ts' }
+
 /**
  * A handwritten replacement for the generated `decree.v1.Value` codec. It passes values through without decoding them.
  */

@@ -1,9 +1,11 @@
+import type { BinaryWriter } from '@bufbuild/protobuf/wire'
 import type { ResponseHeader } from '../../../proto/gen/etcd.ts'
 import { encodeProgram, mayWrite, type Parameters } from '../../program/program.ts'
 import { stateOf } from '../../program/requests.ts'
 import type { ProgramResult } from '../../session/call.ts'
 import type { PooledSession, SessionPool } from '../shared/session-pool.ts'
 import { compacted } from './errors.ts'
+import { type FixedProgram, fixed } from './fixed-programs.ts'
 import { noteRevision, seenRevision } from './seen-revision.ts'
 
 /** The context of a call. */
@@ -28,7 +30,7 @@ export interface EtcdCall {
 
 /** Converts one message type to and from protobuf and JSON. */
 export interface Codec<Message> {
-  encode(message: Message): { finish(): Uint8Array }
+  encode(message: Message, writer?: BinaryWriter): BinaryWriter
   decode(bytes: Uint8Array): Message
   // biome-ignore lint/suspicious/noExplicitAny: generated.
   fromJSON(object: any): Message
@@ -63,7 +65,7 @@ type MethodHandler<Method> = Method extends {
  */
 export async function run(
   call: EtcdCall,
-  text: string,
+  text: FixedProgram,
   parameters: Parameters = {},
   { reads = false, managesLeases = false } = {},
 ): Promise<ProgramResult> {
@@ -77,6 +79,13 @@ export async function run(
   if (call.needsExactState && !stateOf(answer).isExact) throw compacted()
   if (answer.$case === 'committed') noteRevision(call.sessions, answer.value.revision)
   return answer
+}
+
+const EMPTY = fixed('')
+
+/** Returns a response header with the cluster's current revision, as confirmed by the leader. */
+export async function headerNow(call: EtcdCall): Promise<ResponseHeader> {
+  return headerOf(await run(call, EMPTY))
 }
 
 export function withSession<T>(

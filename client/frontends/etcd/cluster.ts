@@ -4,10 +4,9 @@ import {
   type AuthDefinition,
   type ClusterDefinition,
   type MaintenanceDefinition,
-  type ResponseHeader,
 } from '../../../proto/gen/etcd.ts'
 import { DecreeError } from '../../errors.ts'
-import { type EtcdCall, headerAt, headerOf, run, type ServiceHandlers } from './call.ts'
+import { type EtcdCall, headerAt, headerNow, type ServiceHandlers } from './call.ts'
 import { authenticationFailed, EtcdError, unsupportedFeature } from './errors.ts'
 
 /**
@@ -94,10 +93,6 @@ async function isValid({ sessions }: EtcdCall, token: string): Promise<boolean> 
     if (error instanceof DecreeError && error.code === 'not_allowed') return false
     throw error
   }
-}
-
-async function headerNow(call: EtcdCall): Promise<ResponseHeader> {
-  return headerOf(await run(call, ''))
 }
 
 /** Converts a node id to an etcd member id. An empty id becomes 0. */

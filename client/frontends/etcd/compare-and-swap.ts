@@ -11,6 +11,7 @@ import { type EtcdCall, headerAt, run } from './call.ts'
 import { numericOperand } from './comparisons.ts'
 import { foundEntry } from './entries.ts'
 import { isTooLarge, leaseNotFound, resultLost } from './errors.ts'
+import { fixed } from './fixed-programs.ts'
 import { keyOf, leaseKey, storedValue } from './keys.ts'
 import { buildRangeResponse } from './order.ts'
 import { innerHeader } from './txn-responses.ts'
@@ -19,11 +20,11 @@ import { innerHeader } from './txn-responses.ts'
 // it optionally returns the current entry. Nearly all Kubernetes writes have this form, and the general transaction
 // program would need far more parameters and steps.
 
-const SWAP = `
+const SWAP = fixed(`
 if revision $key != $revision { if $reads { return entry($key) ?? false; } return false; }
 lease = $lease;
 if lease != null && !exists lease { abort null; }
-put $key $value ttl lease;`
+put $key $value ttl lease;`)
 
 /**
  * The fast path for a transaction that is a simple compare-and-swap (see `SWAP`). `request` must already be validated.

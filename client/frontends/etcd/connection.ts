@@ -4,6 +4,7 @@ import { Http2Connection, type ServerProfile } from '../../../proto/transport/ht
 import { DEFAULT_TABLE_BYTES, PREFACE, PUBLIC_OPENING } from '../../../proto/transport/http2/frames.ts'
 import type { Headers } from '../../../proto/transport/http2/hpack.ts'
 import type { Stream, StreamEvents } from '../../../proto/transport/http2/stream.ts'
+import { messagePrefix } from '../../../proto/transport/messages.ts'
 import { EtcdError, tooLarge, tooManyRequests, unsupportedFeature } from './errors.ts'
 import { LIMITS } from './limits.ts'
 
@@ -162,18 +163,20 @@ export class GrpcCall {
     this.#hasResponded = true
   }
 
-  /** Sends a response message. Resolves when the message has been written or the call has closed. */
-  send(message: Uint8Array): Promise<void> {
+  /** Sends the parts of a response message. Resolves when they have been written or the call has closed. */
+  send(parts: readonly Uint8Array[]): Promise<void> {
     if (this.#isClosed) return Promise.resolve()
     this.respond()
+    const bytes = parts.reduce((sum, part) => sum + part.length, 0)
     return new Promise((resolve) => {
       const settle = () => {
-        if (this.#unsent.delete(settle)) this.#shared.heldBytes -= message.length
+        if (this.#unsent.delete(settle)) this.#shared.heldBytes -= bytes
         resolve()
       }
       this.#unsent.add(settle)
-      this.#shared.heldBytes += message.length
-      this.#stream.write(message, settle)
+      this.#shared.heldBytes += bytes
+      if (parts.length === 1) this.#stream.write(parts[0] as Uint8Array, settle)
+      else this.#stream.writeData([messagePrefix(bytes), ...parts], settle)
     })
   }
 

@@ -1,6 +1,7 @@
 import { status } from '@grpc/grpc-js'
 import type { Codec } from './call.ts'
 import type { GrpcCall } from './connection.ts'
+import { encodeResponse } from './encoding.ts'
 import { EtcdError, etcdError, unsupportedFeature } from './errors.ts'
 import { LIMITS } from './limits.ts'
 import { converse, type Method, type Port, unknownMethod } from './methods.ts'
@@ -23,7 +24,7 @@ export async function serveGrpc(grpc: GrpcCall, port: Port, disconnected: AbortS
     // waiting for a lock could fail just because other calls used up the memory.
     const reserve = isLong ? undefined : grpc.reserve
     const call = { token, timeoutMs: timeoutOf(headers['grpc-timeout']), signal, sessions, reserve }
-    const send = (response: unknown) => grpc.send(method.responseType.encode(response).finish())
+    const send = (response: unknown) => grpc.send(encodeResponse(method.responseType, response))
     if (method.answer === undefined) {
       grpc.respond()
       await converse(method, call, requestsOf(grpc, method), send, needsLeader ? leadership : null)

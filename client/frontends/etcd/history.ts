@@ -16,7 +16,7 @@ import { afterKey, END, type Span, scanOf, subtract } from './spans.ts'
 
 /** The contents of a range at one revision. */
 export interface RangeState {
-  /** The entries that were read, in any order. There may be more than the response needs. */
+  /** The entries that the response needs, as `firstByKey` returns them. */
   readonly entries: readonly KeyValue[]
   readonly count: bigint
   /** The store's current revision at the start of the read. */
@@ -110,7 +110,7 @@ export class History {
         entries.push(this.#charge(keyValue(row.key, needsValues ? row : { ...row, value: NO_VALUE })))
         hasHiddenLeases ||= row.owner === HIDDEN_OWNER
       }
-      if (entries.length >= limit) entries = firstByKey(entries, needed)
+      if (entries.length >= limit && page.entries.length > 0) entries = firstByKey(entries, needed)
 
       const lastRead = page.entries.at(-1)?.key
       if (!page.more || lastRead === undefined) continue
@@ -123,6 +123,7 @@ export class History {
       if (rest.length > 0) unread.push({ spans: rest, isCounted: true })
     }
 
+    if (entries.length < limit) entries = firstByKey(entries, needed)
     const last = entries[limit - 1]?.key
     if (last !== undefined && !isReverse && count > limit) {
       const name = countCacheKey(revision, successorOf(last), request.rangeEnd)

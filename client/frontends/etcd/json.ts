@@ -1,7 +1,7 @@
 import { type IncomingMessage, type ServerResponse, STATUS_CODES } from 'node:http'
 import { status } from '@grpc/grpc-js'
 import { DecreeError } from '../../errors.ts'
-import { type EtcdCall, run } from './call.ts'
+import { type EtcdCall, headerNow } from './call.ts'
 import { VERSION } from './cluster.ts'
 import { etcdError } from './errors.ts'
 import { parseRequests } from './json-requests.ts'
@@ -115,7 +115,7 @@ const JSON_HEADERS = { 'content-type': 'application/json' } as const
  * respond with `not_allowed`. That response still counts as healthy.
  */
 function responds(call: EtcdCall): Promise<boolean> {
-  return run(call, '').then(
+  return headerNow(call).then(
     () => true,
     (error) => error instanceof DecreeError && error.code === 'not_allowed',
   )

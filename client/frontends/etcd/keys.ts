@@ -1,8 +1,9 @@
 import { isUtf8 } from 'node:buffer'
+import { ValueTag } from '../../../proto/gen/decree/v1/value.tags.ts'
 import { isLease, LEASE_KEY_PREFIX } from '../../../proto/wire/etcd-leases.ts'
 import type { WireValue } from '../../../proto/wire/wire-value.ts'
 import { formatValue } from '../../json/value.ts'
-import { asBytes, asString } from '../../wire/parts.ts'
+import { ValueReader } from '../../wire/reader.ts'
 import { emptyKey, reservedKey } from './errors.ts'
 
 // etcd keys and values are arbitrary bytes. If they are valid UTF-8, they are stored as strings, so that Decree
@@ -77,7 +78,10 @@ export function storedValue(bytes: Buffer): string | Buffer {
  * returned as JSON.
  */
 export function valueBytes(value: WireValue | undefined): Buffer {
-  return asBytes(value) ?? Buffer.from(asString(value) ?? formatValue(value, 'compact'))
+  const reader = value && new ValueReader(value)
+  const kind = reader?.kind()
+  const isRaw = reader !== undefined && (kind === ValueTag.bytes || kind === ValueTag.string)
+  return isRaw ? reader.view() : Buffer.from(formatValue(value, 'compact'))
 }
 
 // An etcd lease is stored as an expiring key whose value is the lease's TTL in seconds. This lease key is the owner of

@@ -9,10 +9,11 @@ import type {
 } from '../../../proto/gen/etcd.ts'
 import { readsOf, unexpectedResponse } from '../../program/requests.ts'
 import { snapshotEntries } from '../../watch/moment.ts'
-import { type EtcdCall, headerAt, headerOf, run, type ServiceHandlers, withSession } from './call.ts'
+import { type EtcdCall, headerAt, headerNow, headerOf, run, type ServiceHandlers, withSession } from './call.ts'
 import { compareAndSwap } from './compare-and-swap.ts'
 import { foundEntry, keyValue } from './entries.ts'
 import { compacted, EtcdError, futureRevision, TooLargeError } from './errors.ts'
+import { fixed } from './fixed-programs.ts'
 import { History, lacksHistory, revisionOf } from './history.ts'
 import { keyOf, storedValue } from './keys.ts'
 import { buildRangeResponse } from './order.ts'
@@ -25,8 +26,8 @@ import { checkKey, checkPut, checkRange, checkTransaction } from './validation.t
 
 // Fast paths for a simple get and a simple put, the two most common requests.
 
-const GET = 'get $key; e = entry($key); if e != null { e.value = null; } return e;'
-const PUT = 'put $key $value;'
+const GET = fixed('get $key; e = entry($key); if e != null { e.value = null; } return e;')
+const PUT = fixed('put $key $value;')
 
 export const keyValues = {
   async range(call, request) {
@@ -39,7 +40,7 @@ export const keyValues = {
       // fetch the current revision separately.
       const latest = revision > 0 && !request.serializable ? history.currentRevision() : 0
       const [{ entries, count, current }, confirmed] = await Promise.all([history.read(request, revision), latest])
-      return { header: headerAt(Math.max(current, confirmed)), ...buildRangeResponse(request, entries, count) }
+      return { header: headerAt(Math.max(current, confirmed)), ...buildRangeResponse(request, entries, count, true) }
     } catch (error) {
       // Fall back to reading the current state if the server keeps no history. Also fall back if the client asked for
       // the latest data and a compaction interrupted the read.
@@ -82,7 +83,7 @@ export const keyValues = {
 
   /** Validates the revision but compacts nothing, because Decree trims its history automatically by age and size. */
   async compact(call, { revision }) {
-    const header = headerOf(await run(call, ''))
+    const header = await headerNow(call)
     if (revision < 0n) throw compacted()
     if (revision > header.revision) throw futureRevision()
     return { header }

@@ -9,6 +9,7 @@ import { isNull } from '../../wire/parts.ts'
 import { type EtcdCall, headerAt, headerOf, run, type ServiceHandlers } from './call.ts'
 import { intOf, textIn } from './entries.ts'
 import { leaseExists, leaseNotFound, leaseTooLong } from './errors.ts'
+import { fixed } from './fixed-programs.ts'
 import { bytesOf, LEASE_KEY_PREFIX, leaseId, leaseKey } from './keys.ts'
 
 /** Shorter TTLs are raised to this minimum. etcd does the same, so that a lease can outlast a leader election. */
@@ -16,19 +17,19 @@ const SECONDS_MIN = 2n
 /** The longest TTL that etcd accepts. We accept it too, but internally cap the TTL at ten years (`TTL_MS_MAX`). */
 const SECONDS_MAX = 9_000_000_000n
 
-const GRANT = `if exists $lease { abort null; } put $lease $seconds ttl min($seconds * 1000, ${TTL_MS_MAX});`
-const REVOKE = 'if !exists $lease { abort null; } delete $lease;'
-const KEEP_ALIVE = `
+const GRANT = fixed(`if exists $lease { abort null; } put $lease $seconds ttl min($seconds * 1000, ${TTL_MS_MAX});`)
+const REVOKE = fixed('if !exists $lease { abort null; } delete $lease;')
+const KEEP_ALIVE = fixed(`
 seconds = get $lease ?? 0;
 if seconds > 0 { put $lease seconds ttl min(seconds * 1000, ${TTL_MS_MAX}); }
-return seconds;`
-const LIST = `
+return seconds;`)
+const LIST = fixed(`
 found = [];
 for lease, seconds in scan $leases after $after limit $limit { found = append(found, [lease, (expires (lease)) ?? 0]); }
-return found;`
+return found;`)
 
 const leaseQuery = (keys: string) =>
-  `if !exists $lease { return null; } return [(expires $lease) - now(), get $lease, ${keys}];`
+  fixed(`if !exists $lease { return null; } return [(expires $lease) - now(), get $lease, ${keys}];`)
 const READ_LEASE = leaseQuery('[]')
 const READ_LEASE_WITH_KEYS = leaseQuery('owned($lease)')
 const READ_LEASE_PAGE = leaseQuery('owned($lease, $after, $limit)')

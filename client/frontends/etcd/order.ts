@@ -35,21 +35,25 @@ export function firstByKey(entries: readonly KeyValue[], { limit, isReverse }: R
 /**
  * Builds the response to a range request. `entries` may be in any order, but must include every entry that the request
  * needs (see `planRead`). `count` is the number of keys in the range.
+ * Set `isSorted` if the entries come from `firstByKey`.
  */
 export function buildRangeResponse(
   request: RangeRequest,
   entries: readonly KeyValue[],
   count: bigint,
+  isSorted = false,
 ): Omit<RangeResponse, 'header'> {
   const { limit, sortOrder, sortTarget, keysOnly, countOnly } = request
   if (countOnly) return { kvs: [], more: false, count }
-  let kvs = firstByKey(entries, planRead(request)).filter((entry) => passesFilters(request, entry))
+  const plan = planRead(request)
+  let kvs = (isSorted ? entries : firstByKey(entries, plan)).filter((entry) => passesFilters(request, entry))
   const more = limit > 0n && (hasFilters(request) ? BigInt(kvs.length) : count) > limit
   const direction = sortOrder === SortOrder.DESCEND ? -1 : 1
   const order = ORDERS[sortTarget]
   // `kvs` is already ordered by key, and `sort` is stable. Entries that tie therefore stay in ascending key order, even
   // in a descending sort.
   if (order !== undefined) kvs.sort((one, other) => direction * order(one, other))
+  else if (direction < 0 && !plan.isReverse) kvs.reverse()
   if (limit > 0n) kvs = kvs.slice(0, Number(limit))
   return { kvs: keysOnly ? kvs.map((entry) => ({ ...entry, value: Buffer.alloc(0) })) : kvs, more, count }
 }
@@ -79,7 +83,6 @@ const by =
     Number(one[property] - other[property])
 
 const ORDERS: { readonly [target: number]: Order } = {
-  [SortTarget.KEY]: (one, other) => one.key.compare(other.key),
   [SortTarget.VERSION]: by('version'),
   [SortTarget.CREATE]: by('createRevision'),
   [SortTarget.MOD]: by('modRevision'),

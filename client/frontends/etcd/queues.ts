@@ -6,9 +6,19 @@ import type { Parameters } from '../../program/program.ts'
 import { listOf, readsOf } from '../../program/requests.ts'
 import type { Watching } from '../../watch/watching.ts'
 import { isNull } from '../../wire/parts.ts'
-import { type EtcdCall, headerAt, headerOf, run, type Send, type ServiceHandlers, withSession } from './call.ts'
+import {
+  type EtcdCall,
+  headerAt,
+  headerNow,
+  headerOf,
+  run,
+  type Send,
+  type ServiceHandlers,
+  withSession,
+} from './call.ts'
 import { foundEntry, intOf, keyValue, textIn } from './entries.ts'
 import { type EtcdError, leaseNotFound, noLeader, noLeaderKey, notLeader, sessionExpired } from './errors.ts'
+import { type FixedProgram, fixed } from './fixed-programs.ts'
 import { bytesOf, keyOf, leaseKey, storedValue, textOf } from './keys.ts'
 import { leases } from './leases.ts'
 
@@ -19,11 +29,11 @@ import { leases } from './leases.ts'
 
 const DEFAULT_LEASE_SECONDS = 60n
 
-const ENTER = `
+const ENTER = fixed(`
 if !exists $lease { abort null; }
 if !exists $key { put $key $value ttl $lease; }
 else if get $key != $value { put $key $value ttl keep; }
-return entry($key).created;`
+return entry($key).created;`)
 
 /** The number of queue keys per page. A page must be small enough for one program to read within the cost limit. */
 const PAGE_KEYS = 1_000
@@ -40,15 +50,15 @@ last = null;
 if len(page) == ${PAGE_KEYS} { last = page[${PAGE_KEYS - 1}][0]; }
 best = null;`
 
-const FIRST = `${PAGE}
+const FIRST = fixed(`${PAGE}
 for key, value in page {
   e = entry(key);
   if best == null || e.created < best[1].created { best = [key, e]; }
 }
 if best != null { get (best[0]); best[1].value = null; }
-return [last, best];`
+return [last, best];`)
 
-const PREDECESSOR = `own = entry($key) ?? {};
+const PREDECESSOR = fixed(`own = entry($key) ?? {};
 if own.created != $created { abort null; }
 ${PAGE}
 for key, value in page {
@@ -56,17 +66,18 @@ for key, value in page {
   if e.created < $created && (best == null || e.created > best[1].created) { best = [key, e]; }
 }
 if best != null { best[1].value = ""; }
-return [last, best];`
+return [last, best];`)
 
-const CREATED = 'e = entry($key) ?? {}; return e.created ?? 0;'
-const LEAVE = 'e = entry($key) ?? {}; if e.created == $created { delete $key; }'
-const PROCLAIM = `
+const UNLOCK = fixed('delete $key;')
+const CREATED = fixed('e = entry($key) ?? {}; return e.created ?? 0;')
+const LEAVE = fixed('e = entry($key) ?? {}; if e.created == $created { delete $key; }')
+const PROCLAIM = fixed(`
 e = entry($key) ?? {};
 if e.created != $created { abort null; }
 lease = $lease;
 if lease == null { put $key $value ttl keep; }
 else if exists lease { put $key $value ttl lease; }
-else { abort lease; }`
+else { abort lease; }`)
 
 export const locks = {
   async lock(call, { name, lease }) {
@@ -75,7 +86,7 @@ export const locks = {
   },
 
   async unlock(call, { key }) {
-    return { header: headerOf(await run(call, 'delete $key;', { key: keyOf(key) })) }
+    return { header: headerOf(await run(call, UNLOCK, { key: keyOf(key) })) }
   },
 } satisfies ServiceHandlers<typeof LockDefinition>
 
@@ -113,7 +124,7 @@ export const election = {
         await send({ header, kv })
       }
       for (;;) {
-        const since = headerOf(await run(call, '')).revision
+        const since = (await headerNow(call)).revision
         const { header, first } = await findHead(call, queue)
         if (first === undefined) await waitForChange(call, queue, since)
         else {
@@ -172,7 +183,7 @@ async function findHead(call: EtcdCall, queue: string) {
  * - `since`: the revision at which the first page was read.
  * - `header`: an etcd response header with the revision at which the last page was read.
  */
-async function search(call: EtcdCall, program: string, parameters: Parameters, aborted: () => EtcdError) {
+async function search(call: EtcdCall, program: FixedProgram, parameters: Parameters, aborted: () => EtcdError) {
   const found: KeyValue[] = []
   let since: bigint | undefined
   for (let after: string | null = null; ; ) {

@@ -1,4 +1,5 @@
 import { HIDDEN_OWNER } from '../../../lang/keys.ts'
+import { fixed } from './fixed-programs.ts'
 import { LEASE_KEY_PREFIX } from './keys.ts'
 
 // Every etcd transaction runs as one of a few fixed programs, so the cluster compiles each program only once.
@@ -148,7 +149,10 @@ if failing != null { abort failing; }
 for k in remaining { if !exists k { abort "${ABORTS.large}"; } }
 return [taken, results];`
 
-const textsOf = (write: string) => ({ inline: textOf(read(INLINE) + write), byReads: textOf(read(BY_READS) + write) })
+const textsOf = (write: string) => ({
+  inline: fixed(textOf(read(INLINE) + write)),
+  byReads: fixed(textOf(read(BY_READS) + write)),
+})
 
 /**
  * The transaction programs. `reading` is cheaper than `writing`, because a read-only program needs neither a session
