@@ -70,6 +70,21 @@ describe('queued calls', () => {
     expect(window.takeLate()).toEqual([])
   })
 
+  test('are sent a few at a time at the end of a burst, instead of failing while the cluster has capacity', () => {
+    const window = createThrottledWindow(2_000)
+    for (let n = 0; n < 30; n += 1) window.enqueue(idleCall(5_000))
+    vi.advanceTimersByTime(3_000)
+    const rounds: number[] = []
+    for (let sent = sendAll(window); sent.length > 0; sent = sendAll(window)) {
+      rounds.push(sent.length)
+      vi.advanceTimersByTime(10 * sent.length)
+      for (const call of sent) window.remove(call)
+    }
+    expect(window.takeLate()).toEqual([])
+    expect(rounds.reduce((sum, count) => sum + count, 0)).toBe(30)
+    expect(Math.max(...rounds)).toBeLessThan(LIMITS.inFlightMin)
+  })
+
   test('are always sent in the first half of their timeout, so that the response time estimate can recover', () => {
     const window = createThrottledWindow(5_000)
     const [early, late] = [idleCall(1_000), idleCall(950)]

@@ -9,6 +9,8 @@ export class Window {
   readonly #flow = new Flow()
   /** Calls dropped from the queue because their response was unlikely to arrive in time. */
   #late: SessionCall[] = []
+  /** The queued call with the latest deadline, if it is still queued. */
+  #latest: SessionCall | undefined
   /** The number of calls in flight. */
   #count = 0
   #bytes = 0
@@ -39,6 +41,7 @@ export class Window {
   enqueue(call: SessionCall): void {
     this.#leave(call)
     this.#queue.add(call)
+    if (call.deadlineMs >= (this.#latest?.deadlineMs ?? 0)) this.#latest = call
   }
 
   /** Admits a new call immediately if the queue is empty and the window has room. Returns whether it was admitted. */
@@ -59,8 +62,15 @@ export class Window {
     if (this.#queue.size === 0) return undefined
     for (const call of this.#queue) {
       if (!this.#hasRoom(call)) return undefined
-      this.#queue.delete(call)
-      if (this.#isLate(call)) {
+      let isLate = this.#isLate(call)
+      if (isLate && (this.#latest === undefined || this.#isLate(this.#latest))) {
+        // No other call could use the capacity, as at the end of a burst. Responses are faster with fewer calls in
+        // flight, so send as many as can still finish.
+        isLate = this.#isLate(call, 1 / this.#flow.limit)
+        if (!isLate && this.#isLate(call, (this.#count + 1) / this.#flow.limit)) return undefined
+      }
+      this.#dequeue(call)
+      if (isLate) {
         this.#late.push(call)
         continue
       }
@@ -77,10 +87,14 @@ export class Window {
    * Whether an overload would probably make the call miss its deadline. A call counts as late if its remaining time is
    * less than twice the expected response time. This threshold is capped at half of the call's timeout, so that a call
    * with a short timeout is not late from the start.
+   *
+   * `load` is the fraction of the window that would be in use.
    */
-  #isLate(call: SessionCall): boolean {
+  #isLate(call: SessionCall, load = 1): boolean {
     return (
-      this.#flow.isCut && this.#isAnswering() && isTooLate(call, Math.min(2 * this.#flow.answerMs, call.allowedMs / 2))
+      this.#flow.isCut &&
+      this.#isAnswering() &&
+      isTooLate(call, Math.min(2 * load * this.#flow.answerMs, call.allowedMs / 2))
     )
   }
 
@@ -105,7 +119,7 @@ export class Window {
    * flight.
    */
   remove(call: SessionCall): boolean {
-    if (this.#queue.size > 0) this.#queue.delete(call)
+    if (this.#queue.size > 0) this.#dequeue(call)
     return this.#leave(call)
   }
 
@@ -113,6 +127,11 @@ export class Window {
   #hasRoom({ bytes }: SessionCall): boolean {
     if (this.#count === 0) return true
     return this.#count < this.#flow.limit && this.#bytes + bytes <= LIMITS.inFlightBytesMax
+  }
+
+  #dequeue(call: SessionCall): void {
+    this.#queue.delete(call)
+    if (call === this.#latest) this.#latest = undefined
   }
 
   #admit(call: SessionCall): void {
