@@ -1,4 +1,6 @@
 import { afterEach, beforeEach, expect, test } from 'vitest'
+import type { LocalNode } from '../../node/runtime/local.ts'
+import { waitFor } from '../../test/support/wait.ts'
 import type { Database } from '../database.ts'
 import { type Cluster, startCluster } from '../local.ts'
 
@@ -60,4 +62,15 @@ test('a connection keeps working after its session expires', async () => {
 
 test.each([-1, 0.5, Number.NaN, Number.POSITIVE_INFINITY])('advance rejects %s', async (ms) => {
   await expect(cluster.advance(ms)).rejects.toMatchObject({ code: 'invalid_argument' })
+})
+
+test('a write after two idle hours commits once, even if the leader fails during it', async () => {
+  const add = () => db.run('put "n" get "n" + 1;')
+  await add()
+  await cluster.advance(2 * HOUR_MS)
+  const leader = await cluster.leader()
+  const { running } = leader as LocalNode
+  await waitFor('the session to expire', async () => (await running?.status(false))?.held?.sessions === 0)
+  await Promise.all([add(), leader.kill()])
+  expect(await db.get('n')).toBe(2)
 })

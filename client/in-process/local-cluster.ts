@@ -285,7 +285,10 @@ export class LocalCluster implements Cluster {
     return { leader: '', why: `${address} has stopped`, temporary: true, modules: [] }
   })
 
-  readonly dial: Dial = (address) => localChannel(address, () => this.#nodes.get(address)?.server ?? 'it was removed')
+  readonly dial: Dial = Object.assign(
+    (address: string) => localChannel(address, () => this.#nodes.get(address)?.server ?? 'it was removed'),
+    { timeMs: () => this.#timeMs() },
+  )
 }
 
 interface SingleNodeOptions extends Partial<Pick<LocalClusterOptions, 'history' | 'log'>> {

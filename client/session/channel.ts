@@ -94,4 +94,8 @@ export interface Channel {
  * Creates a channel to the server at `address`, without connecting yet. Sessions use this factory so that they do not
  * depend on a specific transport.
  */
-export type Dial = (address: string) => Channel
+export interface Dial {
+  (address: string): Channel
+  /** The servers' clock, if tests can move it. The default is `Date.now`. */
+  readonly timeMs?: () => number
+}

@@ -2,6 +2,9 @@ import { DecreeError } from '../errors.ts'
 import type { CallStart, SessionCall } from './call.ts'
 import type { Stream } from './stream.ts'
 
+/** Half of the idle time after which the cluster drops a session. */
+const AGE_MS_MAX = 30 * 60_000
+
 /**
  * Manages the server-side session for the client's writes. The session is opened on demand, and replaced if it expires.
  * Reads need no session, so a read-only client leaves no record in the cluster.
@@ -14,6 +17,7 @@ export class ClusterSession {
   /** All sessions that this client has opened. */
   readonly ids = new Set<number>()
   #opening: SessionCall | undefined
+  #openedAtMs = 0
   /** Calls waiting for the session to open, in order of arrival. */
   readonly #waiting = new Set<SessionCall>()
 
@@ -30,6 +34,16 @@ export class ClusterSession {
   mustWait(call: SessionCall, { readsNeedSession }: Stream): boolean {
     if (this.id !== 0 || call.session !== undefined || isOpening(call)) return false
     return call.mayWrite || readsNeedSession
+  }
+
+  /**
+   * Stops using an old session, unless a pending write is keeping it alive. The cluster may have dropped the session. If
+   * a write's first attempt then got no response, the retry could not find out whether that attempt was executed.
+   */
+  abandonIfOld(timeMs: number, pending: Iterable<SessionCall>): void {
+    if (this.id === 0 || timeMs - this.#openedAtMs < AGE_MS_MAX) return
+    for (const { mayWrite, session } of pending) if (mayWrite && session === this.id) return
+    this.id = 0
   }
 
   /** Opens a session, unless one is already being opened. */
@@ -51,7 +65,8 @@ export class ClusterSession {
   }
 
   /** Records the id of the new session, and returns the calls that were waiting for it, in order. */
-  opened(id: number): readonly SessionCall[] {
+  opened(id: number, timeMs: number): readonly SessionCall[] {
+    this.#openedAtMs = timeMs
     this.id = id
     this.ids.add(id)
     return this.#takeWaiting()

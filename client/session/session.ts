@@ -66,6 +66,7 @@ export class Session implements StreamOwner {
     (call, error) => this.#fail(call, error),
   )
   readonly #onServer: ServerListener | undefined
+  readonly #timeMs: () => number
   /** If true, the session closes as soon as its last pending call finishes. */
   #isRetired = false
   isClosed = false
@@ -80,6 +81,7 @@ export class Session implements StreamOwner {
   ) {
     this.#onConnect = onConnect
     this.#onServer = onServer
+    this.#timeMs = dial.timeMs ?? Date.now
     this.#note = note
     this.routes = new Routes(addresses, dial, this)
     this.#monitor = createCallMonitor(
@@ -223,6 +225,7 @@ export class Session implements StreamOwner {
     checkTimeout(timeoutMs)
     if (this.isClosed) throw new DecreeError('closed', 'the connection is closed')
     checkStart(start.bytes, signal)
+    if (start.mayWrite) this.#cluster.abandonIfOld(this.#timeMs(), this.#calls)
     const cancel = () => this.#fail(call, failureOf(call, 'cancelled', 'the call was cancelled', signal?.reason))
     const release = signal === undefined ? undefined : onAbort(signal, cancel)
     const call = new SessionCall(start, timeoutMs, release)
@@ -248,7 +251,7 @@ export class Session implements StreamOwner {
         failureOf(call, 'protocol_error', `the server opened session ${session} without a request`),
       )
     }
-    for (const waiting of this.#cluster.opened(session)) this.#window.enqueue(waiting)
+    for (const waiting of this.#cluster.opened(session, this.#timeMs())) this.#window.enqueue(waiting)
     this.#onLeaderResponse(stream, call)
     this.#removeCall(call)
   }
