@@ -161,6 +161,7 @@ export class Connector {
     const statements = statementsFor(this.engine, this.#schema, revisions)
     const connection = wrapClient(client, statements, server, acceptsWrites, this)
     const store = await this.#ensureTables(connection, statements)
+    await this.#rejectIfDistributed(connection)
     if (this.#store === null) await this.#warnIfHashed(connection)
     this.#store ??= store
     connection.check({ store })
@@ -184,6 +185,18 @@ export class Connector {
     if (missing <= 0) return
     await connection.run(raise, [missing + COUNTER_MARGIN])
     this.horizons.invalidateRevisions()
+  }
+
+  /** Citus has no distributed snapshots, so a transaction could see half of another one. */
+  async #rejectIfDistributed({ run, statements: { citus, distributed } }: Connection): Promise<void> {
+    if (citus === null || (await run(citus)).length === 0) return
+    const [table] = await run(distributed)
+    if (table === undefined) return
+    const remedy = `Run undistribute_table('${table.name}'), or use schema-based sharding`
+    throw this.#refusal(
+      'invalid_argument',
+      ` distributes ${table.name} with Citus, which is not serializable. ${remedy}.`,
+    )
   }
 
   async #warnIfHashed({ run, statements: { hashed } }: Connection): Promise<void> {

@@ -143,6 +143,11 @@ export function statementsFor(engine: Engine, schema: string, revisions: number)
     meta: `SELECT format, store FROM ${meta}`,
     useModulesFormat: `UPDATE ${meta} SET format = ${FEATURES.modules.postgres}, store = store || ${literal(MODULES_SUFFIX)}
       WHERE id = 1 AND format < ${FEATURES.modules.postgres}`,
+    /** Returns a row if Citus is installed. */
+    citus: isPostgres ? `SELECT 1 WHERE to_regclass('pg_dist_partition') IS NOT NULL` : null,
+    /** Returns the names of our tables that Citus distributes by a column. */
+    distributed: `SELECT logicalrelid::text AS name FROM pg_dist_partition WHERE partkey IS NOT NULL AND logicalrelid IN (
+      ${[meta, entries, sessions, name('collected')].map((table) => `to_regclass(${literal(table)})`).join(', ')})`,
     /**
      * Returns a row if the entries are ordered by a hash of their keys. This statement exists only for YugabyteDB,
      * because the other engines never use hash ordering.

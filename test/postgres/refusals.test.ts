@@ -1,7 +1,7 @@
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest'
+import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from 'vitest'
 import { DecreeError } from '../../client/index.ts'
 import { connectPostgres } from '../../client/postgres.ts'
 import { freeAddresses } from '../../proto/testing/addresses.ts'
@@ -39,6 +39,20 @@ describe('connectPostgres', () => {
         message: expect.stringMatching(/postgres:\/\//),
       })
     }
+  })
+
+  test('rejects tables that Citus distributes by a column, but accepts a distributed schema', async () => {
+    await (await connectPostgres(server.url(), { schema: 'sharded' })).close()
+    // These are the columns of Citus's catalog that Decree reads.
+    server.query('CREATE TABLE pg_dist_partition (logicalrelid regclass, partkey text)')
+    onTestFinished(() => void server.query('DROP TABLE pg_dist_partition'))
+    server.query(`INSERT INTO pg_dist_partition VALUES ('sharded.entries', NULL), ('pg_dist_partition', 'id')`)
+    await (await connectPostgres(server.url(), { schema: 'sharded' })).close()
+    server.query(`UPDATE pg_dist_partition SET partkey = 'key'`)
+    expect(await connectError(server.url(), { schema: 'sharded' })).toMatchObject({
+      code: 'invalid_argument',
+      message: expect.stringContaining("undistribute_table('sharded.entries')"),
+    })
   })
 
   test('rejects a URL with several hosts', async () => {
