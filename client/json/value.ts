@@ -80,8 +80,12 @@ function readingOf(readNumber: ReadNumber): JsonReadOptions<Input> {
 }
 
 function exactNumber(digits: string): Input {
-  if (!/[.eE]/.test(digits)) return BigInt(digits)
   const value = Number(digits)
+  if (!/[.eE]/.test(digits)) {
+    // JavaScript and Go write floats below 1e21 without an exponent. Any other int beyond 64 bits is rejected later.
+    const isFloat = Math.abs(value) >= 2 ** 63 && String(value) === digits
+    if (!isFloat) return BigInt(digits)
+  }
   if (Number.isFinite(value)) return new Float(value)
   throw invalid(`${abbreviate(digits)} is beyond the range of floats, whose maximum is 1.8e308`)
 }

@@ -3,6 +3,7 @@ import { request as httpRequest, type IncomingMessage } from 'node:http'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { credentialsOf } from '../../client/access.ts'
 import { caller, eventsOf, type HttpCluster, startHttpCluster } from '../support/http-cluster.ts'
+import { fetch } from '../support/openapi.ts'
 import { statusOf } from '../support/status.ts'
 import { waitFor } from '../support/wait.ts'
 

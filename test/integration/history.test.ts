@@ -14,6 +14,7 @@ import { Watches } from '../../client/watch/watches.ts'
 import { HIDDEN_OWNER } from '../../lang/keys.ts'
 import { freeAddresses } from '../../proto/testing/addresses.ts'
 import { type HttpNode, startHttpNode } from '../support/http-node.ts'
+import { fetch } from '../support/openapi.ts'
 
 const codeOf = async (call: Promise<unknown>) => (await failure(call)).code
 

@@ -5,9 +5,12 @@ import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from 'v
 import { credentialsOf } from '../../client/access.ts'
 import { verifyCopy } from '../../client/cli/copy/copy.ts'
 import { openCluster, openDirectory } from '../../client/cli/copy/place.ts'
+import { openApiOf } from '../../client/cli/modules/openapi.ts'
 import { openLocal } from '../../client/local.ts'
 import { runClient } from '../../client/testing/run-client.ts'
+import { compileModule } from '../../lang/module/module.ts'
 import { type NodeWithFrontends, startWithFrontends } from '../support/frontends.ts'
+import { responseChecker } from '../support/openapi.ts'
 
 const SHOP = `module shop;
 export program echo(code: string, label: string?, extra: any?): [any] { return [code, label, extra]; }
@@ -19,7 +22,10 @@ export program add(n: int): int {
 export program crash() { return int(get "hidden"); }
 export program forward(code: any) { echo(code); }
 export program ping() {}
+export program weigh(grams: float): {grams: float, note: any} { return {grams: grams}; }
 `
+
+const contradiction = responseChecker(openApiOf(compileModule(SHOP)))
 
 let node: NodeWithFrontends
 let admin: string
@@ -45,7 +51,9 @@ async function http(token: string, request: string, payload?: object, key?: stri
   const [method, url] = request.split(' ') as ['GET' | 'PUT' | 'POST' | 'DELETE', string]
   const headers = { authorization: `Bearer ${token}`, ...(key && { 'idempotency-key': key }) }
   const response = await node.http.inject({ method, url, headers, ...(payload && { payload }) })
-  return { status: response.statusCode, body: response.json() }
+  const { statusCode: status, body } = response
+  expect(contradiction({ method, url, status, body, contentType: `${response.headers['content-type']}` })).toBeNull()
+  return { status, body: response.json() }
 }
 
 describe('the command line', () => {
@@ -158,6 +166,21 @@ describe('HTTP', () => {
     ['GET /v1/modules/shop', undefined, 403],
   ])('%s with %j and a call-only token gets %i', async (request, body, status) => {
     expect(await http(caller, request, body)).toMatchObject({ status })
+  })
+
+  it.each([1, 2 ** 63, -1.5e20, 1e21])('accepts the float %d as JavaScript writes it', async (grams) => {
+    expect((await http(caller, 'POST /v1/call/shop.weigh', { grams })).body.value).toEqual({ grams })
+  })
+
+  it.each([undefined, 'heavy'])('names a rejected argument in `subject` (idempotency key: %s)', async (key) => {
+    const { body } = await http(caller, 'POST /v1/call/shop.weigh', { grams: 'many' }, key)
+    expect(body).toMatchObject({ code: 'type_error', subject: 'grams' })
+  })
+
+  it('does not offer the parameters that change the response of a read in the OpenAPI document', async () => {
+    const { paths } = (await node.http.inject('/v1/openapi.json')).json()
+    expect(JSON.stringify(paths['/v1/kv'].get.parameters)).not.toMatch(/"name":"(raw|key)"/)
+    expect(JSON.stringify(paths['/v1/kv/{key}'].get.parameters)).not.toContain('"name":"raw"')
   })
 
   it('shows the details of an error only to administrators', async () => {

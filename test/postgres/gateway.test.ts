@@ -10,6 +10,7 @@ import { runClient } from '../../client/testing/run-client.ts'
 import { freeAddresses } from '../../proto/testing/addresses.ts'
 import { TestAuthority } from '../support/certificates.ts'
 import { ProcessCluster } from '../support/cluster.ts'
+import { fetch } from '../support/openapi.ts'
 import { PostgresServer } from '../support/postgres-server.ts'
 import { waitFor } from '../support/wait.ts'
 

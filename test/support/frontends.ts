@@ -4,6 +4,7 @@ import { createApp } from '../../client/frontends/http/app.ts'
 import { connect } from '../../client/index.ts'
 import { startServer } from '../../client/server.ts'
 import { freeAddresses } from '../../proto/testing/addresses.ts'
+import { checkResponses } from './openapi.ts'
 
 const SILENT = { info: () => {}, warn: () => {}, error: () => {} }
 
@@ -16,6 +17,7 @@ export async function startWithFrontends(settings: { readonly historyTime?: stri
   const leaderlessMs = new Int32Array(1)
   const closeEtcd = await serveEtcd({ ...options, leaderlessMs }, SILENT, null)
   const http = await createApp(options, SILENT)
+  await checkResponses(http)
   return {
     address,
     etcdAddress,

@@ -1,5 +1,6 @@
 import { freeAddresses } from '../../proto/testing/addresses.ts'
 import { ProcessCluster } from './cluster.ts'
+import { fetch } from './openapi.ts'
 import { waitFor } from './wait.ts'
 
 /** A cluster of server processes with the HTTP API enabled. */

@@ -3,6 +3,7 @@ import { createApp } from '../../client/frontends/http/app.ts'
 import { type HttpLimits, LIMITS } from '../../client/frontends/http/limits.ts'
 import type { ServingOptions } from '../../client/frontends/shared/options.ts'
 import { startFreshNode } from '../conformance/fresh-node.ts'
+import { checkResponses } from './openapi.ts'
 
 /** The HTTP server of an in-process node. */
 export interface HttpNode {
@@ -33,6 +34,7 @@ export async function startHttpNode(
     node.accept,
     { ...LIMITS, ...limits },
   )
+  await checkResponses(app)
   return {
     app,
     logged,

@@ -42,7 +42,7 @@ function operationOf(moduleName: string, program: ExportedProgram): object {
     ],
     requestBody: {
       required: program.parameters.some(isRequired),
-      content: json(recordSchema(program.parameters, 'argument')),
+      content: json(recordSchema(program.parameters, 'argument', true)),
     },
     responses: {
       200: { description: 'The program committed or aborted.', content: json(result) },
@@ -97,10 +97,13 @@ function schemaOf(type: Type, use: Use): object {
   }
 }
 
-function recordSchema(fields: readonly Field[], use: Use): object {
+/** A record's field of type `any` may be absent, but a parameter of that type must be passed. */
+function recordSchema(fields: readonly Field[], use: Use, areParameters = false): object {
   return {
     type: 'object',
-    required: fields.filter(isRequired).map(({ name }) => name),
+    required: fields
+      .filter((field) => isRequired(field) && (field.type.kind !== 'any' || areParameters))
+      .map(({ name }) => name),
     properties: Object.fromEntries(fields.map(({ name, type }) => [name, schemaOf(type, use)])),
     ...(use === 'argument' && { additionalProperties: false }),
   }

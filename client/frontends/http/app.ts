@@ -5,6 +5,7 @@ import Fastify, {
   type FastifyInstance,
   type FastifyReply,
   type FastifyRequest,
+  type FastifySchema,
   type FastifySchemaCompiler,
 } from 'fastify'
 import type { CallNode } from '../shared/node-channel.ts'
@@ -153,6 +154,7 @@ export async function createApp(
       components: { securitySchemes: { token: { type: 'http', scheme: 'bearer' } } },
       security: [{}, { token: [] }],
     },
+    transform: ({ schema, url, route }) => ({ url, schema: route.method === 'GET' ? describedRead(schema) : schema }),
     refResolver: { buildLocalReference: ({ $id }, _base, _fragment, index) => String($id ?? `schema${index}`) },
   })
   await app.register(async (api) => {
@@ -174,6 +176,16 @@ export async function createApp(
   })
   await app.register(addConsole)
   return app
+}
+
+/**
+ * Omits the query parameters that replace a read's response with a different one. OpenAPI cannot make a response depend
+ * on a parameter, and a union with a bare value would leave generated clients without any type.
+ */
+function describedRead(schema: FastifySchema): FastifySchema {
+  const query = schema?.querystring as { readonly properties?: Readonly<Record<string, object>> } | undefined
+  const { raw, key: _, ...properties } = query?.properties ?? {}
+  return raw === undefined ? schema : { ...schema, querystring: { ...query, properties } }
 }
 
 function sendProblem(reply: FastifyReply, problem: Problem): FastifyReply {

@@ -95,7 +95,6 @@ export function addListRoute(app: Api, sessions: SessionPool): void {
   const schema = {
     operationId: 'listEntries',
     summary: 'List keys with their values',
-    description: 'With `key`, returns that key as an `Entry`, like `/v1/kv/{key}`.',
     querystring: optionalFields({ ...KEY_PARAMETER, ...RAW, ...QUERY, ...AT, ...TIMEOUT }),
     response: responses(
       {

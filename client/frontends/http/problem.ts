@@ -29,6 +29,7 @@ export interface Problem {
   readonly position?: Position | undefined
   readonly notes?: readonly Note[] | undefined
   readonly readable?: readonly string[] | undefined
+  readonly subject?: string | undefined
   /** For a failed precondition, the key's revision, or 0 if the key does not exist. */
   readonly revision?: number
 }
@@ -83,10 +84,11 @@ export function problemOf(thrown: unknown): Problem {
   if (thrown instanceof HttpError) return thrown.problem
   if (thrown instanceof AdminRejection) return new HttpError('refused', 409, thrown.message).problem
   const error = DecreeError.from(thrown)
-  const { code, message: detail, outcome, retryable, retryAfterMs, position, notes, readable } = error
+  const { code, message: detail, outcome, retryable, retryAfterMs, position, notes, readable, subject } = error
   const httpStatus = code === 'not_allowed' && isInvalidTokenError(error) ? 401 : STATUSES[code]
   const title = titleOf(httpStatus)
-  return { status: httpStatus, title, code, detail, outcome, retryable, retryAfterMs, position, notes, readable }
+  const optional = { retryAfterMs, position, notes, readable, subject }
+  return { status: httpStatus, title, code, detail, outcome, retryable, ...optional }
 }
 
 /** These errors can occur before the cluster has checked whether the request is a duplicate. */

@@ -118,6 +118,7 @@ export const PROBLEM = {
     },
     {
       retryAfterMs: INTEGER,
+      subject: text('The name of the rejected parameter or exceeded limit, or `token`.'),
       position: POSITION,
       notes: NOTES,
       readable: {
