@@ -28,13 +28,13 @@ export function storageOf(
   owner: StorageOwner,
   loop = EVENT_LOOP,
   sizes = CHUNK_SIZES,
-): Pick<EngineHost, 'write' | 'holdsStorage' | 'isStorageSlow' | 'serve' | 'storedChunk' | 'measure'> {
+): Pick<EngineHost, 'write' | 'flush' | 'holdsStorage' | 'isStorageSlow' | 'serve' | 'storedChunk' | 'measure'> {
   const failReading = (why: string, error: unknown): void => {
     if (!owner.isStopping()) owner.fail(why, error)
   }
   return {
-    write: (writes, durable) => {
-      store.write(writes).then(durable, (error: unknown) => owner.fail('the disk failed', error))
+    write: (writes, durable, isDeferred) => {
+      store.write(writes, isDeferred).then(durable, (error: unknown) => owner.fail('the disk failed', error))
       const { failure } = store
       if (failure === null) return
       // The writes were lost, so throw to stop the engine immediately. Otherwise a leader would run its next programs
@@ -42,6 +42,7 @@ export function storageOf(
       owner.fail('the disk failed', failure)
       throw failure
     },
+    flush: () => store.flush(),
     holdsStorage: () => store.isHeld,
     isStorageSlow: () => store.isSlow,
     serve: ({ after: above, cursor }, isUrgent, done) => {

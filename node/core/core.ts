@@ -116,6 +116,11 @@ export class Core {
     return collectingDelay(this.#state, this.#options)
   }
 
+  /** Whether a message is being held back until the latest write batch is durable. */
+  get awaitsLatestWrite(): boolean {
+    return this.#state.waiting.some(({ token, messages }) => token === this.#state.token && messages.length > 0)
+  }
+
   /** How many ticks the caller may sleep before the core next has work to do. See `restTicks` in rest.ts. */
   get restTicks(): number {
     return restTicks(this.#state, this.#options, this.#rules)

@@ -9,6 +9,20 @@ import {
   type Write,
 } from '../core/index.ts'
 
+/** How long a deferred write waits for another write to share a sync with. */
+export const DEFERRED_TICKS_MAX = 10
+
+/**
+ * Whether a batch only merges the decree in the node's accepted slot, and can therefore share the next vote's sync.
+ *
+ * To the core, the delay looks like a slow disk: the slot is not reported as complete until the merge is durable. A
+ * change of configuration is persisted immediately, because a removed node is about to exit.
+ */
+export function isDeferrable([first, ...others]: readonly Write[], acceptedSlot: number | undefined): boolean {
+  if (first?.type !== 'merge' || first.slot !== acceptedSlot || first.decree.header.next !== undefined) return false
+  return others.every(({ type }) => type === 'marks' || type === 'forget')
+}
+
 /**
  * Asserts that a node's messages report only state that would survive a crash. The core is supposed to hold each
  * message back until that state is durable. This class double-checks the core by tracking the writes that the storage

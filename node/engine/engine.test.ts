@@ -2,7 +2,8 @@ import { expect, test } from 'vitest'
 import type { Config, MessageBody } from '../core/index.ts'
 import { NO_BALLOT } from '../core/types.ts'
 import type { PeerMessage } from '../peer/index.ts'
-import { openMemoryStore } from '../store/index.ts'
+import { encodePatch, openMemoryStore } from '../store/index.ts'
+import { DEFERRED_TICKS_MAX } from './durable-writes.ts'
 import { Engine } from './engine.ts'
 
 const CONFIG: Config = {
@@ -22,6 +23,12 @@ async function open(holdsStorage = () => true) {
   const failures: unknown[] = []
   const clock = { nowMs: 0, stepMs: 0 }
   const addresses = CONFIG.members.map(({ address }) => address)
+  const unsynced: (() => void)[] = []
+  const disk = { syncs: 0 }
+  const flush = (): void => {
+    disk.syncs += 1
+    for (const durable of unsynced.splice(0)) durable()
+  }
   const engine = new Engine(
     {
       id: 'a',
@@ -35,9 +42,13 @@ async function open(holdsStorage = () => true) {
       hash: () => 'c0ffee',
     },
     {
-      write: (_, durable) => durable(),
+      write: (_, durable, isDeferred) => {
+        unsynced.push(durable)
+        if (isDeferred !== true) flush()
+      },
       holdsStorage,
       isStorageSlow: () => false,
+      flush,
       send: (_, message) => void sent.push(message),
       serve: () => undefined,
       storedChunk: () => undefined,
@@ -60,7 +71,7 @@ async function open(holdsStorage = () => true) {
   engine.begin()
   const form = { from: 'b', address: 'b:1', addresses, pledge: null, formed: CONFIG, joins: false, to: 'a' }
   engine.receive({ type: 'form', form })
-  return { engine, sent, clock, failures }
+  return { engine, sent, clock, failures, disk }
 }
 
 const HEARTBEAT: PeerMessage = {
@@ -84,6 +95,29 @@ test('a founding member that was offline since its first start does not mistake 
   clock.nowMs = 200
   engine.receive(PING)
   expect(sent.at(-1)).toMatchObject({ type: 'ping', ping: { servedMs: 100 } })
+})
+
+test("a merge shares the next vote's sync, unless a message needs it or no vote follows", async () => {
+  const { engine, sent, disk } = await open()
+  const ballot = { counter: 9, node: 'b' }
+  const body = encodePatch({ revision: 0, timeMs: 1, entries: new Map(), sessions: new Map() })
+  const decree = { header: { config: CONFIG, collectable: 0, count: 0 }, body }
+  const receive = (body: MessageBody) =>
+    engine.receive({ type: 'core', message: { cluster: 'c0ffee', from: 'b', to: 'a', body } })
+  const accept = (slot: number) => receive({ type: 'accept', ballot, slot, origin: ballot, decree, votesToAll: false })
+  const choose = (slot: number) => {
+    accept(slot)
+    receive({ type: 'heartbeat', ballot, chosen: slot, round: slot, collectable: 0 })
+  }
+  disk.syncs = 0
+  for (const slot of [1, 2, 3]) choose(slot)
+  expect(disk.syncs).toBe(3)
+  expect(sent.at(-1)).toMatchObject({ message: { body: { type: 'heartbeatAck', applied: 3, complete: 2 } } })
+  accept(3)
+  expect(sent.at(-1)).toMatchObject({ message: { body: { type: 'voted', slot: 3 } } })
+  choose(4)
+  for (let tick = 0; tick < DEFERRED_TICKS_MAX; tick += 1) engine.tick()
+  expect([disk.syncs, engine.core!.state.durableComplete]).toEqual([6, 4])
 })
 
 test('a failed assertion stops the node before it responds, and reports the values', async () => {

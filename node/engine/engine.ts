@@ -32,7 +32,7 @@ import { Capacity } from './capacity.ts'
 import { ClusterTime } from './cluster-time.ts'
 import { Comparison } from './comparison.ts'
 import { Continuity } from './continuity.ts'
-import { DurableWrites } from './durable-writes.ts'
+import { DEFERRED_TICKS_MAX, DurableWrites, isDeferrable } from './durable-writes.ts'
 import { EventLog } from './event-log.ts'
 import { Founding } from './founding.ts'
 import type { ChunkRequestNotice, EngineHost, EngineOptions } from './host.ts'
@@ -94,6 +94,8 @@ export class Engine {
   #outside: Config | null = null
   #founding: Founding | null = null
   #ticks = 0
+  /** The tick at which the deferred merge must be persisted, or null if there is none. See `isDeferrable`. */
+  #flushAtTick: number | null = null
   #isStepping = false
   #hasEnded = false
   readonly #nowMs = (): number => this.#host.nowMs()
@@ -592,14 +594,18 @@ export class Engine {
     if (config !== undefined && config !== this.#config) this.#onConfigChanged(config)
     if (persist !== null) {
       const { token, writes } = persist
-      this.#host.write(writes, () => {
+      const durable = (): void => {
         this.#guarded(() => this.#durable.add(token, writes))
         this.#step({ type: 'persisted', token })
-      })
+      }
+      const isDeferred = isDeferrable(writes, this.#core?.state.accepted?.slot)
+      this.#flushAtTick = isDeferred ? this.#ticks + DEFERRED_TICKS_MAX : null
+      this.#host.write(writes, durable, isDeferred)
       this.#executor.merged(this.#core?.state.marks.applied ?? 0)
       this.#watching.wrote(writes)
       for (const write of writes) if (write.type === 'merge') this.#continuity.add(write)
     }
+    this.#flushIfDue()
     for (const message of send) {
       this.#durable.assertCovers(message.body)
       if (message.body.type === 'heartbeatAck' && !this.#host.holdsStorage()) continue
@@ -609,6 +615,15 @@ export class Engine {
     }
     for (const notice of notices) this.#onNotice(notice)
     this.#keepAlive.check()
+  }
+
+  /** Persists the deferred merge if no write has followed it in time, or if a message is waiting for it. */
+  #flushIfDue(): void {
+    if (this.#flushAtTick === null) return
+    const isAwaited = this.#core?.awaitsLatestWrite
+    if (!isAwaited && this.#ticks < this.#flushAtTick) return
+    this.#flushAtTick = null
+    this.#host.flush()
   }
 
   /**

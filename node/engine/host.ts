@@ -17,8 +17,12 @@ export interface EngineHost {
   /**
    * Persists the writes atomically and in call order, then calls `durable` asynchronously. Reads see the writes as soon
    * as this method returns. If the disk fails, the host stops the node.
+   *
+   * If `isDeferred` is set, the host may postpone the disk write until the next call to `write` or `flush`.
    */
-  write(writes: readonly (Write | IdentityWrite)[], durable: () => void): void
+  write(writes: readonly (Write | IdentityWrite)[], durable: () => void, isDeferred?: boolean): void
+  /** Starts to persist a deferred write. */
+  flush(): void
   /** Returns false if another process may have taken over this node's storage. See `OpenStorage.isHeld`. */
   holdsStorage(): boolean
   /** Whether storage is so slow that reads should not wait for pending writes. See `OpenStorage.isSlow`. */

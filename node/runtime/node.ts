@@ -108,7 +108,7 @@ export class Node implements ApiHandler {
       { ...options, id, restored, view, merged, seed: randomInt(2 ** 32), hash: sha256 },
       {
         ...storage,
-        write: (writes, durable) => storage.write(writes, this.#observed(durable)),
+        write: (writes, durable, isDeferred) => storage.write(writes, this.#observed(durable), isDeferred),
         send: (to, message) => this.#transport.send(to, message),
         soon: (run) => setImmediate(this.#observed(run)),
         later: (ms, run) => later(this.#observed(run), Math.ceil(ms)),

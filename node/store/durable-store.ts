@@ -127,20 +127,33 @@ export class DurableStore {
    *
    * Calls may overlap, and their batches are applied in call order. A crash may lose batches that are not yet durable,
    * but if one batch survives, so do all earlier ones.
+   *
+   * A batch with `isDeferred` shares the sync of the next batch. If no batch follows, the caller must call `flush`.
    */
-  write(writes: readonly (Write | IdentityWrite)[]): Promise<void> {
+  write(writes: readonly (Write | IdentityWrite)[], isDeferred = false): Promise<void> {
     return new Promise((resolve, reject) => {
       if (this.#terminalError !== null) return reject(this.#terminalError)
       this.#writing.add(reject)
+      const durable = (): void => {
+        this.#finishOperation(reject)
+        resolve()
+      }
       try {
-        this.recorder.write(writes, () => {
-          this.#finishOperation(reject)
-          resolve()
-        })
+        this.recorder.write(writes, durable, isDeferred)
       } catch (thrown) {
         this.fail(thrown)
       }
     })
+  }
+
+  /** Starts to write the deferred batches. */
+  flush(): void {
+    if (this.#hasFailed) return
+    try {
+      this.recorder.flush()
+    } catch (thrown) {
+      this.fail(thrown)
+    }
   }
 
   /** Set once the storage has failed. From then on, `view` no longer reflects writes. */
@@ -326,6 +339,7 @@ export class DurableStore {
   /** Waits for all operations in progress, then writes a final checkpoint unless `checkpointsOnClose` is false. */
   async #drain(): Promise<void> {
     this.#detectDeletion()
+    this.flush()
     if (this.#writing.size > 0 && !this.#isDeleted) {
       await new Promise<void>((resolve) => {
         this.#onIdle = resolve

@@ -119,6 +119,35 @@ const put = (slot: number, key = `k${slot}`): Write[] => [
 ]
 
 describe('a recorder', () => {
+  it.each<[string, (recorder: Recorder) => void]>([
+    ['the next write', (recorder) => recorder.write(put(2), () => undefined)],
+    ['a flush', (recorder) => recorder.flush()],
+    ['a checkpoint', (recorder) => recorder.checkpoint(() => undefined)],
+  ])('neither logs nor acknowledges a deferred write until %s', (_, act) => {
+    const bench = new Harness()
+    const recorder = bench.recorder()
+    let isDurable = false
+    recorder.write(put(1), () => (isDurable = true), true)
+    bench.turn()
+    bench.sync()
+    expect(recorder.ledger.view.get('k1')?.value).toBe(1n)
+    act(recorder)
+    bench.turn()
+    expect([isDurable, bench.records, bench.commits]).toEqual([false, [], []])
+    bench.sync()
+    expect(isDurable).toBe(true)
+    expect(recover(bench.tables, bench.place).ledger.view.get('k1')?.value).toBe(1n)
+  })
+
+  it('does not defer a write while a checkpoint is waiting for the log', () => {
+    const bench = new Harness()
+    const recorder = bench.recorder()
+    recorder.write(put(1), () => undefined)
+    recorder.checkpoint(() => undefined)
+    recorder.write(put(2), () => undefined, true)
+    expect(bench.waiting).toHaveLength(2)
+  })
+
   it('acknowledges a write once its log record is durable, without writing to the tables', () => {
     const bench = new Harness()
     const recorder = bench.recorder()

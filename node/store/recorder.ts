@@ -172,15 +172,16 @@ export class Recorder {
 
   /**
    * Applies the writes to the ledger immediately. Calls `durable`, always asynchronously, once they are durable in the
-   * log.
+   * log. If `isDeferred` is set, the record may stay in memory until the next write, checkpoint or `flush`.
    *
    * Throws the same errors as `Ledger.apply`. They are fatal for the store.
    */
-  write(writes: readonly (Write | IdentityWrite)[], durable: () => void): void {
+  write(writes: readonly (Write | IdentityWrite)[], durable: () => void, isDeferred = false): void {
     const record = this.ledger.apply(writes)
     this.#records += 1
     this.#queuedWrites.push({ record, durable })
-    this.#appendQueuedWrites()
+    // A checkpoint must not contain a write that the log lacks.
+    if (!isDeferred || this.#isBeginning) this.flush()
     this.#beginIfDue()
     if (this.ledger.isUnsettled) this.#scheduleMerge()
   }
@@ -230,6 +231,7 @@ export class Recorder {
 
   /** Whether some writes are not in the tables yet, or a checkpoint is in progress. */
   get hasUnsavedWrites(): boolean {
+    if (this.#queuedWrites.length > 0) return true
     // Also check `changes`, because replacing a damaged row does not add a log record.
     return this.#runningCheckpoint !== null || this.#recordBytes > this.#bytesBefore || this.ledger.changes > 0
   }
@@ -250,11 +252,16 @@ export class Recorder {
 
   /** Whether writes are waiting for the checkpoint in progress. */
   get isHolding(): boolean {
-    return this.#queuedWrites.length > 0
+    return this.#queuedWrites.length > 0 && this.#mustThrottle()
+  }
+
+  /** Whether a deferred record is waiting for the next write. */
+  get isDeferring(): boolean {
+    return this.#queuedWrites.length > 0 && !this.#mustThrottle()
   }
 
   /** Appends the queued writes to the log, unless they must wait for the running checkpoint to catch up. */
-  #appendQueuedWrites(): void {
+  flush(): void {
     const log = this.#requireLog()
     while (!this.#mustThrottle()) {
       const next = this.#queuedWrites.shift()
@@ -298,6 +305,7 @@ export class Recorder {
     if (this.#runningCheckpoint !== null || this.#isBeginning) return
     if (!this.#isDue) return
     this.#isBeginning = true
+    this.flush()
     if (this.#hasLostLog) this.#beginCheckpoint()
     else this.#requireLog().whenQuiet(() => this.#beginCheckpoint())
   }
@@ -345,7 +353,7 @@ export class Recorder {
     this.#commit(slice.value, () => {
       pass.underWay -= 1
       pass.rowsWritten += slice.value.length
-      this.#appendQueuedWrites()
+      this.flush()
       this.#stepSoon(pass)
     })
     this.#stepSoon(pass)
@@ -357,7 +365,7 @@ export class Recorder {
       this.#runningCheckpoint = null
       this.#bytesWritten = this.#bytesBefore
       if (!this.#hasLostLog) this.#requireLog().truncate(pass.position)
-      this.#appendQueuedWrites()
+      this.flush()
       for (const done of pass.done) done()
       this.#beginIfDue()
     })

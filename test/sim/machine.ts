@@ -223,6 +223,7 @@ export class Machine {
   #crash(kind: CrashKind): void {
     this.#note(`crashes: ${kind}`)
     if (this.#store?.recorder.isWriting === true) this.#world.witness.record('crash while a checkpoint was written')
+    if (this.#store?.recorder.isDeferring === true) this.#world.witness.record('deferred record lost in a crash')
     this.disk.crash(kind)
     if (this.#isRunning) this.#onExit()
   }
@@ -586,11 +587,15 @@ export class Machine {
       (result) =>
         this.#ifAlive(generation, () => done(result))
     return {
-      write: (writes, durable) => {
+      write: (writes, durable, isDeferred) => {
         if (generation === this.#generation) this.#unwritten.push({ id, writes, view: store.view })
-        storage.write(writes, () => this.#ifAlive(generation, durable))
+        storage.write(writes, () => this.#ifAlive(generation, durable), isDeferred)
         if (store.recorder.ledger.isUnsettled) this.#world.witness.record('patch merge deferred')
         if (store.recorder.isHolding) this.#world.witness.record('writes waited for a checkpoint')
+      },
+      flush: () => {
+        this.#world.witness.record('deferred record flushed')
+        storage.flush()
       },
       holdsStorage: storage.holdsStorage,
       isStorageSlow: storage.isStorageSlow,

@@ -387,6 +387,18 @@ export const MUTANTS: readonly Mutant[] = [
     '',
   ),
   mutant(
+    'a vote overtakes a deferred record',
+    'node/store/recorder.ts',
+    'this.#queuedWrites.push({ record, durable })',
+    "this.#queuedWrites[this.isDeferring ? 'unshift' : 'push']({ record, durable })",
+  ),
+  mutant(
+    'a deferred record counts as durable',
+    'node/store/durable-store.ts',
+    'this.recorder.write(writes, durable, isDeferred)',
+    'this.recorder.write(writes, durable, isDeferred); if (isDeferred) resolve()',
+  ),
+  mutant(
     'a chunk from the disk claims slots that it may lack',
     'node/engine-storage.ts',
     'upTo: snapshot.complete',

@@ -61,6 +61,8 @@ export const WITNESSES = [
   'patch merge deferred',
   'patch merged in several turns',
   'answer waited for the next turn',
+  'deferred record flushed',
+  'deferred record lost in a crash',
   'torn record dropped',
   'crash while a checkpoint was written',
   'crash between checkpoint and truncation',
