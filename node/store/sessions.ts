@@ -21,11 +21,14 @@ const KIND: RowKind<Session> = {
  * Maximum number of decoded sessions to cache. Caching helps because each request looks up its session several times.
  */
 const CACHE_SIZE_MAX = 200
+/** The cache is also cleared when the results added to it exceed this size. */
+const CACHE_BYTES_MAX = 4 * 2 ** 20
 
 /** The store's table of client sessions. */
 export class Sessions extends MergedTable<Session> {
   /** Caches the results of `get`, by session id. A null value records that the session does not exist. */
   readonly #cache = new Map<string, Session | null>()
+  #cachedBytes = 0
 
   constructor(tables: Pick<Tables, 'place' | 'get' | 'scan' | 'count'>, marks: Marks) {
     super(tables, KIND, marks)
@@ -35,7 +38,11 @@ export class Sessions extends MergedTable<Session> {
     const read = this.#cache.get(id)
     if (read !== undefined) return read ?? undefined
     const session = super.get(id)
-    if (this.#cache.size >= CACHE_SIZE_MAX) this.#cache.clear()
+    if (this.#cache.size >= CACHE_SIZE_MAX || this.#cachedBytes > CACHE_BYTES_MAX) {
+      this.#cache.clear()
+      this.#cachedBytes = 0
+    }
+    for (const result of session?.results.values() ?? []) this.#cachedBytes += result.length
     this.#cache.set(id, session ?? null)
     return session
   }

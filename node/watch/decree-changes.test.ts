@@ -2,6 +2,7 @@ import { expect, test } from 'vitest'
 import { encodePatch } from '../store/index.ts'
 import { DecreeChanges } from './decree-changes.ts'
 import { DEFAULT_WATCH_OPTIONS } from './options.ts'
+import { RecentChanges } from './recent-changes.ts'
 
 function read(before: number, body: Uint8Array): DecreeChanges {
   const steps = DecreeChanges.read({ slot: 1, before, tick: 0 }, body, DEFAULT_WATCH_OPTIONS)
@@ -18,6 +19,19 @@ test('a restored entry with an old revision counts as new for clients that have 
   expect(decree.isAfter(56, 57)).toBe(true)
   expect(decree.isAfter(5_000, 57)).toBe(true)
   expect(decree.isAfter(5_001, 57)).toBe(false)
+})
+
+test('the cache of recent changes holds fewer decrees if their keys are long', () => {
+  const retained = [10, 1_000].map((length) => {
+    const recent = new RecentChanges({ ...DEFAULT_WATCH_OPTIONS, keyBytesMax: 10_000 })
+    for (let revision = 1; revision <= 50; revision += 1) {
+      const entries = new Map([['k'.repeat(length), { revision, version: 0, value: true }]])
+      recent.add(read(revision - 1, encodePatch({ revision, timeMs: 1, entries, sessions: new Map() })))
+    }
+    expect([recent.slotAt(recent.from - 1), recent.slotAt(recent.from)]).toEqual([null, recent.from])
+    return recent.slot - recent.from
+  })
+  expect(retained).toEqual([17, 6])
 })
 
 test('only the final state of each key is reported if a decree omits some overwritten entries', () => {

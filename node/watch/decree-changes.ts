@@ -1,4 +1,5 @@
 import { PatchEntryTag, PatchTag } from '../../proto/gen/decree/v1/record.tags.ts'
+import { unshared } from '../../proto/wire/encode.ts'
 import { WireReader } from '../../proto/wire/reader.ts'
 import { LIMITS } from '../shared/limits.ts'
 import { isInternalKey } from '../shared/sorted-keys.ts'
@@ -20,6 +21,11 @@ interface DecreePosition {
 
 type Bounds = Pick<WatchOptions, 'rowsAtOnce' | 'responseBytes'>
 
+/** The memory overhead of a decree with one block, of its body, and of each key. */
+const DECREE_BYTES = 512
+const BODY_BYTES = 400
+const KEY_BYTES = 36
+
 /** The changes that a decree makes to user keys. Internal keys are left out. */
 export class DecreeChanges implements DecreePosition {
   readonly slot: number
@@ -39,9 +45,9 @@ export class DecreeChanges implements DecreePosition {
   readonly beginsRestore: boolean
   /** The changes, split into blocks. If `isWhole` is true, the changes are in revision order. */
   readonly blocks: readonly ChangeBlock[]
-  /** The number of changes. */
-  readonly count: number
-  /** Estimated memory use of the changes, in bytes. */
+  /** Estimated memory use after `forgetValues`, in bytes. */
+  readonly keyBytes: number
+  /** Estimated memory that `forgetValues` frees, in bytes. */
   readonly bytes: number
   hasValues = true
 
@@ -50,7 +56,9 @@ export class DecreeChanges implements DecreePosition {
     const { revision, isWhole, entries, replaced } = yield* readBody(body, bounds)
     // If the decree cannot be split into transactions, send the last write to each key in a single batch.
     const batches = isWhole ? yield* groupByRevision([entries, replaced], bounds) : [entries]
-    return new DecreeChanges(place, revision, isWhole, yield* splitIntoBlocks(body, batches, bounds), body.length)
+    // Do not keep a much larger buffer alive, because only the body counts toward the cache's limit.
+    const retained = body.buffer.byteLength > 1.25 * body.length ? unshared(body) : body
+    return new DecreeChanges(place, revision, isWhole, yield* splitIntoBlocks(retained, batches, bounds), body.length)
   }
 
   private constructor(
@@ -67,8 +75,9 @@ export class DecreeChanges implements DecreePosition {
     this.isWhole = isWhole
     this.beginsRestore = revision - before > LIMITS.restoreRevisions
     this.blocks = blocks
-    this.count = blocks.reduce((count, { keys }) => count + keys.length, 0)
-    this.bytes = bytes
+    this.keyBytes = DECREE_BYTES
+    for (const { keys } of blocks) for (const key of keys) this.keyBytes += KEY_BYTES + key.length
+    this.bytes = BODY_BYTES + bytes
   }
 
   /** Drops the values to free memory. The changed keys and their revisions are kept. */

@@ -5,10 +5,8 @@ export interface WatchOptions {
    * oldest decrees' values and keep only their keys.
    */
   readonly valueBytesMax: number
-  /** Maximum total number of keys in the cached decrees. */
-  readonly namesMax: number
-  /** Maximum number of decrees kept. */
-  readonly decreesMax: number
+  /** The size limit of the cached decrees without their values, in bytes. Above it, we evict the oldest decrees. */
+  readonly keyBytesMax: number
   /**
    * The node stops caching decrees after this many ticks without a watch. If set to Infinity, the node always caches
    * decrees, even before the first watch.
@@ -39,8 +37,7 @@ export interface WatchOptions {
 
 export const DEFAULT_WATCH_OPTIONS: WatchOptions = {
   valueBytesMax: 16 * 1024 * 1024,
-  namesMax: 200_000,
-  decreesMax: 50_000,
+  keyBytesMax: 8 * 1024 * 1024,
   quietTicksMax: 6_000,
   lagTicks: 50,
   lagRevisions: 1_000,

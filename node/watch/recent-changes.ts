@@ -8,13 +8,13 @@ import type { WatchOptions } from './options.ts'
  */
 export class RecentChanges {
   readonly #options: WatchOptions
-  /** The decrees in slot order. Those before index `#start` have been evicted, but not yet removed from the array. */
-  #decrees: DecreeChanges[] = []
+  /** The decrees in slot order. Those before index `#start` have been evicted, and are undefined. */
+  #decrees: (DecreeChanges | undefined)[] = []
   #start = 0
   /** Index of the oldest decree whose values are still retained. */
   #valuesFrom = 0
   #valueBytes = 0
-  #names = 0
+  #keyBytes = 0
   /** The latest slot. */
   slot: number
   /** The store's revision as of the latest slot. */
@@ -38,14 +38,14 @@ export class RecentChanges {
     this.slot += 1
     this.revision = decree.revision
     this.#valueBytes += decree.bytes
-    this.#names += decree.count
+    this.#keyBytes += decree.keyBytes
     this.#trim()
   }
 
   /** Returns the decree in `slot`. The slot must be greater than `this.from` and at most `this.slot`. */
   at(slot: number): DecreeChanges {
     const decree = this.#decrees[this.#decrees.length - 1 - (this.slot - slot)]
-    if (decree === undefined || slot <= this.from) throw new Error(`slot ${slot} is not in memory`)
+    if (decree === undefined) throw new Error(`slot ${slot} is not in memory`)
     return decree
   }
 
@@ -57,20 +57,19 @@ export class RecentChanges {
     if (revision >= this.revision) return this.slot
     if (revision < (this.#decrees[this.#start]?.before ?? this.revision)) return null
     // Subtract `#start`, because the binary search also counts the evicted decrees at the front of the array.
-    return this.from + partitionPoint(this.#decrees, (decree) => decree.revision <= revision) - this.#start
+    return this.from + partitionPoint(this.#decrees, (decree) => (decree?.revision ?? 0) <= revision) - this.#start
   }
 
   #trim(): void {
-    const { valueBytesMax, namesMax, decreesMax } = this.#options
+    const { valueBytesMax, keyBytesMax } = this.#options
     // The latest decree always keeps its values.
     for (; this.#valueBytes > valueBytesMax && this.#valuesFrom < this.#decrees.length - 1; this.#valuesFrom += 1) {
       this.#forgetValues(this.#valuesFrom)
     }
-    while (this.#names > namesMax || this.#decrees.length - this.#start > decreesMax) {
-      if (this.#start >= this.#decrees.length - 1) break
+    while (this.#keyBytes > keyBytesMax && this.#start < this.#decrees.length - 1) {
       if (this.#valuesFrom === this.#start) this.#forgetValues(this.#valuesFrom++)
-      this.#names -= this.#decrees[this.#start]?.count ?? 0
-      this.#start += 1
+      this.#keyBytes -= this.#decrees[this.#start]?.keyBytes ?? 0
+      this.#decrees[this.#start++] = undefined
     }
     if (this.#start < COMPACT_AT || this.#start * 2 < this.#decrees.length) return
     this.#decrees = this.#decrees.slice(this.#start)

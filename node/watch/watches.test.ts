@@ -172,7 +172,7 @@ test('changes made during the row scan are appended to the same batch', async ()
 })
 
 test('the rows are scanned again if too much changed during the first scan', async () => {
-  const node = await TestNode.open({ rowsAtOnce: 2, decreesMax: 1 })
+  const node = await TestNode.open({ rowsAtOnce: 2, keyBytesMax: 1 })
   node.write({ a: '1', b: '1', c: '1', d: '1', e: '1', f: '1' })
   const client = new TestClient(node).watch('', 0)
   node.turn()

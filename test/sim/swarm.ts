@@ -230,7 +230,7 @@ function withNewWatchers(swarm: Swarm): Swarm {
  */
 function withLaggingWatchers(swarm: Swarm): Swarm {
   const watcher = { prefix: '', patienceMs: 3_000, readMs: 60, leaves: 0, awayMs: 0, forgets: 0 }
-  const watches = { lagTicks: 5, lagRevisions: 2, namesMax: 200_000, decreesMax: 50_000, unreadBytesMax: 1 }
+  const watches = { lagTicks: 5, lagRevisions: 2, keyBytesMax: 2 ** 23, unreadBytesMax: 1 }
   return {
     ...withoutFaults(swarm),
     watchers: [watcher, watcher, watcher, watcher],
@@ -389,8 +389,7 @@ function drawWatches(random: Random): Partial<WatchOptions> {
   return {
     valueBytesMax: random.pick([16 * 1024 * 1024, 3_000, 300]),
     nearSlots: random.pick([64, 3]),
-    namesMax: random.pick([200_000, 30, 5]),
-    decreesMax: random.pick([50_000, 20]),
+    keyBytesMax: Math.min(random.pick([2 ** 23, 12_000, 2_000]), random.pick([2 ** 23, 11_000])),
     quietTicksMax: random.pick([isEarly ? Number.POSITIVE_INFINITY : 6_000, 50]),
     rowsAtOnce: random.pick([1_000, 5, 1]),
     responseBytes: random.pick([128 * 1024, 200, 50]),
