@@ -132,19 +132,24 @@ export function readTrusted(reader: WireReader, end: number): Value {
   return new EncodedValue(copy)
 }
 
+/** Above this size, a separate allocation costs little compared with the other work on a value. */
+const SHARED_BYTES_MAX = 1_024
+
 /**
  * Returns a variant of `readTrusted` for reading many long-lived values from one buffer.
  *
- * The values share a single copy of that buffer. Separate small copies would come from Node's buffer pool, where each
- * copy could keep a much larger block of memory alive.
+ * Small lists and maps share a single copy of that buffer, and other values are copied separately. No value is left
+ * in Node's buffer pool, where it could keep a much larger block of memory alive.
  */
 export function longLivedValueReader(): ReadValue {
   let copy: Buffer | undefined
   return (reader, end) => {
-    if (!isContainer(reader, end)) return readScalar(reader, end)
-    copy ??= asBuffer(new Uint8Array(reader.source))
+    if (!isContainer(reader, end)) return standalone(readScalar(reader, end))
     const start = reader.pos
     reader.pos = end
+    if (end - start > SHARED_BYTES_MAX)
+      return new EncodedValue(asBuffer(new Uint8Array(reader.source.subarray(start, end))))
+    copy ??= asBuffer(new Uint8Array(reader.source))
     return new EncodedValue(copy.subarray(start, end))
   }
 }

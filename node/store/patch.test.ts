@@ -31,6 +31,18 @@ describe('a patch', () => {
     expect(read).toEqual(patch)
   })
 
+  it('has no values or results that keep a much larger buffer alive', () => {
+    const values = [new Uint8Array(2_000), ['x'.repeat(2_000)]]
+    const entries = new Map(values.map((value, n) => [`k${n}`, { revision: 1, version: 0, value }]))
+    const read = decodePatch(encodePatch({ ...patch, entries }))
+    const views = [
+      read.entries.get('k0')!.value as Uint8Array,
+      (read.entries.get('k1')!.value as unknown as { bytes: Uint8Array }).bytes,
+      read.sessions.get('s1')!.results.get(3)!,
+    ]
+    for (const { buffer, length } of views) expect(buffer.byteLength).toBeLessThan(length + 32)
+  })
+
   it('is rejected if its format is unknown', () => {
     const bytes = WirePatch.encode({ ...WirePatch.decode(encodePatch(patch)), format: 6 }).finish()
     expect(() => decodePatch(bytes)).toThrow('a patch of format 6; this node reads formats up to 5')

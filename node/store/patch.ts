@@ -128,8 +128,8 @@ function readSession(reader: WireReader, end: number, sessions: Map<string, Sess
   let [id, dropped, acked] = ['', false, 0]
   const results = new Map<number, Uint8Array>()
   // A session's results outlive the decree. Copy the session's bytes, because a subarray would keep the whole decree in
-  // memory.
-  const copy = Buffer.from(reader.source.subarray(reader.pos, end))
+  // memory. A copy in Node's buffer pool would likewise keep a block of 8 KiB.
+  const copy = new Uint8Array(reader.source.subarray(reader.pos, end))
   const [memory, shift] = [copy.buffer, copy.byteOffset - reader.pos]
   while (reader.pos < end) {
     const tag = reader.uint32()
