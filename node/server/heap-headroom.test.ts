@@ -1,7 +1,18 @@
 import { expect, test } from 'vitest'
-import { growingPercent } from './heap-headroom.ts'
+import { growingPercent, nextHeadroom } from './heap-headroom.ts'
+
+const MiB = 2 ** 20
 
 test("a small heap may grow to several times its size, and a large one uses V8's default", () => {
-  const percents = [1, 17, 32, 64, 120, 130, 2_000].map((mebibytes) => growingPercent(mebibytes * 2 ** 20))
-  expect(percents).toEqual([400, 400, 200, 100, 100, 0, 0])
+  const percents = [1, 32, 64, 128, 130, 2_000].map((mebibytes) => growingPercent(mebibytes * MiB, 64 * MiB))
+  expect(percents).toEqual([400, 200, 100, 50, 0, 0])
+})
+
+test('the headroom follows the rate at which garbage accumulates', () => {
+  let bytes = 8 * MiB
+  const settled = [500, 5, 0.5].map((mebibytesPerSecond) => {
+    for (let n = 0; n < 3; n += 1) bytes = nextHeadroom(bytes, (1_000 * bytes) / MiB / mebibytesPerSecond)
+    return bytes / MiB
+  })
+  expect(settled).toEqual([64, 20, 8])
 })

@@ -1,30 +1,41 @@
-import { PerformanceObserver } from 'node:perf_hooks'
+import { constants, type NodeGCPerformanceDetail, PerformanceObserver } from 'node:perf_hooks'
 import { getHeapSpaceStatistics, setFlagsFromString } from 'node:v8'
 
-/** Roughly how much may be allocated between two full garbage collections while the heap is small. */
-const HEADROOM_BYTES = 64 * 1024 * 1024
+/** The range of the headroom, which is roughly how much garbage may accumulate between two full collections. */
+const HEADROOM_BYTES_MIN = 8 * 1024 * 1024
+const HEADROOM_BYTES_MAX = 64 * 1024 * 1024
+/** The headroom is adjusted so that full collections are about this far apart. */
+const INTERVAL_MS = 4_000
 
 /**
- * Lets the heap grow further between full garbage collections. The setting affects the whole process, so only the
- * `server` command calls this function.
+ * Adapts the growth of the heap between full garbage collections to the load. The setting affects the whole process,
+ * so only the `server` command calls this function.
  *
  * With V8's defaults, the buffers for large values trigger such frequent collections that they can take half of a
- * node's CPU time (see docs/internals/performance.md).
+ * busy node's CPU time. A fixed headroom would waste memory on a quiet node, because the allocator rarely returns
+ * freed buffers to the operating system (see docs/internals/performance.md).
  */
 export function keepHeapHeadroom(): void {
-  let current = 0
-  new PerformanceObserver(() => {
-    const oldSpaces = getHeapSpaceStatistics().filter(({ space_name }) => !space_name.startsWith('new_'))
-    const percent = growingPercent(oldSpaces.reduce((sum, { space_used_size }) => sum + space_used_size, 0))
-    if (percent !== current) setFlagsFromString(`--heap-growing-percent=${percent}`)
-    current = percent
+  let [headroomBytes, collectedAtMs] = [HEADROOM_BYTES_MIN, Number.NEGATIVE_INFINITY]
+  new PerformanceObserver((list) => {
+    for (const entry of list.getEntries()) {
+      const { detail, startTime } = entry as typeof entry & { readonly detail: NodeGCPerformanceDetail }
+      if (detail.kind !== constants.NODE_PERFORMANCE_GC_MAJOR) continue
+      headroomBytes = nextHeadroom(headroomBytes, startTime - collectedAtMs)
+      collectedAtMs = startTime
+      const oldSpaces = getHeapSpaceStatistics().filter(({ space_name }) => !space_name.startsWith('new_'))
+      const heapBytes = oldSpaces.reduce((sum, { space_used_size }) => sum + space_used_size, 0)
+      setFlagsFromString(`--heap-growing-percent=${growingPercent(heapBytes, headroomBytes)}`)
+    }
   }).observe({ entryTypes: ['gc'] })
 }
 
-/**
- * Returns the value for V8's `--heap-growing-percent` flag, a multiple of 100. For large heaps it returns 0, which
- * selects V8's default behavior.
- */
-export function growingPercent(heapBytes: number): number {
-  return 100 * Math.min(4, Math.round(HEADROOM_BYTES / heapBytes))
+/** Returns the new headroom, given that `bytes` of headroom lasted for `elapsedMs`. It at most doubles. */
+export function nextHeadroom(bytes: number, elapsedMs: number): number {
+  return Math.max(HEADROOM_BYTES_MIN, Math.min(HEADROOM_BYTES_MAX, 2 * bytes, (bytes * INTERVAL_MS) / elapsedMs))
+}
+
+/** Returns the value for V8's `--heap-growing-percent` flag. For large heaps it is 0, which selects V8's default. */
+export function growingPercent(heapBytes: number, headroomBytes: number): number {
+  return heapBytes > 2 * HEADROOM_BYTES_MAX ? 0 : Math.min(400, Math.round((100 * headroomBytes) / heapBytes))
 }

@@ -24,6 +24,8 @@ const RESTART_MS_MAX = 30_000
 const CLOSE_MS_MAX = 3_000
 /** The thread's heap limit, in MiB. A thread that exceeds it is terminated, so it cannot exhaust the node's memory. */
 const HEAP_MIB_MAX = 512
+/** A quarter of V8's default. Dead buffers are freed only when the young generation fills up. */
+const YOUNG_MIB_MAX = 12
 
 /**
  * The frontends that a thread can run. Each key is the setting that enables the frontend, and `name` identifies the
@@ -80,7 +82,7 @@ export class HttpThread {
       // If `close` was called during the check above, do not start the thread. The promise can stay pending, because
       // nothing is waiting for it any more.
       if (this.#isClosing) return
-      const resourceLimits = { maxOldGenerationSizeMb: HEAP_MIB_MAX }
+      const resourceLimits = { maxOldGenerationSizeMb: HEAP_MIB_MAX, maxYoungGenerationSizeMb: YOUNG_MIB_MAX }
       // Give the worker its own output streams. Otherwise Node.js makes the process's stdout non-blocking, which also
       // affects other processes that share it.
       const output = { stdout: true, stderr: true }
