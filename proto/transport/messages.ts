@@ -75,6 +75,13 @@ export class MessageReader {
     return bytes.subarray(start + PREFIX_BYTES, start + PREFIX_BYTES + size)
   }
 
+  /** Removes and returns all unread bytes, or returns null if there are none. */
+  rest(): Buffer | null {
+    const { bytes, start, end } = this.#unread
+    this.clear()
+    return start === end ? null : bytes.subarray(start, end)
+  }
+
   /** Discards all unread bytes. */
   clear(): void {
     this.#unread.skip(this.#unread.length)

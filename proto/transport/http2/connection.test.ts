@@ -7,9 +7,14 @@ import { rounds } from '../../../test/support/rounds.ts'
 import { nextTurn } from '../../util/timers.ts'
 import { Http2Connection, type ServerProfile } from './connection.ts'
 import {
+  ACK,
+  COMPRESSION_ERROR,
   CONTINUATION,
   DATA,
   END_STREAM,
+  ENHANCE_YOUR_CALM,
+  FLOW_CONTROL_ERROR,
+  FRAME_SIZE_ERROR,
   frame,
   GOAWAY,
   HEADERS,
@@ -19,15 +24,21 @@ import {
   PADDED,
   PAYLOAD_BYTES_MAX,
   PING,
+  PRIORITY_FRAME,
+  PROTOCOL_ERROR,
   REFUSED_STREAM,
   RST_STREAM,
+  SETTINGS,
+  STREAM_CLOSED,
   STREAM_WINDOW_BYTES,
+  UINT31_MAX,
   WINDOW_UPDATE,
 } from './frames.ts'
 import { encodeHeaders } from './hpack.ts'
 import type { Stream } from './stream.ts'
 
-const opening = (id: number) => headersFrames(id, encodeHeaders({ ':path': '/test' }), 0)
+const REQUEST = { ':method': 'POST', ':scheme': 'http', ':path': '/test' }
+const opening = (id: number, more = {}) => headersFrames(id, encodeHeaders({ ...REQUEST, ...more }), 0)
 const message = (text: string) => Buffer.concat([Buffer.of(0, 0, 0, 0, text.length), Buffer.from(text)])
 const times = (count: number, make: (index: number) => Buffer) =>
   Buffer.concat(Array.from({ length: count }, (_, index) => make(index)))
@@ -196,7 +207,7 @@ describe('the server side of a connection', () => {
     ['more data than the window allows', times(WINDOW_FRAMES + 1, () => FULL)],
     ['a frame that is too large', frame(DATA, 0, 1, Buffer.alloc(PAYLOAD_BYTES_MAX + 1))],
     ['more padding than payload', frame(DATA, PADDED, 1, Buffer.of(1))],
-    ['a truncated frame', frame(WINDOW_UPDATE, 0, 0, Buffer.of(1))],
+    ['a frame of the wrong size', frame(WINDOW_UPDATE, 0, 0, Buffer.of(1))],
     ['an interrupted header block', Buffer.concat([frame(HEADERS, 0, 3), frame(DATA, 0, 1)])],
     ['headers of a stream that was never opened', opening(4)],
     [
@@ -229,6 +240,97 @@ describe('the server side of a connection', () => {
         expect(events.filter((event) => event === 'closed')).toHaveLength(streams.length)
       }),
       { numRuns: rounds(1_000, 200) },
+    )
+  })
+})
+
+describe('the errors that RFC 9113 requires', () => {
+  const setting = (hex: string) => frame(SETTINGS, 0, 0, Buffer.from(hex, 'hex'))
+  const block = (...parts: Record<string, string>[]) => headersFrames(5, Buffer.concat(parts.map(encodeHeaders)), 0)
+  const END = frame(DATA, END_STREAM, 5)
+
+  it.each([
+    ['DATA on stream 0', frame(DATA, 0, 0), PROTOCOL_ERROR],
+    ['HEADERS on stream 0', opening(0), PROTOCOL_ERROR],
+    ['PRIORITY on stream 0', frame(PRIORITY_FRAME, 0, 0, Buffer.alloc(5)), PROTOCOL_ERROR],
+    ['RST_STREAM on stream 0', numbersFrame(RST_STREAM, 0, 0), PROTOCOL_ERROR],
+    ['SETTINGS on a stream', frame(SETTINGS, 0, 3), PROTOCOL_ERROR],
+    ['PING on a stream', numbersFrame(PING, 3, 0, 0), PROTOCOL_ERROR],
+    ['GOAWAY on a stream', numbersFrame(GOAWAY, 3, 0, 0), PROTOCOL_ERROR],
+    ['DATA on an idle stream', END, PROTOCOL_ERROR],
+    ['RST_STREAM on an idle stream', numbersFrame(RST_STREAM, 5, 0), PROTOCOL_ERROR],
+    ['WINDOW_UPDATE on an idle stream', numbersFrame(WINDOW_UPDATE, 5, 1), PROTOCOL_ERROR],
+    ['a decreasing stream id', opening(1), PROTOCOL_ERROR],
+    ['a reused stream id', Buffer.concat([numbersFrame(RST_STREAM, 3, 0), opening(3)]), STREAM_CLOSED],
+    ['a long RST_STREAM', numbersFrame(RST_STREAM, 3, 0, 0), FRAME_SIZE_ERROR],
+    ['a short PRIORITY', numbersFrame(PRIORITY_FRAME, 3, 0), FRAME_SIZE_ERROR],
+    ['a short GOAWAY', numbersFrame(GOAWAY, 0, 0), FRAME_SIZE_ERROR],
+    ['an acknowledgement with settings', frame(SETTINGS, ACK, 0, Buffer.alloc(6)), FRAME_SIZE_ERROR],
+    ['an invalid push setting', setting('000200000002'), PROTOCOL_ERROR],
+    ['a small frame size setting', setting('000500003fff'), PROTOCOL_ERROR],
+    ['a large frame size setting', setting('000501000000'), PROTOCOL_ERROR],
+    ['a large window setting', setting('000480000000'), FLOW_CONTROL_ERROR],
+    ['an empty window update', numbersFrame(WINDOW_UPDATE, 0, 0), PROTOCOL_ERROR],
+    ['a window overflow', numbersFrame(WINDOW_UPDATE, 0, UINT31_MAX), FLOW_CONTROL_ERROR],
+    ['an invalid header block', headersFrames(5, Buffer.of(0x80), 0), COMPRESSION_ERROR],
+  ])('%s is a connection error', async (_, bytes, code) => {
+    const { receive, sent, socket } = serve()
+    await receive(opening(3), bytes)
+    expect([sent.at(-1), socket.destroyed]).toEqual([numbersFrame(GOAWAY, 0, 3, code), true])
+  })
+
+  it.each([
+    ['an uppercase name', [opening(5, { Name: '' })], PROTOCOL_ERROR],
+    ['a line break in a value', [opening(5, { name: 'a\nb' })], PROTOCOL_ERROR],
+    ['a connection header', [opening(5, { connection: 'close' })], PROTOCOL_ERROR],
+    ['an invalid te header', [opening(5, { te: 'gzip' })], PROTOCOL_ERROR],
+    ['an unknown pseudo-header', [opening(5, { ':status': '200' })], PROTOCOL_ERROR],
+    ['a late pseudo-header', [opening(5, { name: '', ':authority': 'a' })], PROTOCOL_ERROR],
+    ['a repeated pseudo-header', [block(REQUEST, { ':path': '/' })], PROTOCOL_ERROR],
+    ['a missing pseudo-header', [block({ ':path': '/' })], PROTOCOL_ERROR],
+    ['an empty path', [opening(5, { ':path': '' })], PROTOCOL_ERROR],
+    ['a short body', [opening(5, { 'content-length': '1' }), END], PROTOCOL_ERROR],
+    ['a long body', [opening(5, { 'content-length': '1' }), frame(DATA, 0, 5, message(''))], PROTOCOL_ERROR],
+    ['a trailer without END_STREAM', [opening(5), block({ name: '' })], PROTOCOL_ERROR],
+    ['DATA after END_STREAM', [opening(5), END, END], STREAM_CLOSED],
+    ['HEADERS after END_STREAM', [opening(5), END, opening(5)], STREAM_CLOSED],
+    ['DATA after RST_STREAM', [opening(5), numbersFrame(RST_STREAM, 5, 0), END], STREAM_CLOSED],
+    ['an empty window update', [opening(5), numbersFrame(WINDOW_UPDATE, 5, 0)], PROTOCOL_ERROR],
+    ['a window overflow', [opening(5), numbersFrame(WINDOW_UPDATE, 5, UINT31_MAX)], FLOW_CONTROL_ERROR],
+    ['an oversized header list', [headersFrames(5, Buffer.alloc(10_000, 0x90), 0)], ENHANCE_YOUR_CALM],
+  ])('%s is a stream error, after which frames in flight are ignored', async (_, frames, code) => {
+    const { receive, sent, events, socket } = serve()
+    await receive(opening(3), ...frames)
+    expect(sent.at(-1)).toEqual(numbersFrame(RST_STREAM, 5, code))
+    sent.length = 0
+    await receive(END, block({ name: '' }), frame(DATA, 0, 3, message('alive')))
+    expect([sent, events.at(-1), socket.destroyed]).toEqual([[], 'alive', false])
+  })
+
+  it('a corrupted conversation never closes the connection without a GOAWAY', async () => {
+    const valid = Buffer.concat([
+      setting('00040000ffff'),
+      opening(3),
+      opening(5, { 'content-length': '6' }),
+      frame(DATA, 0, 5, message('a')),
+      numbersFrame(WINDOW_UPDATE, 3, 1),
+      END,
+      numbersFrame(PING, 0, 0, 0),
+      numbersFrame(RST_STREAM, 3, 0),
+    ])
+    const offset = fc.noBias(fc.nat(valid.length - 1))
+    await fc.assert(
+      fc.asyncProperty(fc.array(fc.tuple(offset, fc.nat(7)), { maxLength: 4 }), offset, async (flips, cut) => {
+        const bytes = Buffer.from(valid)
+        for (const [at, bit] of flips) bytes[at]! ^= 1 << bit
+        const { receive, socket, sent, events, streams } = serve()
+        await receive(bytes.subarray(0, cut), bytes.subarray(cut))
+        if (socket.destroyed) expect(sent.map((each) => each[3])).toContain(GOAWAY)
+        socket.destroy()
+        await receive()
+        expect(events.filter((event) => event === 'closed')).toHaveLength(streams.length)
+      }),
+      { numRuns: rounds(10_000, 500) },
     )
   })
 })

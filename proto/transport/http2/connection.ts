@@ -8,7 +8,10 @@ import {
   DEFAULT_WINDOW_BYTES,
   END_HEADERS,
   END_STREAM,
+  ENHANCE_YOUR_CALM,
+  FLOW_CONTROL_ERROR,
   FRAME_HEADER_BYTES,
+  FRAME_SIZE_ERROR,
   frame,
   GOAWAY,
   HEADER_TABLE_SIZE,
@@ -22,24 +25,29 @@ import {
   PING,
   PREFACE,
   PRIORITY,
+  PROTOCOL_ERROR,
   PUSH_PROMISE,
   REFUSED_STREAM,
   RST_STREAM,
   SETTINGS,
+  STREAM_CLOSED,
   UINT31_MAX,
   Violation,
   WINDOW_UPDATE,
 } from './frames.ts'
-import { HeaderTable } from './header-table.ts'
+import { type Field, HeaderTable } from './header-table.ts'
 import { decodeHeaders, encodeHeaders, type Headers } from './hpack.ts'
 import { Stream, type StreamConnection, type StreamEvents, type WriteCallback } from './stream.ts'
 import { Unread } from './unread.ts'
+import { checkFrame, checkSetting, checkWindow, isRegularField, isValidRequest } from './validation.ts'
 
 export interface ConnectionEvents {
   /** Called when the HTTP/2 handshake has completed. */
   ready?(): void
   /** Called on the server when the client starts a call. The handler must call `accept` synchronously. */
   called?(headers: Headers, accept: (events: StreamEvents) => Stream): void
+  /** Called when a call or the whole connection is rejected because of the peer's input. `why` is a fixed text. */
+  rejected?(why: string): void
   /** Called when the connection stops accepting new streams. */
   retired?(): void
   /** Called when the connection has closed. No further events follow. */
@@ -52,6 +60,11 @@ export interface ServerProfile {
   readonly opening: Buffer
   /** The size of the dynamic header table, as advertised in `opening`. */
   readonly tableBytes: number
+  /**
+   * The maximum size of an encoded header block. A larger block closes the connection, because skipping the block would
+   * corrupt the header table. Default: `HEADERS_BYTES_MAX`.
+   */
+  readonly headerBlockBytesMax?: number
   /** The maximum number of concurrent calls. */
   readonly callsMax: number
   /**
@@ -90,7 +103,6 @@ const UNWRITTEN_HEADERS_BYTES_MAX = 8 * 2 ** 20
  */
 const UNREAD_BYTES_MAX = 256 * 2 ** 20
 const UNREAD_CHECK_BYTES = 4 * 2 ** 20
-/** The maximum size of an incoming header block. If the peer sends a larger one, the connection is closed. */
 const HEADERS_BYTES_MAX = 64 * 1024
 /** The maximum number of queued reply frames, such as PING acknowledgements. Exceeding it closes the connection. */
 const REPLIES_MAX = 1_000
@@ -125,6 +137,10 @@ export class Http2Connection implements StreamConnection {
   readonly #streams = new Map<number, Stream>()
   /** The id of the latest stream. Client-initiated streams have odd ids. */
   #lastId = -1
+  /** The highest id of a stream that we have reset. Frames for closed streams up to this id may still be in flight. */
+  #lastResetId = 0
+  /** The last stream id in our GOAWAY frame. A second GOAWAY must not raise it. */
+  #goAwayId: number | undefined
   /** The initial window that the peer grants to new streams. */
   #streamWindow = DEFAULT_WINDOW_BYTES
   /** The connection-level send window, in bytes. */
@@ -200,7 +216,7 @@ export class Http2Connection implements StreamConnection {
   /** Stops accepting new calls, and closes the connection when the last call finishes. */
   goAway(): void {
     if (this.#isRetired) return
-    this.write(numbersFrame(GOAWAY, 0, this.#isServer ? Math.max(0, this.#lastId) : 0, NO_ERROR))
+    this.#sendGoAway(NO_ERROR)
     this.#retire()
   }
 
@@ -233,9 +249,29 @@ export class Http2Connection implements StreamConnection {
     this.write(bytes, written)
   }
 
-  forget({ id }: Stream): void {
+  forget({ id }: Stream, wasReset: boolean): void {
+    if (wasReset) this.#lastResetId = Math.max(this.#lastResetId, id)
     this.#streams.delete(id)
     this.#endIfDone()
+  }
+
+  #sendGoAway(code: number): void {
+    this.#goAwayId ??= this.#isServer ? Math.max(0, this.#lastId) : 0
+    this.write(numbersFrame(GOAWAY, 0, this.#goAwayId, code))
+  }
+
+  /** Reports a stream error, which leaves the connection open. */
+  #reset(id: number, code: number, why: string): void {
+    this.#lastResetId = Math.max(this.#lastResetId, id)
+    this.#reply(numbersFrame(RST_STREAM, id, code))
+    this.#streams.get(id)?.abort(`Received ${why}`)
+    if (!this.#isRetired) this.#events.rejected?.(why)
+  }
+
+  /** Returns a stream, or undefined if it is closed. Throws a `Violation` if it was never opened. */
+  #streamOf(id: number): Stream | undefined {
+    if (id > this.#lastId || id % 2 === 0) throw new Violation('a frame of a stream that was never opened')
+    return this.#streams.get(id)
   }
 
   #retire(): void {
@@ -266,13 +302,17 @@ export class Http2Connection implements StreamConnection {
       while (unread.length >= FRAME_HEADER_BYTES && !this.#isClosed) {
         const { bytes, start } = unread
         const size = bytes.readUInt32BE(start) >>> 8
-        if (size > PAYLOAD_BYTES_MAX) throw new Violation('a frame that is too large')
+        if (size > PAYLOAD_BYTES_MAX) throw new Violation('a frame that is too large', FRAME_SIZE_ERROR)
         if (unread.length < FRAME_HEADER_BYTES + size) break
         unread.skip(FRAME_HEADER_BYTES + size)
         count += 1 + this.#handleFrame(bytes, start, size)
       }
     } catch (error) {
       if (!(error instanceof Violation)) throw error
+      this.#sendGoAway(error.code)
+      // Closing the socket would discard corked output.
+      socket.uncork()
+      this.#events.rejected?.(error.message)
       return this.close(error.message)
     }
     if (count <= FRAMES_PER_TURN_MAX) return
@@ -289,6 +329,7 @@ export class Http2Connection implements StreamConnection {
     let end = start + size
     if (!this.isReady && type !== SETTINGS) throw new Violation('a frame before the settings')
     if ((type === CONTINUATION) !== (this.#partialHeaders !== null)) throw new Violation('an interrupted header block')
+    checkFrame(type, flags, id, size)
     if (type <= HEADERS) {
       if (flags & PADDED) end -= bytes[start++] ?? 0
       if (type === HEADERS && flags & PRIORITY) start += 5
@@ -305,18 +346,31 @@ export class Http2Connection implements StreamConnection {
     }
     this.#uncheckedBytes += size
     if (this.#uncheckedBytes >= UNREAD_CHECK_BYTES) this.#checkUnread()
-    const stream = this.#streams.get(id)
-    if (stream?.isKnown !== true) return 0
+    const stream = this.#streamOf(id)
+    if (stream === undefined || stream.hasPeerEnded) {
+      if (stream !== undefined || id > this.#lastResetId) this.#reset(id, STREAM_CLOSED, 'data on a closed stream')
+      return 0
+    }
+    const isLast = (flags & END_STREAM) !== 0
+    if (!stream.isKnown || !this.#checkLength(stream, end - start, isLast)) return 0
     const count = stream.receiveData(bytes, start, end, size)
-    if (flags & END_STREAM) stream.receiveEnd()
+    if (isLast) stream.receiveEnd()
     return count
+  }
+
+  /** Resets the stream and returns false if `bytes` more bytes of data contradict its `content-length` header. */
+  #checkLength({ id, contentLength, bytesRead }: Stream, bytes: number, isLast: boolean): boolean {
+    const total = bytesRead + bytes
+    if (contentLength === undefined || (isLast ? total === contentLength : total <= contentLength)) return true
+    this.#reset(id, PROTOCOL_ERROR, 'a body that does not match its content-length')
+    return false
   }
 
   #checkUnread(): void {
     this.#uncheckedBytes = 0
     let bytes = 0
     for (const stream of this.#streams.values()) bytes += stream.unreadBytes
-    if (bytes > UNREAD_BYTES_MAX) throw new Violation('too much data in incomplete messages')
+    if (bytes > UNREAD_BYTES_MAX) throw new Violation('too much data in incomplete messages', ENHANCE_YOUR_CALM)
   }
 
   #handleControlFrame(type: number, flags: number, id: number, payload: Buffer): void {
@@ -325,11 +379,10 @@ export class Http2Connection implements StreamConnection {
       case CONTINUATION:
         return this.#handleHeaders(flags, id, payload)
       case RST_STREAM:
-        return this.#streams.get(id)?.abort(`Received RST_STREAM with code ${readUint31(payload)}`)
+        return this.#streamOf(id)?.abort(`Received RST_STREAM with code ${readUint31(payload)}`)
       case SETTINGS:
         return flags & ACK ? undefined : this.#handleSettings(payload)
       case PING:
-        if (payload.length !== 8) throw new Violation('a ping of the wrong size')
         return flags & ACK ? undefined : this.#reply(frame(PING, ACK, 0, payload))
       case GOAWAY: {
         const lastId = readUint31(payload)
@@ -338,24 +391,37 @@ export class Http2Connection implements StreamConnection {
         return this.goAway()
       }
       case WINDOW_UPDATE:
-        if (id !== 0) return this.#streams.get(id)?.adjustWindow(readUint31(payload))
-        this.#window += readUint31(payload)
-        return this.#adjustWindows(0)
+        return this.#handleWindowUpdate(id, readUint31(payload))
       case PUSH_PROMISE:
         throw new Violation('a push, which is disabled')
       // Ignore any frame type that is not listed above. HTTP/2 requires this for unknown types.
     }
   }
 
+  #handleWindowUpdate(id: number, bytes: number): void {
+    if (id === 0) {
+      if (bytes === 0) throw new Violation('an empty window update')
+      this.#window += bytes
+      checkWindow(this.#window)
+      return this.#adjustWindows(0)
+    }
+    const stream = this.#streamOf(id)
+    if (stream === undefined) return
+    if (bytes === 0) this.#reset(id, PROTOCOL_ERROR, 'an empty window update')
+    else if (stream.window + bytes > UINT31_MAX) this.#reset(id, FLOW_CONTROL_ERROR, 'a window that is too large')
+    else stream.adjustWindow(bytes)
+  }
+
   #handleSettings(payload: Buffer): void {
-    if (payload.length % 6 !== 0) throw new Violation('truncated settings')
     const before = this.#streamWindow
     for (let at = 0; at < payload.length; at += 6) {
       const [id, value] = [payload.readUInt16BE(at), payload.readUInt32BE(at + 2)]
+      checkSetting(id, value)
       if (id === INITIAL_WINDOW_SIZE) this.#streamWindow = value
       if (id === HEADER_TABLE_SIZE && value < DEFAULT_TABLE_BYTES)
         this.#sendsTableSizeUpdate = this.#profile !== DIRECT_PROFILE
     }
+    for (const { window } of this.#streams.values()) checkWindow(window + this.#streamWindow - before)
     this.#reply(frame(SETTINGS, ACK, 0))
     const wasReady = this.isReady
     if (!wasReady) this.isDirect = payload.equals(OPENINGS.server.subarray(FRAME_HEADER_BYTES))
@@ -373,24 +439,49 @@ export class Http2Connection implements StreamConnection {
     const { block, isLast } = begun
     block.add(payload, 0, payload.length)
     if (id !== begun.id) throw new Violation('an interrupted header block')
-    if (block.length > HEADERS_BYTES_MAX) throw new Violation('headers that are too large')
+    if (block.length > (this.#profile.headerBlockBytesMax ?? HEADERS_BYTES_MAX))
+      throw new Violation('headers that are too large', ENHANCE_YOUR_CALM)
     this.#partialHeaders = flags & END_HEADERS ? null : begun
     if (this.#partialHeaders !== null) return
-    const headers = decodeHeaders(block.bytes.subarray(block.start, block.end), this.#table)
-    if (id > this.#lastId) this.#handleCall(id, headers)
-    else this.#streams.get(id)?.receiveHeaders(headers, isLast)
-    if (isLast) this.#streams.get(id)?.receiveEnd()
+    const fields = decodeHeaders(block.bytes.subarray(block.start, block.end), this.#table)
+    if (id > this.#lastId) this.#handleCall(id, fields)
+    else this.#handleLaterHeaders(id, fields, isLast)
+    const stream = this.#streams.get(id)
+    if (isLast && stream !== undefined && this.#checkLength(stream, 0, true)) stream.receiveEnd()
   }
 
-  #handleCall(id: number, headers: Headers): void {
+  /** Handles response headers or trailers. `fields` is null if they are too large. */
+  #handleLaterHeaders(id: number, fields: readonly Field[] | null, isLast: boolean): void {
+    const stream = this.#streamOf(id)
+    if (stream === undefined) {
+      if (!this.#isServer || id <= this.#lastResetId) return
+      throw new Violation('headers on a closed stream', id === this.#lastId ? STREAM_CLOSED : PROTOCOL_ERROR)
+    }
+    if (stream.hasPeerEnded) this.#reset(id, STREAM_CLOSED, 'headers on a closed stream')
+    else if (fields === null) this.#reset(id, ENHANCE_YOUR_CALM, 'headers that are too large')
+    else if (this.#isServer && !(isLast && fields.every(isRegularField)))
+      this.#reset(id, PROTOCOL_ERROR, 'malformed trailers')
+    else stream.receiveHeaders(Object.fromEntries(fields), isLast)
+  }
+
+  #handleCall(id: number, fields: readonly Field[] | null): void {
     if (this.#events.called === undefined || id % 2 === 0)
       throw new Violation('headers of a stream that was never opened')
     if ((this.#socket?.writableLength ?? 0) > UNWRITTEN_HEADERS_BYTES_MAX)
-      throw new Violation('calls whose responses are not read')
+      throw new Violation('calls whose responses are not read', ENHANCE_YOUR_CALM)
     this.#lastId = id
     const { callsMax, lifetimeCallsMax } = this.#profile
-    if (this.#isRetired || this.#streams.size >= callsMax) this.#reply(numbersFrame(RST_STREAM, id, REFUSED_STREAM))
-    else this.#events.called(headers, (events) => this.#add(id, true, events))
+    if (this.#isRetired || this.#streams.size >= callsMax) this.#reset(id, REFUSED_STREAM, 'too many calls')
+    else if (fields === null) this.#reset(id, ENHANCE_YOUR_CALM, 'headers that are too large')
+    else if (!isValidRequest(fields)) this.#reset(id, PROTOCOL_ERROR, 'malformed headers')
+    else {
+      const headers: Headers = Object.fromEntries(fields)
+      this.#events.called(headers, (events) => {
+        const stream = this.#add(id, true, events)
+        if ('content-length' in headers) stream.contentLength = Number(headers['content-length'])
+        return stream
+      })
+    }
     if (id >= 2 * lifetimeCallsMax - 1) this.goAway()
   }
 
@@ -400,7 +491,7 @@ export class Http2Connection implements StreamConnection {
    */
   #reply(bytes: Buffer): void {
     this.#queuedReplies += 1
-    if (this.#queuedReplies > REPLIES_MAX) throw new Violation('frames whose replies are not read')
+    if (this.#queuedReplies > REPLIES_MAX) throw new Violation('frames whose replies are not read', ENHANCE_YOUR_CALM)
     this.write(bytes, () => {
       this.#queuedReplies -= 1
     })
@@ -409,6 +500,5 @@ export class Http2Connection implements StreamConnection {
 
 /** Reads the 31-bit integer at the start of a frame payload: a stream id, window increment or error code. */
 function readUint31(payload: Buffer): number {
-  if (payload.length < 4) throw new Violation('a truncated frame')
   return payload.readUInt32BE(0) & UINT31_MAX
 }

@@ -2,6 +2,7 @@
 
 export const DATA = 0
 export const HEADERS = 1
+export const PRIORITY_FRAME = 2
 export const RST_STREAM = 3
 export const SETTINGS = 4
 export const PUSH_PROMISE = 5
@@ -17,12 +18,19 @@ export const PADDED = 0x8
 export const PRIORITY = 0x20
 
 export const NO_ERROR = 0
+export const PROTOCOL_ERROR = 1
+export const FLOW_CONTROL_ERROR = 3
+export const STREAM_CLOSED = 5
+export const FRAME_SIZE_ERROR = 6
 export const REFUSED_STREAM = 7
 export const CANCEL = 8
+export const COMPRESSION_ERROR = 9
+export const ENHANCE_YOUR_CALM = 11
 
 export const HEADER_TABLE_SIZE = 1
-const ENABLE_PUSH = 2
+export const ENABLE_PUSH = 2
 export const INITIAL_WINDOW_SIZE = 4
+export const MAX_FRAME_SIZE = 5
 /**
  * A custom HTTP/2 setting. A client sends it to announce that it will call only streaming methods. The node then uses
  * Decree's HTTP/2 implementation instead of grpc-js. The id is in the private-use range, so other servers ignore it.
@@ -120,9 +128,12 @@ export const PUBLIC_OPENING: Buffer = settingsFrame([[INITIAL_WINDOW_SIZE, STREA
 /** An HTTP/2 protocol violation by the peer, which is fatal to the connection. */
 export class Violation extends Error {
   override readonly name = 'Violation'
+  /** The error code for the GOAWAY frame. */
+  readonly code: number
 
   /** `what` describes the invalid input. */
-  constructor(what: string) {
+  constructor(what: string, code = PROTOCOL_ERROR) {
     super(`HTTP/2 protocol error: ${what}`)
+    this.code = code
   }
 }

@@ -1,6 +1,6 @@
-import { Violation } from './frames.ts'
+import { COMPRESSION_ERROR, DEFAULT_TABLE_BYTES, Violation } from './frames.ts'
 
-type Field = readonly [name: string, value: string]
+export type Field = readonly [name: string, value: string]
 
 /** The static table (RFC 7541, appendix A). A name without `=` has an empty value. */
 const STATIC: readonly Field[] = `
@@ -38,7 +38,7 @@ export class HeaderTable {
   /** Returns the header at a 1-based index. Throws a `Violation` if there is no such entry. */
   at(index: number): Field {
     const field = index <= STATIC.length ? STATIC[index - 1] : this.#dynamic[index - STATIC.length - 1]
-    if (field === undefined) throw new Violation('an invalid header table index')
+    if (field === undefined) throw new Violation('an invalid header table index', COMPRESSION_ERROR)
     return field
   }
 
@@ -49,6 +49,9 @@ export class HeaderTable {
   }
 
   resize(bytes: number): void {
+    // The default size applies until the peer has read our settings.
+    if (bytes > Math.max(this.#bytesMax, DEFAULT_TABLE_BYTES))
+      throw new Violation('a header table that is too large', COMPRESSION_ERROR)
     this.#capacityBytes = Math.min(bytes, this.#bytesMax)
     this.#evict()
   }
@@ -58,6 +61,7 @@ export class HeaderTable {
   }
 }
 
-function bytesOf([name, value]: Field): number {
+/** The size of a field, as HTTP/2 counts it. */
+export function bytesOf([name, value]: Field): number {
   return name.length + value.length + ENTRY_BYTES
 }

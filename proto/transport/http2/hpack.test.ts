@@ -1,16 +1,17 @@
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
-import { Violation } from './frames.ts'
+import { COMPRESSION_ERROR, Violation } from './frames.ts'
 import { HeaderTable } from './header-table.ts'
 import { decodeHeaders, encodeHeaders } from './hpack.ts'
 
-const decode = (hex: string, table?: HeaderTable) => decodeHeaders(Buffer.from(hex.replaceAll(' ', ''), 'hex'), table)
+const decode = (hex: string, table?: HeaderTable) =>
+  Object.fromEntries(decodeHeaders(Buffer.from(hex.replaceAll(' ', ''), 'hex'), table)!)
 
 describe('HPACK', () => {
   it('round-trips headers of any length', () => {
     const lengths = [0, 1, 126, 127, 128, 254, 255, 16_510, 16_511, 60_000]
     const headers = Object.fromEntries(lengths.map((length) => [`h${length}`, 'ä'.repeat(length)]))
-    expect(decodeHeaders(encodeHeaders(headers))).toEqual(headers)
+    expect(decodeHeaders(encodeHeaders(headers))).toEqual(Object.entries(headers))
   })
 
   it('decodes the examples from RFC 7541', () => {
@@ -33,11 +34,40 @@ describe('HPACK', () => {
 
   it.each([
     ['an invalid header table index', 'be'],
+    ['wrong padding', '00 81 18 00'],
+    ['wrong padding', '00 82 1fff 00'],
+    ['a table size update after a header', '88 20'],
+    ['a header table that is too large', '3f e21f'],
     ['truncated', '00 05 6162'],
     ['too large', '00 7f ffffffffff 01'],
     ['wrong Huffman code', '00 84 ffffffff 00'],
   ])('rejects malformed headers: %s', (why, hex) => {
     expect(() => decode(hex)).toThrow(why)
+  })
+
+  it('keeps the table up to date while it skips an oversized list', () => {
+    const table = new HeaderTable(70)
+    expect(decodeHeaders(Buffer.from(`${'88'.repeat(10_000)}4001610131`, 'hex'), table)).toBeNull()
+    expect(decode('be', table)).toEqual({ a: '1' })
+  })
+
+  it('decodes or rejects a series of corrupted blocks that share a table', () => {
+    const valid = Buffer.from('3f45408825a849e95ba97d7f8925a849e95bb8e8b4bfbe885885aec3771a4bbe', 'hex')
+    const edits = fc.array(fc.tuple(fc.nat(valid.length - 1), fc.nat(255)), { maxLength: 2 })
+    const check = (blocks: [number, number][][]) => {
+      const table = new HeaderTable(4_096)
+      for (const changes of blocks) {
+        const block = Buffer.from(valid)
+        for (const [at, byte] of changes) block[at] = byte
+        try {
+          decodeHeaders(block, table)
+        } catch (error) {
+          return changes.length > 0 && error instanceof Violation && error.code === COMPRESSION_ERROR
+        }
+      }
+      return true
+    }
+    fc.assert(fc.property(fc.array(edits), check), { numRuns: 2_000 })
   })
 
   it('decodes or rejects arbitrary bytes without throwing any other error', () => {

@@ -1,10 +1,13 @@
-import { Violation } from './frames.ts'
-import { HeaderTable } from './header-table.ts'
+import { COMPRESSION_ERROR, Violation } from './frames.ts'
+import { bytesOf, type Field, HeaderTable } from './header-table.ts'
 
 // HPACK, the header encoding of HTTP/2 (RFC 7541).
 
 /** Header values, keyed by lowercase name. The strings are Latin-1, with one character per byte. */
 export type Headers = Readonly<Record<string, string>>
+
+/** The maximum size of the decoded headers of one request or response. */
+export const HEADER_LIST_BYTES_MAX = 256 * 1024
 
 /** Encodes the headers without compression. Every HPACK decoder accepts this form. */
 export function encodeHeaders(headers: Headers): Buffer {
@@ -22,12 +25,12 @@ function literal(text: string): string {
 
 /**
  * Decodes a header block. Decoding may update `table`, the connection's header table. Throws a `Violation` if the block
- * is malformed.
+ * is malformed. Returns null if the fields exceed `HEADER_LIST_BYTES_MAX`; the table then remains usable.
  */
-export function decodeHeaders(block: Buffer, table = new HeaderTable()): Headers {
+export function decodeHeaders(block: Buffer, table = new HeaderTable()): readonly Field[] | null {
   let at = 0
   const byte = (): number => {
-    if (at >= block.length) throw new Violation('truncated headers')
+    if (at >= block.length) throw new Violation('truncated headers', COMPRESSION_ERROR)
     return block.readUInt8(at++)
   }
   /**
@@ -37,7 +40,7 @@ export function decodeHeaders(block: Buffer, table = new HeaderTable()): Headers
   const number = (first: number, prefix: number): number => {
     let value = first & prefix
     for (let shift = 0, more = value === prefix; more; shift += 7) {
-      if (shift > 21) throw new Violation('a number in headers that is too large')
+      if (shift > 21) throw new Violation('a number in headers that is too large', COMPRESSION_ERROR)
       const next = byte()
       value += (next & 127) << shift
       more = next >= 128
@@ -47,25 +50,28 @@ export function decodeHeaders(block: Buffer, table = new HeaderTable()): Headers
   const text = (): string => {
     const first = byte()
     const length = number(first, 127)
-    if (length > block.length - at) throw new Violation('truncated headers')
+    if (length > block.length - at) throw new Violation('truncated headers', COMPRESSION_ERROR)
     const bytes = block.subarray(at, at + length)
     at += length
     return (first >= 128 ? decodeHuffman(bytes) : bytes).toString('latin1')
   }
 
-  const headers = new Map<string, string>()
+  const fields: Field[] = []
+  let listBytes = 0
   while (at < block.length) {
     const first = byte()
     const index = number(first, first >= 128 ? 127 : first >= 64 ? 63 : first >= 32 ? 31 : 15)
-    if (first >> 5 === 1) table.resize(index)
-    else if (first >= 128) headers.set(...table.at(index))
-    else {
-      const field = [index === 0 ? text() : table.at(index)[0], text()] as const
-      if (first >= 64) table.add(field)
-      headers.set(...field)
+    if (first >> 5 === 1) {
+      if (listBytes > 0) throw new Violation('a table size update after a header', COMPRESSION_ERROR)
+      table.resize(index)
+      continue
     }
+    const field: Field = first >= 128 ? table.at(index) : [index === 0 ? text() : table.at(index)[0], text()]
+    if (first >> 6 === 1) table.add(field)
+    listBytes += bytesOf(field)
+    if (listBytes <= HEADER_LIST_BYTES_MAX) fields.push(field)
   }
-  return Object.fromEntries(headers)
+  return listBytes <= HEADER_LIST_BYTES_MAX ? fields : null
 }
 
 /**
@@ -85,7 +91,9 @@ const BYTES_BY_BITS: readonly number[][] = Array.from({ length: 31 }, () => [])
 for (const [byte, digit] of [...CODE_BITS].entries()) BYTES_BY_BITS[Number.parseInt(digit, 36)]?.push(byte)
 
 function decodeHuffman(coded: Buffer): Buffer {
-  const bytes: number[] = []
+  // The shortest code has five bits.
+  const bytes = Buffer.allocUnsafe(Math.floor((coded.length * 8) / 5))
+  let length = 0
   /**
    * `bits` is the number of bits read so far for the current Huffman code. Once the code is complete, `rank` is its
    * index among the codes of the same length.
@@ -96,15 +104,18 @@ function decodeHuffman(coded: Buffer): Buffer {
       bits += 1
       rank = 2 * rank + ((byte >> shift) & 1)
       const candidates = BYTES_BY_BITS[bits]
-      if (candidates === undefined) throw new Violation('a header with a wrong Huffman code')
+      if (candidates === undefined) throw new Violation('a header with a wrong Huffman code', COMPRESSION_ERROR)
       const found = candidates[rank]
       if (found === undefined) rank -= candidates.length
       else {
-        bytes.push(found)
+        bytes[length++] = found
         bits = 0
         rank = 0
       }
     }
   }
-  return Buffer.from(bytes)
+  const padding = (1 << bits) - 1
+  if (bits > 7 || ((coded.at(-1) ?? 0) & padding) !== padding)
+    throw new Violation('a header with wrong padding', COMPRESSION_ERROR)
+  return bytes.subarray(0, length)
 }

@@ -5,6 +5,7 @@ import {
   CANCEL,
   DATA,
   END_STREAM,
+  FLOW_CONTROL_ERROR,
   FRAME_HEADER_BYTES,
   frame,
   headersFrames,
@@ -30,6 +31,8 @@ export interface Status {
 
 /** The event handlers of a stream. They are never invoked synchronously from a method such as `write` or `cancel`. */
 export interface StreamEvents {
+  /** Set by a server if the request is plain HTTP. `message` then receives arbitrary chunks of the body. */
+  readonly isRaw?: boolean
   /** Called with the response headers, or with the trailers if `isLast` is true. */
   headers?(headers: Headers, isLast: boolean): void
   message(bytes: Buffer): void
@@ -62,7 +65,7 @@ export interface StreamConnection {
   encodeHeaders(headers: Headers): Buffer
   /** Writes bytes that complete a DATA frame with a payload of `payloadBytes`, which must not exceed `room`. */
   writeData(bytes: Uint8Array, payloadBytes: number, written?: WriteCallback): void
-  forget(stream: Stream): void
+  forget(stream: Stream, wasReset: boolean): void
 }
 
 /** Queued output: either data, which is subject to flow control, or complete frames. */
@@ -85,6 +88,10 @@ export class Stream {
   isKnown: boolean
   /** The number of bytes of data received, including incomplete messages. */
   bytesRead = 0
+  /** The number of bytes of data that the request has announced, if any. */
+  contentLength: number | undefined
+  /** Whether the peer has sent END_STREAM. */
+  hasPeerEnded = false
   readonly #connection: StreamConnection
   readonly #events: StreamEvents
   /** The send window, in bytes. */
@@ -148,7 +155,7 @@ export class Stream {
         : headersFrames(this.id, this.#connection.encodeHeaders(trailers), END_STREAM)
     this.#enqueue({ bytes, kind: 'last frames' })
     if (this.#localState === 'open') this.#localState = 'ending'
-    if (trailers !== undefined) this.#stopReading()
+    if (trailers !== undefined || this.#events.isRaw) this.#stopReading()
   }
 
   /** Closes the stream immediately and discards unsent data. */
@@ -171,6 +178,10 @@ export class Stream {
 
   // --- Methods called by the connection ---
 
+  get window(): number {
+    return this.#window
+  }
+
   /** Bytes received but not yet delivered as messages. */
   get unreadBytes(): number {
     return this.#messages.unreadBytes
@@ -185,15 +196,17 @@ export class Stream {
    * including padding.
    */
   receiveData(source: Buffer, start: number, end: number, paddedSize: number): number {
-    if (this.#remoteState !== 'open') return 0
     this.bytesRead += end - start
+    if (this.#remoteState !== 'open') return 0
     this.#uncreditedBytes += paddedSize
-    if (this.#uncreditedBytes > STREAM_WINDOW_BYTES) throw new Violation('more data than the window allows')
+    if (this.#uncreditedBytes > STREAM_WINDOW_BYTES)
+      throw new Violation('more data than the window allows', FLOW_CONTROL_ERROR)
     this.#messages.add(source, start, end)
     return this.#deliver()
   }
 
   receiveEnd(): void {
+    this.hasPeerEnded = true
     if (this.#remoteState === 'open') this.#remoteState = 'ending'
     this.#deliver()
   }
@@ -251,7 +264,7 @@ export class Stream {
   #deliver(): number {
     let count = 0
     while (!this.#isPaused) {
-      const message = this.#messages.next()
+      const message = this.#events.isRaw ? this.#messages.rest() : this.#messages.next()
       if (message === null) break
       if (message instanceof InvalidMessage) {
         this.#stopReading()
@@ -283,7 +296,8 @@ export class Stream {
 
   #closeIfDone(): void {
     if (this.#localState === 'ended' && this.#remoteState === 'ended') this.#close('', null)
-    else if (this.#localState === 'ended' && this.#remoteState === 'ignored') this.#close('', NO_ERROR)
+    else if (this.#localState === 'ended' && this.#remoteState === 'ignored')
+      this.#close('', this.hasPeerEnded ? null : NO_ERROR)
   }
 
   /** Closes the stream. `reset` is the error code to send in an RST_STREAM frame, or null to send none. */
@@ -294,7 +308,7 @@ export class Stream {
     this.#stopReading()
     this.#unsent.length = 0
     if (reset !== null && this.isKnown) this.#connection.write(numbersFrame(RST_STREAM, this.id, reset))
-    this.#connection.forget(this)
+    this.#connection.forget(this, reset !== null)
     nextTick(() => this.#events.closed(why))
   }
 }
