@@ -60,6 +60,14 @@ describe('a call from the HTTP thread to its node', () => {
     line.cancel()
   })
 
+  it('holds back later frames too while an acknowledgement is outstanding', async () => {
+    const { line, call, numbers } = open()
+    call.write(Buffer.alloc(20_000 * FRAME.length, FRAME), () => undefined)
+    const received = await new Promise((resolve) => call.write(FRAME, () => resolve(numbers.length)))
+    expect(received).toBeGreaterThanOrEqual(20_000)
+    line.cancel()
+  })
+
   it('reports a rejection by the node after the last frame', async () => {
     const { call, numbers, endings } = open()
     call.write(FRAME, () => undefined)
