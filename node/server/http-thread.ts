@@ -18,7 +18,7 @@ import { isExposed } from './protect.ts'
 const RESTART_MS = 1_000
 const RESTART_MS_MAX = 30_000
 /**
- * How long to wait for the thread to exit before terminating it, in ms. The thread itself waits up to one second for
+ * How long to wait for the thread to exit before terminating it, in ms. The thread itself waits up to two seconds for
  * in-flight requests to finish.
  */
 const CLOSE_MS_MAX = 3_000
@@ -38,8 +38,8 @@ export const FRONTENDS = {
 
 type Frontend = (typeof FRONTENDS)['http']
 
-/** Maximum number of connections per frontend thread. */
-const CONNECTIONS_MAX = 1_000
+/** Maximum number of connections per frontend. Each Kubernetes API server opens one for each resource type. */
+const CONNECTIONS_MAX = { http: 1_000, etcd: 20_000 }
 
 /** The interval in ms at which the node tells the etcd frontend whether a leader is known. */
 const LEADER_REPORT_MS = 100
@@ -159,7 +159,7 @@ export function startFrontends(
 ) {
   const { http, etcd, address, addresses, tls } = settings
   const servers = [address, ...addresses.filter((other) => other !== address)]
-  const connectionsMax = Math.min(CONNECTIONS_MAX, Math.floor(clients / 4))
+  let allConnectionsMax = 0
   const isPlain = tls === null || tls.isOptional
   const hasHistory = postgresUrlOf(settings) === null
   const threads: HttpThread[] = []
@@ -174,6 +174,8 @@ export function startFrontends(
   const reporting = etcd === null ? undefined : setInterval(reportLeader, LEADER_REPORT_MS).unref()
   const open = async (name: keyof typeof FRONTENDS, own: Settings['http']): Promise<void> => {
     if (own === null) return
+    const connectionsMax = Math.min(CONNECTIONS_MAX[name], Math.floor(clients / 4))
+    allConnectionsMax += connectionsMax
     const options = { ...own, servers, tls, connectionsMax, hasHistory, leaderlessMs, version: VERSION }
     const thread = new HttpThread(FRONTENDS[name], options, log)
     threads.push(thread)
@@ -191,7 +193,7 @@ export function startFrontends(
   const opened = [open('http', http), open('etcd', etcd === null ? null : { address: etcd, origins: [] })]
   return {
     /** The frontends' share of the connection limit. */
-    connectionsMax: threads.length * connectionsMax,
+    connectionsMax: allConnectionsMax,
     /** Resolves when all frontends are serving. Never resolves if one of them has failed. */
     ready: Promise.all(opened).then(() => undefined),
     /** Connects the frontends to the node. Call this once the node is ready to serve clients. */
