@@ -72,10 +72,16 @@ export class FakeEtcd {
       if (password !== this.password) throw authenticationFailed()
       return { header: headerAt(0), token: this.token }
     })
-    const port = { methods, sessions: NONE, leadership: new Leadership() }
+    const port = {
+      methods,
+      sessions: NONE,
+      leadership: new Leadership(),
+      onLimit: () => {},
+      streams: new Set<() => void>(),
+    }
     server.on(server instanceof TlsServer ? 'secureConnection' : 'connection', (socket: Socket) => {
       socket.on('error', () => socket.destroy())
-      detectProtocol(socket, () => acceptCalls(socket, (call, gone) => serveGrpc(call, port, gone)))
+      detectProtocol(socket, () => acceptCalls(socket, (call, gone) => serveGrpc(call, port, gone), port.onLimit))
     })
   }
 

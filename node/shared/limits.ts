@@ -1,4 +1,5 @@
 import { MESSAGE_BYTES_MAX, STREAM_WINDOW_BYTES } from '../../proto/transport/http2/frames.ts'
+import { RESTORE_REVISIONS } from '../../proto/util/revisions.ts'
 
 const KiB = 1024
 const MiB = 1024 * KiB
@@ -61,7 +62,7 @@ export const LIMITS = {
    * A restored cluster must not reuse the original cluster's revisions. The original may have kept running after the
    * backup, so we can only estimate its last revision. Watches also use the large gap to detect a restore.
    */
-  restoreRevisions: 86_400_000_000,
+  restoreRevisions: RESTORE_REVISIONS,
   /** Maximum number of backups that a node serves concurrently. Each one occupies one of lmdb's 126 readers. */
   backupsMax: 16,
   /** Maximum size of a stored row key. This is lmdb's limit with 4 KiB pages. */

@@ -78,7 +78,10 @@ test('using a lease requires permission for its attached keys, on every node', a
     const ask = async (token: string, path: string, request: object): Promise<unknown> => {
       const tls = ['--cacert', client.ca, '--cert', client.cert, '--key', client.key]
       const post = ['-H', `Authorization: ${token}`, '-d', JSON.stringify(request), `https://${address}/v3/${path}`]
-      return JSON.parse((await runCommand(['curl', '-s', ...tls, ...post])).stdout)
+      // Like a proxy, curl offers both versions of HTTP.
+      const { stdout, stderr } = await runCommand(['curl', '-s', '-w', '%{stderr}%{http_version}', ...tls, ...post])
+      expect(stderr).toBe('2')
+      return JSON.parse(stdout)
     }
     const ID = String(index + 1)
     const key = base64('a/leased')

@@ -39,6 +39,7 @@ function callWith(
     intercept(program, (changed) => node.session.execute(changed, mayWrite))
   const use = (act: (pooled: object) => unknown) => act({ session: { execute } })
   const sessions = {
+    admission: { status: async () => ({ members: [] }) },
     with: (_: string, act: () => unknown) => use(act),
     run: (_: string, __: number, act: () => unknown) =>
       hasLeader ? use(act) : Promise.reject(new DecreeError('unreachable', 'no leader')),
@@ -108,6 +109,32 @@ test('only the first page of a list counts the keys', async () => {
     keyValues.range(call, range(`${key}\0`, 'z', { limit: 1n, revision: first.header!.revision }).value)
   expect([first, await pageAfter('a'), await pageAfter('b')].map(({ count }) => count)).toEqual([3n, 2n, 1n])
   expect(counts).toBe(1)
+})
+
+test('a failed compare-and-swap runs again if the cluster did not store its result', async () => {
+  let isCut = false
+  const call = callWith(async (program, execute) => {
+    const answer = await execute(program)
+    if (answer.$case !== 'committed' || isCut || !program.text.includes('$revision')) return answer
+    isCut = true
+    return { ...answer, value: { ...answer.value, value: encodeValue(null, 'null'), complete: false } }
+  })
+  const request = txn([compare('a', { target: Target.MOD })], [put('a')], [range('a')])
+  const { succeeded, responses } = await keyValues.txn(call, request.value)
+  expect([isCut, succeeded]).toEqual([true, false])
+  expect(responses).toMatchObject([{ response: { value: { kvs: [{ value: Buffer.from('1') }] } } }])
+})
+
+test('a range with a limit is shortened to fit the memory limit, and its pages skip no key', async () => {
+  const call = { ...callWith((program, execute) => execute(program)), readMbMax: 5 }
+  const keys = ['k\0', ...[...'0123456789'].map((digit) => `k${digit}`)]
+  for (const key of keys) await keyValues.put(call, put(key, 'x'.repeat(600_000)).value)
+  const first = await keyValues.range(call, range('k', 'l', { limit: 100n }).value)
+  const rest = range(`${keysOf(first).at(-1)}\0`, 'l', { limit: 100n, revision: first.header!.revision })
+  const second = await keyValues.range(call, rest.value)
+  expect([first, second].flatMap(keysOf)).toEqual(keys)
+  expect([first.more, first.count, second.more, second.count]).toEqual([true, 11n, false, 5n])
+  await expect(keyValues.range(call, range('k', 'l').value)).rejects.toThrow('too large')
 })
 
 describe('a transaction whose result is lost fails with an unknown outcome', () => {

@@ -10,7 +10,7 @@ const MASKS: readonly (readonly [RegExp, string])[] = [
   [/"name":"[^"]*"/g, '"name":NAME'],
   [/(http:\/\/)?127(\.\d+){3}:\d+/g, 'ADDRESS'],
   [/took = [\d.]+m?s/g, 'took = TIME'],
-  [/\b3\.4\.\d+/g, '3.4.N'],
+  [/\b3\.[45]\.\d+/g, '3.N.N'],
   // The output lines of `etcdctl endpoint status` and `etcdctl member list`.
   [
     /^(ADDRESS), [0-9a-f]+, (3\.4\.N), [\d.]+ [kM]?B, (true|false), false, \d+, \d+, \d+/gm,

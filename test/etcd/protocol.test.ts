@@ -1,6 +1,7 @@
 import { once } from 'node:events'
 import { connect as connectHttp2, type OutgoingHttpHeaders, type Settings } from 'node:http2'
 import { connect } from 'node:net'
+import { text as readText } from 'node:stream/consumers'
 import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from 'vitest'
 import { LIMITS } from '../../client/frontends/etcd/limits.ts'
 import { LeaseKeepAliveRequest, RangeRequest, WatchRequest, WatchResponse } from '../../proto/gen/etcd.ts'
@@ -31,6 +32,8 @@ const RANGE = '/etcdserverpb.KV/Range'
 const WATCH = '/etcdserverpb.Watch/Watch'
 const KEEP_ALIVE = '/etcdserverpb.Lease/LeaseKeepAlive'
 const RANGE_REQUEST = RangeRequest.encode(RangeRequest.fromJSON({ key: base64('a') })).finish()
+const metadata = (count: number) =>
+  Object.fromEntries(Array.from({ length: count }, (_, n) => [`m${n}`, 'x'.repeat(50_000)]))
 const watchRequest = (key: string) =>
   WatchRequest.encode(WatchRequest.fromJSON({ create_request: { key: base64(key) } })).finish()
 
@@ -45,7 +48,7 @@ function grpc(
   more: OutgoingHttpHeaders = {},
   settings: Settings = {},
 ) {
-  const session = connectHttp2(`http://${address}`, { settings })
+  const session = connectHttp2(`http://${address}`, { settings, maxSendHeaderBlockLength: 2 ** 22 })
   onTestFinished(() => session.destroy())
   const stream = session.request({ ':method': 'POST', ':path': path, 'content-type': 'application/grpc', ...more })
   stream.end(Buffer.concat(sent.map((message) => frameMessage(message))))
@@ -109,6 +112,21 @@ describe.each(['etcd', 'Decree'])('%s', (system) => {
 
   test('rejects a malformed message', async () => {
     expect(await grpc(address(), RANGE, [Buffer.of(10, 200)]).ended).toMatch(/^13 grpc: error unmarshalling request/)
+  })
+
+  test("serves gRPC's health service", async () => {
+    const [check, watch] = ['Check', 'Watch'].map((name) =>
+      grpc(address(), `/grpc.health.v1.Health/${name}`, [Buffer.of()]),
+    )
+    for (const call of [check, watch])
+      expect(await waitFor('the status', () => call?.messages[0])).toEqual(Buffer.of(8, 1))
+    expect(await grpc(address(), '/grpc.health.v1.Health/Check', [Buffer.of(10, 1, 97)]).ended).toBe(
+      '5 unknown service',
+    )
+  })
+
+  test('serves a call with 150 KB of metadata', async () => {
+    expect(await grpc(address(), RANGE, [RANGE_REQUEST], metadata(3)).ended).toBe('0')
   })
 
   test('serves a client whose HPACK table size is 0', async () => {
@@ -238,6 +256,68 @@ describe.each(['etcd', 'Decree'])('%s', (system) => {
 })
 
 describe('Decree', () => {
+  function openHttp2(address = decree.etcdAddress) {
+    const session = connectHttp2(`http://${address}`, { maxSendHeaderBlockLength: 2 ** 22 })
+    onTestFinished(() => session.destroy())
+    return {
+      session,
+      request: (path: string, more = {}) => session.request({ ':method': 'POST', ':path': path, ...more }),
+    }
+  }
+
+  test('serves the JSON API and the probes over HTTP/2', async () => {
+    const { request } = openHttp2()
+    const [key, value] = [base64('h2'), base64('x'.repeat(200_000))]
+    let events = ''
+    request('/v3/watch')
+      .end(JSON.stringify({ create_request: { key } }))
+      .on('data', (chunk) => {
+        events += chunk
+      })
+    await waitFor('the watch', () => events.includes('created'))
+    await readText(request('/v3/kv/put').end(JSON.stringify({ key, value })))
+    await waitFor('the event', () => events.includes(value))
+    expect(await readText(request('/v3/kv/range').end('{'))).toContain('malformed request')
+    expect(await readText(request('/v3/auth/status').end())).toMatch(/^{"header":{[^}]*}}$/)
+    expect(await readText(request('/version').end())).toBe('{"etcdserver":"3.5.24","etcdcluster":"3.5.0"}')
+    expect(await readText(request('/readyz').end())).toBe('ok\n')
+    decree.leaderlessMs.fill(1_000)
+    onTestFinished(() => void decree.leaderlessMs.fill(0))
+    const probes = ['/readyz', '/livez', '/health?serializable=true'].map((path) => readText(request(path).end()))
+    expect(await Promise.all(probes)).toEqual(['failed\n', 'ok\n', '{"health":"true"}'])
+  })
+
+  test('rejects only the call whose metadata is too large, and logs each limit once', async () => {
+    const { etcdAddress, etcdWarnings, stop } = await startWithFrontends()
+    onTestFinished(stop)
+    const { request } = openHttp2(etcdAddress)
+    await expect(readText(request('/health', metadata(20)).end())).rejects.toThrow('ENHANCE_YOUR_CALM')
+    await readText(request('/v3/kv/put').end(JSON.stringify({ key: base64('k'.repeat(2_000)) })))
+    const sockets = Array.from({ length: 101 }, () => connect(portOf(etcdAddress), hostOf(etcdAddress)))
+    await waitFor('dropped connections', () => sockets.filter(({ destroyed }) => destroyed).length === 3)
+    for (const socket of sockets) socket.destroy()
+    const reasons = [
+      'headers that are too large',
+      'a key, value or transaction is too large',
+      '99 connections are open',
+    ]
+    expect(etcdWarnings).toEqual(reasons.map((why) => ({ why })))
+  })
+
+  test('announces a shutdown, finishes the calls in progress and ends the watches', async () => {
+    const { etcdAddress, stop } = await startWithFrontends()
+    const { session, request } = openHttp2(etcdAddress)
+    const put = request('/v3/kv/put')
+    await readText(request('/health').end())
+    const watch = grpc(etcdAddress, WATCH, [watchRequest('w')])
+    await waitFor('the watch', () => watch.messages.length === 1)
+    const stopped = stop()
+    await once(session, 'goaway')
+    expect(await readText(put.end('{"key":"YQ=="}'))).toContain('"revision":"2"')
+    expect(await watch.ended).toBe('14 etcdserver: server stopped')
+    await stopped
+  })
+
   test('reports revision 1 while it is empty, and revision 2 for the first write', async () => {
     const { etcdAddress, stop } = await startWithFrontends()
     onTestFinished(stop)

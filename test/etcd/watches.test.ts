@@ -191,7 +191,7 @@ test('a client that reads slowly receives every event', async () => {
   expect(versions).toEqual(Array.from({ length: 13 }, (_, index) => index + 1))
 })
 
-test('after a restart, a watch that has missed events is cancelled, and one that has missed none continues', async () => {
+test('after a restart, old revisions are readable, and only a watch that has missed events is cancelled', async () => {
   const [node, address] = [decree.nodes.addresses[2]!, decree.addresses[2]!]
   let start: number
   let latest: number
@@ -206,6 +206,9 @@ test('after a restart, a watch that has missed events is cancelled, and one that
   await decree.nodes.kill(node)
   decree.nodes.start(node)
   await waitFor('the node', async () => (await fetch(`http://${address}/health`)).ok)
+  const page = JSON.stringify({ ...prefix('restart'), revision: start, limit: 1 })
+  const read = await fetch(`http://${address}/v3/kv/range`, { method: 'POST', body: page })
+  expect(await read.json()).toMatchObject({ kvs: [putOf('restart/a', '1')], count: '1' })
   using session = new Session(address)
   await session.create({ ...prefix('restart'), start_revision: start })
   const { canceled, compactRevision, events } = await session.next()

@@ -15,12 +15,15 @@ export async function startWithFrontends(settings: { readonly historyTime?: stri
   const db = await connect(address)
   const options = { address: etcdAddress, servers: [address], tls: null, origins: [], connectionsMax: 99, version: '1' }
   const leaderlessMs = new Int32Array(1)
-  const closeEtcd = await serveEtcd({ ...options, leaderlessMs }, SILENT, null)
+  const etcdWarnings: object[] = []
+  const log = { ...SILENT, warn: (fields: object) => etcdWarnings.push(fields) }
+  const closeEtcd = await serveEtcd({ ...options, leaderlessMs }, log, null)
   const http = await createApp(options, SILENT)
   await checkResponses(http)
   return {
     address,
     etcdAddress,
+    etcdWarnings,
     /** Lets a test make the node appear leaderless to the etcd frontend. See `ServingOptions`. */
     leaderlessMs,
     db,

@@ -16,6 +16,10 @@ export interface EtcdCall {
   /** Fires when the client goes away. */
   readonly signal: AbortSignal
   readonly sessions: SessionPool
+  /** Logs that a limit was reached. */
+  readonly onLimit: (why: string) => void
+  /** The limit on the entries that the call reads, in MB. Default: `LIMITS.connectionMbMax`. */
+  readonly readMbMax?: number
   /**
    * Reserves memory for this call. All calls on a connection share one memory budget. Throws an `EtcdError` if the
    * budget is exceeded.
@@ -107,7 +111,7 @@ const NEEDS_SESSION = { text: 'if false { delete "k"; }', parameters: [] }
  * revision 0, because etcd starts at 1 and uses 0 to mean "current".
  */
 async function leaveRevisionZero(
-  { sessions, timeoutMs, signal }: Omit<EtcdCall, 'token'>,
+  { sessions, timeoutMs, signal }: Pick<EtcdCall, 'sessions' | 'timeoutMs' | 'signal'>,
   { session }: PooledSession,
 ): Promise<void> {
   const options = { timeoutMs, signal }

@@ -11,9 +11,9 @@ import { authenticationFailed, EtcdError, unsupportedFeature } from './errors.ts
 
 /**
  * The etcd version that Decree reports to clients. Some clients choose their URL paths by version, and Kubernetes
- * requests watch progress only from servers that report 3.4.31 or later.
+ * requests watch progress only from 3.5.13 or later. kubeadm 1.34.3 requires 3.5.24.
  */
-export const VERSION = '3.4.31'
+export const VERSION = '3.5.24'
 
 /** How this node appears to etcd clients. */
 export interface EtcdEndpoint {
@@ -77,6 +77,7 @@ export const maintenance: ServiceHandlers<typeof MaintenanceDefinition> = {
 }
 
 export const authentication = {
+  authStatus: async (call) => ({ header: headerAt(0), enabled: !(await isValid(call, '')) }),
   /** Validates the password as a Decree access token, and returns it as the auth token for later requests. */
   async authenticate(call, { password }) {
     if (await isValid(call, '')) throw new EtcdError(status.FAILED_PRECONDITION, 'authentication is not enabled')

@@ -10,7 +10,7 @@ import { asBool, isNull } from '../../wire/parts.ts'
 import { type EtcdCall, headerAt, run } from './call.ts'
 import { numericOperand } from './comparisons.ts'
 import { foundEntry } from './entries.ts'
-import { isTooLarge, leaseNotFound, resultLost } from './errors.ts'
+import { isTooLarge, leaseNotFound } from './errors.ts'
 import { fixed } from './fixed-programs.ts'
 import { keyOf, leaseKey, storedValue } from './keys.ts'
 import { buildRangeResponse } from './order.ts'
@@ -40,9 +40,9 @@ export async function compareAndSwap(call: EtcdCall, request: TxnRequest): Promi
   if (answer === undefined) return undefined
   if (answer.$case === 'aborted') throw leaseNotFound()
   const { revision, value, complete } = answer.value
-  // The cluster saves results to answer retries, but omits very large values. An omitted `value` is null, so the code
-  // below would wrongly report a successful swap.
-  if (!complete) throw resultLost()
+  // The cluster saves results to answer retries, but omits very large values. Only a failed comparison returns such a
+  // value, so nothing was written, and the transaction can run again.
+  if (!complete) return undefined
   const header = innerHeader(revision)
   const succeeded = isNull(value)
   let response: ResponseOp['response']

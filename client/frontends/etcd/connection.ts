@@ -14,6 +14,7 @@ import { LIMITS } from './limits.ts'
 const PROFILE: ServerProfile = {
   opening: PUBLIC_OPENING,
   tableBytes: DEFAULT_TABLE_BYTES,
+  headerBlockBytesMax: LIMITS.headerBlockBytesMax,
   callsMax: LIMITS.callsMax,
   // Do not limit the number of calls over a connection's lifetime, because watches keep connections open for days.
   lifetimeCallsMax: Number.POSITIVE_INFINITY,
@@ -44,33 +45,42 @@ export function detectProtocol(socket: Socket, found: (isHttp2: boolean) => void
 }
 
 /**
- * Accepts gRPC calls on a socket that has received the HTTP/2 preface, and passes each call to `serve`.
+ * Accepts calls on a socket that has received the HTTP/2 preface, and passes each call to `serve`.
  *
  * `serve` is responsible for calling `call.end()`, and must never reject. Its `disconnected` signal fires when the
  * connection closes.
  */
-export function acceptCalls(socket: Socket, serve: (call: GrpcCall, disconnected: AbortSignal) => Promise<void>): void {
+export function acceptCalls(
+  socket: Socket,
+  serve: (call: Http2Call, disconnected: AbortSignal) => Promise<void>,
+  onLimit: (why: string) => void,
+): Http2Connection {
   const shared: ConnectionState = { socket, heldBytes: 0 }
   /** The number of calls being served. A cancelled call counts until its handler finishes. */
   let serving = 0
   const disconnected = new AbortController()
   const called = (headers: Headers, accept: (events: StreamEvents) => Stream): void => {
-    const call = new GrpcCall(shared, headers, accept)
-    if (!headers['content-type']?.startsWith('application/grpc')) call.rejectContentType()
-    else if (serving >= LIMITS.callsMax) call.end(tooManyRequests())
-    else {
+    const call = new Http2Call(shared, headers, accept)
+    if (serving >= LIMITS.callsMax) {
+      onLimit('callsMax')
+      if (!call.isGrpc) call.respond({ ':status': '429' })
+      call.end(tooManyRequests('callsMax'))
+    } else {
       serving += 1
       void serve(call, disconnected.signal).then(() => {
         serving -= 1
       })
     }
   }
-  new Http2Connection({ called, closed: () => disconnected.abort() }, PROFILE).attach(socket)
+  const connection = new Http2Connection({ called, rejected: onLimit, closed: () => disconnected.abort() }, PROFILE)
+  connection.attach(socket)
+  return connection
 }
 
-/** The server side of a gRPC call. It sends and receives messages as raw bytes. */
-export class GrpcCall {
+/** The server side of an HTTP/2 call. It sends and receives encoded gRPC messages, or chunks of a plain HTTP body. */
+export class Http2Call {
   readonly headers: Headers
+  readonly isGrpc: boolean
   readonly #shared: ConnectionState
   readonly #stream: Stream
   /** The next request, waiting for `receive` to pick it up. The stream is paused in the meantime. */
@@ -93,7 +103,9 @@ export class GrpcCall {
   constructor(shared: ConnectionState, headers: Headers, accept: (events: StreamEvents) => Stream) {
     this.headers = headers
     this.#shared = shared
+    this.isGrpc = headers['content-type']?.startsWith('application/grpc') === true
     this.#stream = accept({
+      isRaw: !this.isGrpc,
       message: (bytes) => {
         this.#request = bytes
         this.#stream.pause()
@@ -102,7 +114,9 @@ export class GrpcCall {
       finished: () => this.#finish('finished'),
       misread: ({ code }) =>
         this.#finish(
-          code === status.INTERNAL ? unsupportedFeature('compression', 'Send uncompressed messages.') : tooLarge(),
+          code === status.INTERNAL
+            ? unsupportedFeature('compression', 'Send uncompressed messages.')
+            : tooLarge('requestBytesMax'),
         ),
       closed: () => {
         this.#isClosed = true
@@ -125,7 +139,8 @@ export class GrpcCall {
    * failed or been cancelled, or if a size limit is exceeded.
    */
   async receive(): Promise<Buffer | null> {
-    this.#release()
+    // The reader of a plain body may still hold the earlier chunks.
+    if (this.isGrpc) this.#release()
     if (this.#request === null && this.#endReason === null) {
       await new Promise<void>((resolve) => {
         this.#wakeReceiver = resolve
@@ -134,7 +149,7 @@ export class GrpcCall {
     const request = this.#request
     this.#request = null
     if (request === null && this.#endReason instanceof EtcdError) throw this.#endReason
-    if (request !== null && request.length > LIMITS.requestBytesMax) throw tooLarge()
+    if (this.isGrpc && (request?.length ?? 0) > LIMITS.requestBytesMax) throw tooLarge('requestBytesMax')
     if (request !== null) this.reserve(request.length)
     this.#stream.resume()
     return request
@@ -146,7 +161,7 @@ export class GrpcCall {
    */
   readonly reserve = (bytes: number): void => {
     if (this.#hasEnded) return
-    if (this.#shared.heldBytes > LIMITS.connectionMbMax * 1e6) throw tooManyRequests()
+    if (this.#shared.heldBytes > LIMITS.connectionMbMax * 1e6) throw tooManyRequests('connectionMbMax')
     this.#shared.heldBytes += bytes
     this.#reservedBytes += bytes
   }
@@ -157,9 +172,9 @@ export class GrpcCall {
   }
 
   /** Sends the response headers if they have not been sent yet. */
-  respond(): void {
+  respond(headers: Headers = RESPONSE_HEADERS): void {
     this.#batchWrites()
-    if (!this.#hasResponded) this.#stream.sendHeaders(RESPONSE_HEADERS)
+    if (!this.#hasResponded) this.#stream.sendHeaders(headers)
     this.#hasResponded = true
   }
 
@@ -175,7 +190,8 @@ export class GrpcCall {
       }
       this.#unsent.add(settle)
       this.#shared.heldBytes += bytes
-      if (parts.length === 1) this.#stream.write(parts[0] as Uint8Array, settle)
+      if (!this.isGrpc) this.#stream.writeData(parts, settle)
+      else if (parts.length === 1) this.#stream.write(parts[0] as Uint8Array, settle)
       else this.#stream.writeData([messagePrefix(bytes), ...parts], settle)
     })
   }
@@ -184,16 +200,13 @@ export class GrpcCall {
   end(error?: EtcdError): void {
     this.#hasEnded = true
     this.#release()
+    if (!this.isGrpc) return this.#stream.end()
     const trailers =
       error === undefined
         ? { 'grpc-status': '0' }
         : { 'grpc-status': String(error.code), 'grpc-message': percentEncode(error.message) }
     this.#batchWrites()
     this.#stream.end(this.#hasResponded ? trailers : { ...RESPONSE_HEADERS, ...trailers })
-  }
-
-  rejectContentType(): void {
-    this.#stream.end({ ':status': '415' })
   }
 
   #finish(last: 'finished' | EtcdError): void {

@@ -5,6 +5,8 @@ import { isInvalidTokenError } from '../shared/refusal.ts'
 /** An error with etcd's status code and message, which etcd clients match on. */
 export class EtcdError extends Error {
   readonly code: status
+  /** The limit that the request exceeded, if any, for the node's log. etcd's messages do not identify the limit. */
+  limit: string | undefined
 
   /** `source` is the message prefix that names the etcd component. */
   constructor(code: status, message: string, source = 'etcdserver: ') {
@@ -16,6 +18,9 @@ export class EtcdError extends Error {
 /** Thrown when a request exceeds a limit. The request has had no effect. */
 export class TooLargeError extends EtcdError {}
 
+const PROGRAM_LIMIT = 'a key, value or transaction is too large'
+
+const exceeding = (limit: string, error: EtcdError) => Object.assign(error, { limit })
 const invalid = (message: string) => () => new EtcdError(status.INVALID_ARGUMENT, message)
 
 export const emptyKey = invalid('key is not provided')
@@ -23,10 +28,11 @@ export const keyNotFound = invalid('key not found')
 export const valueProvided = invalid('value is provided')
 export const leaseProvided = invalid('lease is provided')
 export const duplicateKey = invalid('duplicate key given in txn request')
-export const tooManyOperations = invalid('too many operations in txn request')
+export const tooManyOperations = () => exceeding('too many operations', invalid('too many operations in txn request')())
 export const invalidSortOption = invalid('invalid sort option')
 export const reservedKey = (prefix: string) => invalid(`keys that start with ${prefix} are reserved for leases`)()
-export const tooLarge = () => new TooLargeError(status.INVALID_ARGUMENT, 'request is too large')
+export const tooLarge = (limit = PROGRAM_LIMIT) =>
+  exceeding(limit, new TooLargeError(status.INVALID_ARGUMENT, 'request is too large'))
 export const authenticationFailed = invalid('authentication failed, invalid user ID or password')
 export const permissionDenied = () => new EtcdError(status.PERMISSION_DENIED, 'permission denied')
 export const compacted = () => new EtcdError(status.OUT_OF_RANGE, 'mvcc: required revision has been compacted')
@@ -44,7 +50,9 @@ export const noLeader = () => new EtcdError(status.UNKNOWN, 'no leader', 'electi
 export const notLeader = () => new EtcdError(status.UNKNOWN, 'not leader', 'election: ')
 export const sessionExpired = () => new EtcdError(status.UNKNOWN, 'session is expired', 'mutex: ')
 export const clusterHasNoLeader = () => new EtcdError(status.UNAVAILABLE, 'no leader')
-export const tooManyRequests = () => new EtcdError(status.RESOURCE_EXHAUSTED, 'too many requests')
+export const tooManyRequests = (limit: string) =>
+  exceeding(limit, new EtcdError(status.RESOURCE_EXHAUSTED, 'too many requests'))
+export const serverStopped = () => new EtcdError(status.UNAVAILABLE, 'server stopped')
 export const noLeaderKey = () => new EtcdError(status.UNKNOWN, '"leader" field must be provided', '')
 
 /**
@@ -62,9 +70,6 @@ export function unsupportedFeature(what: string, instead: string): EtcdError {
 
 /** The etcd status and message for each library error code. */
 const ETCD_ERRORS: { readonly [code in ErrorCode]?: readonly [status, string] } = {
-  limit_exceeded: [status.INVALID_ARGUMENT, 'request is too large'],
-  invalid_key: [status.INVALID_ARGUMENT, 'request is too large'],
-  overloaded: [status.RESOURCE_EXHAUSTED, 'too many requests'],
   timeout: [status.UNAVAILABLE, 'request timed out'],
   conflict: [status.UNAVAILABLE, 'request timed out'],
   session_expired: [status.UNAVAILABLE, 'request timed out'],
@@ -81,6 +86,8 @@ export function etcdError(error: unknown, token = ''): EtcdError {
     if (token === '') return new EtcdError(status.INVALID_ARGUMENT, 'user name is empty')
     return new EtcdError(status.UNAUTHENTICATED, 'invalid auth token')
   }
+  if (code === 'limit_exceeded' || code === 'invalid_key') return tooLarge()
+  if (code === 'overloaded') return tooManyRequests('the cluster is overloaded, or too many access tokens are in use')
   const isEnd = code === 'cancelled' || code === 'closed'
   return new EtcdError(...(ETCD_ERRORS[code] ?? ([isEnd ? status.CANCELLED : status.INTERNAL, message] as const)))
 }

@@ -1,15 +1,15 @@
 import { status } from '@grpc/grpc-js'
 import type { Codec } from './call.ts'
-import type { GrpcCall } from './connection.ts'
+import type { Http2Call } from './connection.ts'
 import { encodeResponse } from './encoding.ts'
 import { EtcdError, etcdError, unsupportedFeature } from './errors.ts'
 import { LIMITS } from './limits.ts'
 import { converse, type Method, type Port, unknownMethod } from './methods.ts'
 
 /** Serves a gRPC call. `disconnected` fires when the connection closes. Never rejects. */
-export async function serveGrpc(grpc: GrpcCall, port: Port, disconnected: AbortSignal): Promise<void> {
+export async function serveGrpc(grpc: Http2Call, port: Port, disconnected: AbortSignal): Promise<void> {
   const { headers } = grpc
-  const { methods, sessions, leadership } = port
+  const { methods, sessions, leadership, onLimit } = port
   const path = headers[':path'] ?? ''
   const token = headers.token ?? headers.authorization ?? ''
   const needsLeader = headers.hasleader === 'true'
@@ -23,11 +23,11 @@ export async function serveGrpc(grpc: GrpcCall, port: Port, disconnected: AbortS
     // Exempt long-running calls, such as lock requests, from the connection's memory limit. Otherwise a call that is
     // waiting for a lock could fail just because other calls used up the memory.
     const reserve = isLong ? undefined : grpc.reserve
-    const call = { token, timeoutMs: timeoutOf(headers['grpc-timeout']), signal, sessions, reserve }
+    const call = { token, timeoutMs: timeoutOf(headers['grpc-timeout']), signal, sessions, reserve, onLimit }
     const send = (response: unknown) => grpc.send(encodeResponse(method.responseType, response))
     if (method.answer === undefined) {
       grpc.respond()
-      await converse(method, call, requestsOf(grpc, method), send, needsLeader ? leadership : null)
+      await converse(method, call, requestsOf(grpc, method), send, port, needsLeader)
     } else {
       const request = await grpc.receive()
       if (request === null) throw unsupportedFeature('calls without a complete request', 'Send one message.')
@@ -35,11 +35,13 @@ export async function serveGrpc(grpc: GrpcCall, port: Port, disconnected: AbortS
     }
     grpc.end()
   } catch (error) {
-    grpc.end(etcdError(error, token))
+    const failure = etcdError(error, token)
+    if (failure.limit !== undefined) onLimit(failure.limit)
+    grpc.end(failure)
   }
 }
 
-async function* requestsOf(grpc: GrpcCall, { requestType }: Method): AsyncGenerator<unknown, void> {
+async function* requestsOf(grpc: Http2Call, { requestType }: Method): AsyncGenerator<unknown, void> {
   for (let bytes = await grpc.receive(); bytes !== null; bytes = await grpc.receive()) yield decode(requestType, bytes)
 }
 

@@ -1,7 +1,7 @@
 import { HIDDEN_OWNER } from '../../../lang/keys.ts'
 import { Lru } from '../../../lang/lru.ts'
 import type { RowsQuery } from '../../../proto/gen/decree/v1/store.ts'
-import type { KeyValue, RangeRequest } from '../../../proto/gen/etcd.ts'
+import { type KeyValue, type RangeRequest, RangeRequest_SortTarget as SortTarget } from '../../../proto/gen/etcd.ts'
 import { DecreeError, type ErrorCode } from '../../errors.ts'
 import { type RowsPage, readRows } from '../../history/read.ts'
 import { encodeValue } from '../../value.ts'
@@ -10,6 +10,7 @@ import { keyValue } from './entries.ts'
 import { compacted, futureRevision, tooLarge } from './errors.ts'
 import { LIMITS } from './limits.ts'
 import { firstByKey, planRead } from './order.ts'
+import { readFromOtherNodes } from './other-nodes.ts'
 import { rangeOf, spansOf } from './ranges.ts'
 import { seenRevision } from './seen-revision.ts'
 import { afterKey, END, type Span, scanOf, subtract } from './spans.ts'
@@ -31,7 +32,7 @@ const PAGE_ENTRIES_MAX = 10_000
 /** How long a serializable read waits for its node to catch up. */
 const CATCH_UP_MS = 500
 /** The approximate memory overhead per entry, excluding its key and value. */
-const ENTRY_BYTES = 200
+const ENTRY_BYTES = 400
 
 /**
  * Caches the number of keys left in a paginated read, so that we do not have to recount them for every page. There is
@@ -55,12 +56,14 @@ export function lacksHistory(error: unknown): boolean {
 export class History {
   readonly #call: EtcdCall
   readonly #isLocal: boolean
+  readonly #bytesMax: number
   #bytes = 0
 
   /** If `isLocal` is set, reads use the local node's state. They then work without a majority, but may be stale. */
   constructor(call: EtcdCall, isLocal = false) {
     this.#call = call
     this.#isLocal = isLocal
+    this.#bytesMax = (call.readMbMax ?? LIMITS.connectionMbMax) * 1e6
   }
 
   async currentRevision(): Promise<number> {
@@ -80,11 +83,18 @@ export class History {
   /**
    * Reads the requested range at revision `at`, or at the current revision if `at` is 0. Skips the keys in `excluded`.
    * If the server keeps no history, rejects with an error that `lacksHistory` recognizes. Other failures produce an
-   * `EtcdError`.
+   * `EtcdError`. If `mayShorten` is set, a very large page may have fewer entries than the request's limit.
    */
-  async read(request: RangeRequest, at: number, excluded: readonly (readonly Span[])[] = []): Promise<RangeState> {
+  async read(
+    request: RangeRequest,
+    at: number,
+    excluded: readonly (readonly Span[])[] = [],
+    mayShorten = false,
+  ): Promise<RangeState> {
     const needed = planRead(request)
-    const { limit, isReverse, needsValues } = needed
+    const { isReverse, needsValues } = needed
+    let { limit } = needed
+    const canShorten = mayShorten && limit < Infinity && request.sortTarget === SortTarget.KEY
     const counts = excluded.length === 0 ? this.#remainingCounts() : undefined
     const knownCount = counts?.get(countCacheKey(at, request.key, request.rangeEnd))
     let [revision, count, hasHiddenLeases] = [at, knownCount ?? 0, false]
@@ -110,7 +120,8 @@ export class History {
         entries.push(this.#charge(keyValue(row.key, needsValues ? row : { ...row, value: NO_VALUE })))
         hasHiddenLeases ||= row.owner === HIDDEN_OWNER
       }
-      if (entries.length >= limit && page.entries.length > 0) entries = firstByKey(entries, needed)
+      if (canShorten && this.#bytes > this.#bytesMax * LIMITS.pageShare) limit = Math.min(limit, entries.length)
+      if (entries.length >= limit && page.entries.length > 0) entries = firstByKey(entries, { ...needed, limit })
 
       const lastRead = page.entries.at(-1)?.key
       if (!page.more || lastRead === undefined) continue
@@ -135,7 +146,7 @@ export class History {
   #charge(entry: KeyValue): KeyValue {
     const bytes = ENTRY_BYTES + entry.key.length + entry.value.length
     this.#bytes += bytes
-    if (this.#bytes > LIMITS.connectionMbMax * 1e6) throw tooLarge()
+    if (this.#bytes > this.#bytesMax) throw tooLarge(`a request reads more than ${this.#bytesMax / 1e6} MB`)
     this.#call.reserve?.(bytes)
     return entry
   }
@@ -154,7 +165,10 @@ export class History {
     try {
       return await (this.#isLocal ? readLocally : readConfirmed)(this.#call, { ...options, ranges })
     } catch (error) {
-      if (hasCode(error, 'compacted')) throw compacted()
+      if (hasCode(error, 'compacted')) {
+        if (this.#isLocal || !options.revision) throw compacted()
+        return readFromOtherNodes(this.#call, { ...options, ranges })
+      }
       throw hasCode(error, 'future_revision') ? futureRevision() : error
     }
   }

@@ -19,7 +19,7 @@ export async function* parseRequests(body: AsyncIterable<Buffer>, type: Codec<un
     let start = 0
     for (let at = 0; at < chunk.length; at += 1) {
       const byte = chunk[at]
-      if (++bytes > TEXT_BYTES_MAX) throw tooLarge()
+      if (++bytes > TEXT_BYTES_MAX) throw tooLarge('requestBytesMax')
       if (isEscaped) isEscaped = false
       else if (byte === QUOTE) isInString = !isInString
       else if (isInString) isEscaped = byte === BACKSLASH

@@ -1,9 +1,10 @@
-import { type IncomingMessage, type ServerResponse, STATUS_CODES } from 'node:http'
+import { STATUS_CODES } from 'node:http'
 import { status } from '@grpc/grpc-js'
 import { DecreeError } from '../../errors.ts'
-import { type EtcdCall, headerNow } from './call.ts'
+import { headerNow } from './call.ts'
 import { VERSION } from './cluster.ts'
 import { etcdError } from './errors.ts'
+import type { Exchange } from './exchange.ts'
 import { parseRequests } from './json-requests.ts'
 import { LIMITS } from './limits.ts'
 import { converse, type Port, unknownMethod } from './methods.ts'
@@ -35,6 +36,7 @@ const PATHS: { readonly [path: string]: string } = {
   '/election/leader': '/v3electionpb.Election/Leader',
   '/election/observe': '/v3electionpb.Election/Observe',
   '/election/resign': '/v3electionpb.Election/Resign',
+  '/auth/status': '/etcdserverpb.Auth/AuthStatus',
   '/auth/authenticate': '/etcdserverpb.Auth/Authenticate',
 }
 
@@ -56,79 +58,70 @@ const HTTP_STATUS: { readonly [code: number]: number } = {
  * Serves a JSON API request. Ignores the `Content-Type` header, because some clients omit it or label their JSON as
  * form data.
  */
-export async function serveJson(request: IncomingMessage, response: ServerResponse, port: Port): Promise<void> {
-  const { methods, sessions, leadership } = port
-  const gone = new AbortController()
-  response.once('close', () => gone.abort())
-  const { url = '', headers } = request
+export async function serveJson(exchange: Exchange, port: Port): Promise<void> {
+  const { methods, sessions, leadership, onLimit } = port
+  const { url, headers, signal } = exchange
   const token = String(headers['grpc-metadata-token'] ?? headers.authorization ?? '')
   const needsLeader = headers['grpc-metadata-hasleader'] === 'true'
-  const call = { token, timeoutMs: LIMITS.timeoutMs, signal: gone.signal, sessions }
-  const reply = (status: number, body: unknown) => response.writeHead(status, JSON_HEADERS).end(JSON.stringify(body))
+  const call = { token, timeoutMs: LIMITS.timeoutMs, signal, sessions, onLimit, readMbMax: LIMITS.jsonMbMax }
+  const finish = (status: number, text: string, type = JSON_TYPE) => {
+    exchange.respond(status, type)
+    exchange.end(text)
+  }
+  const reply = (status: number, body: unknown) => finish(status, JSON.stringify(body))
   let isStream = false
   try {
     const path = url.replace(/\?.*/, '').replace(/^\/v3(alpha|beta)?\//, '/')
-    if (path === '/version') return void reply(200, { etcdserver: VERSION, etcdcluster: `${VERSION.slice(0, 4)}0` })
-    if (path === '/health') {
-      const isHealthy = (await leadership.hasLeader()) && (await responds(call))
-      return void reply(isHealthy ? 200 : 503, { health: String(isHealthy) })
+    if (path === '/version') return reply(200, { etcdserver: VERSION, etcdcluster: `${VERSION.slice(0, 4)}0` })
+    if (path === '/health' || path === '/livez' || path === '/readyz') {
+      const isLocal = path === '/livez' || /^\/health\?(.*&)?serializable=true\b/.test(url)
+      const isHealthy = isLocal
+        ? await responds(sessions.admission.status(token))
+        : (await leadership.hasLeader()) && (await responds(headerNow(call)))
+      if (path === '/health') return reply(isHealthy ? 200 : 503, { health: String(isHealthy) })
+      return finish(isHealthy ? 200 : 503, isHealthy ? 'ok\n' : 'failed\n', 'text/plain')
     }
     const method = methods.get(PATHS[path] ?? '')
     if (method === undefined) throw unknownMethod(path)
-    // By default, Node.js destroys the request stream if we stop reading it early, for example on malformed JSON.
-    // Disable that behaviour, because the connection must stay open for the error response.
-    const requests = parseRequests(request.iterator({ destroyOnReturn: false }), method.requestType)
+    const requests = parseRequests(exchange.body, method.requestType)
     const { value: first = method.requestType.fromJSON({}) } = await requests.next()
     isStream = method.answer === undefined
     if (needsLeader) leadership.check()
     if (method.answer !== undefined) {
       await requests.return()
-      return void reply(200, method.responseType.toJSON(await method.answer(call, first)))
+      const reserve = method.waits ? undefined : exchange.reserve
+      return reply(200, method.responseType.toJSON(await method.answer({ ...call, reserve }, first)))
     }
-    response.writeHead(200, JSON_HEADERS).flushHeaders()
+    exchange.respond(200, JSON_TYPE)
+    await exchange.write('')
     // End each streamed response with a newline, because clients read the stream line by line.
     const send = (result: unknown) =>
-      writeWithBackpressure(response, `${JSON.stringify({ result: method.responseType.toJSON(result) })}\n`)
+      exchange.write(`${JSON.stringify({ result: method.responseType.toJSON(result) })}\n`)
     const all = async function* () {
       yield first
       yield* requests
     }
-    await converse(method, call, all(), send, needsLeader ? leadership : null)
-    response.end()
+    await converse(method, call, all(), send, port, needsLeader)
+    exchange.end('')
   } catch (error) {
-    const { code, message } = etcdError(error, token)
+    const { code, message, limit } = etcdError(error, token)
+    if (limit !== undefined) onLimit(limit)
     const httpCode = HTTP_STATUS[code] ?? 500
-    if (!isStream) return void reply(httpCode, { error: message, message, code })
-    if (!response.headersSent) response.writeHead(httpCode, JSON_HEADERS)
+    if (!isStream) return reply(httpCode, { error: message, message, code })
     const failure = { grpc_code: code, http_code: httpCode, message, http_status: STATUS_CODES[httpCode] }
-    response.end(`${JSON.stringify({ error: failure })}\n`)
-  } finally {
-    // Drain the rest of the body, so that the connection can carry the next request.
-    request.resume()
+    finish(httpCode, `${JSON.stringify({ error: failure })}\n`)
   }
 }
 
-const JSON_HEADERS = { 'content-type': 'application/json' } as const
+const JSON_TYPE = 'application/json'
 
 /**
- * Checks the cluster's health by running an empty program. Load balancers send no access token, so the cluster may
- * respond with `not_allowed`. That response still counts as healthy.
+ * Whether a health check's request succeeds. Load balancers send no access token, so the cluster may respond with
+ * `not_allowed`. That response still counts as healthy.
  */
-function responds(call: EtcdCall): Promise<boolean> {
-  return headerNow(call).then(
+function responds(request: Promise<unknown>): Promise<boolean> {
+  return request.then(
     () => true,
     (error) => error instanceof DecreeError && error.code === 'not_allowed',
   )
-}
-
-/** Writes `text`. Resolves when the client is ready for more data or the response has closed. */
-function writeWithBackpressure(response: ServerResponse, text: string): Promise<void> {
-  if (response.destroyed || response.writableEnded || response.write(text)) return Promise.resolve()
-  return new Promise((resolve) => {
-    const done = () => {
-      response.off('drain', done).off('close', done)
-      resolve()
-    }
-    response.on('drain', done).on('close', done)
-  })
 }

@@ -39,7 +39,10 @@ export const keyValues = {
       // The response header must report the current revision. A read at an old revision never contacts the leader, so
       // fetch the current revision separately.
       const latest = revision > 0 && !request.serializable ? history.currentRevision() : 0
-      const [{ entries, count, current }, confirmed] = await Promise.all([history.read(request, revision), latest])
+      const [{ entries, count, current }, confirmed] = await Promise.all([
+        history.read(request, revision, [], true),
+        latest,
+      ])
       return { header: headerAt(Math.max(current, confirmed)), ...buildRangeResponse(request, entries, count, true) }
     } catch (error) {
       // Fall back to reading the current state if the server keeps no history. Also fall back if the client asked for

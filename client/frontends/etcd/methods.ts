@@ -12,6 +12,7 @@ import type { SessionPool } from '../shared/session-pool.ts'
 import type { Codec, EtcdCall, Send } from './call.ts'
 import { authentication, cluster, type EtcdEndpoint, maintenance } from './cluster.ts'
 import { clusterHasNoLeader, type EtcdError, unsupportedFeature } from './errors.ts'
+import { HealthDefinition, health } from './health.ts'
 import { keyValues } from './kv.ts'
 import type { Leadership } from './leadership.ts'
 import { leases } from './leases.ts'
@@ -36,6 +37,9 @@ export interface Port {
   readonly methods: ReadonlyMap<string, Method>
   readonly sessions: SessionPool
   readonly leadership: Leadership
+  readonly onLimit: EtcdCall['onLimit']
+  /** For each open stream, a function that fails the stream. */
+  readonly streams: Set<(error: EtcdError) => void>
 }
 
 /** A method descriptor from a generated gRPC service definition. */
@@ -55,6 +59,7 @@ export function methodsOf(place: EtcdEndpoint, hasHistory: boolean): ReadonlyMap
     [ClusterDefinition, cluster(place)],
     [MaintenanceDefinition, maintenance],
     [AuthDefinition, authentication],
+    [HealthDefinition, health],
     [LockDefinition, locks],
     [ElectionDefinition, election],
   ] as const
@@ -71,29 +76,35 @@ export function methodsOf(place: EtcdEndpoint, hasHistory: boolean): ReadonlyMap
 /**
  * Serves a streaming RPC.
  *
- * Pass `leadership` to make the returned promise reject if this node can no longer find a leader. The rejection does
- * not stop the handler, so the caller must also close the RPC.
+ * The returned promise rejects when the node stops, or if `needsLeader` is set and the node can no longer find a leader.
+ * The rejection does not stop the handler, so the caller must also close the RPC.
  */
 export function converse(
   method: Method,
   call: EtcdCall,
   requests: AsyncIterable<unknown>,
   send: Send<unknown>,
-  leadership: Leadership | null,
+  { leadership, streams }: Port,
+  needsLeader: boolean,
 ): Promise<void> {
   let forget: (() => void) | undefined
   return new Promise<void>((resolve, reject) => {
-    forget = leadership?.onLost(() => reject(clusterHasNoLeader()))
+    const unsubscribe = needsLeader ? leadership.onLost(() => reject(clusterHasNoLeader())) : undefined
+    streams.add(reject)
+    forget = () => {
+      unsubscribe?.()
+      streams.delete(reject)
+    }
     method.converse?.(call, requests, send).then(resolve, reject)
   }).finally(() => forget?.())
 }
 
 /** Error text for unsupported methods: a pattern for the path, the feature's name, and what to use instead. */
 const UNSUPPORTED_METHODS: readonly (readonly [path: RegExp, what: string, instead: string])[] = [
-  [/auth/i, 'users and roles', 'Use access tokens: `client token`.'],
-  [/member/i, 'membership changes', 'Use `client member`.'],
-  [/snapshot|hash/i, 'file snapshots', 'Use `client backup`, and `client status --hash`.'],
-  [/leader/i, 'moving the leader', 'Use `client handoff`.'],
+  [/auth/i, 'users and roles', 'Use access tokens: `decree-client token`.'],
+  [/member/i, 'membership changes', 'Use `decree-client member`.'],
+  [/snapshot|hash/i, 'file snapshots', 'Use `decree-client backup`, and `decree-client status --hash`.'],
+  [/leader/i, 'moving the leader', 'Use `decree-client handoff`.'],
 ]
 
 export function unknownMethod(path: string): EtcdError {

@@ -47,7 +47,7 @@ export function buildRangeResponse(
   if (countOnly) return { kvs: [], more: false, count }
   const plan = planRead(request)
   let kvs = (isSorted ? entries : firstByKey(entries, plan)).filter((entry) => passesFilters(request, entry))
-  const more = limit > 0n && (hasFilters(request) ? BigInt(kvs.length) : count) > limit
+  const more = limit > 0n && (kvs.length > limit || (!hasFilters(request) && count > kvs.length))
   const direction = sortOrder === SortOrder.DESCEND ? -1 : 1
   const order = ORDERS[sortTarget]
   // `kvs` is already ordered by key, and `sort` is stable. Entries that tie therefore stay in ascending key order, even

@@ -7,6 +7,7 @@ import {
   WatchCreateRequest_FilterType as Filter,
   type WatchCreateRequest,
 } from '../../../proto/gen/etcd.ts'
+import { RESTORE_REVISIONS } from '../../../proto/util/revisions.ts'
 import type { Feed, FeedConsumer } from '../../watch/feed.ts'
 import { BatchAssembler } from '../../watch/parts.ts'
 import { keyValue } from './entries.ts'
@@ -20,6 +21,7 @@ interface WatchContext {
   readonly feed: Feed
   readonly outbox: Outbox
   readonly token: string
+  readonly onLimit: (why: string) => void
   /**
    * Whether the server keeps past revisions. Without them, a client may see only the last of several changes to a key.
    */
@@ -113,6 +115,7 @@ export class EtcdWatch implements FeedConsumer {
     this.#confirm()
     if (this.#request.startRevision < -1n) return this.#cancelAsCompacted(part.revision)
     const changes = part.changes.filter(({ key }) => isIn(this.#range, key))
+    if (part.reset && this.#canCheckKey(part.revision)) return this.#receivedListing({ ...part, changes })
     if (this.#lacksEvents(part, changes)) return this.#cancelAsCompacted(part.revision)
     const batch = this.#parts.add({ ...part, changes })
     if (batch === undefined) return
@@ -158,6 +161,27 @@ export class EtcdWatch implements FeedConsumer {
     this.#context.outbox.add({ ...watchResponse(this.#id, this.#createdAt), created: true })
     this.#resolveBegin()
     this.#resolveBegin = null
+  }
+
+  /**
+   * Whether the watched key's entry at `revision` can show what the client has missed. The entries of a range cannot,
+   * because they do not reveal deletions. Nor can a restored entry, which may be older than what the client has seen.
+   */
+  #canCheckKey(revision: number): boolean {
+    const isSameHistory = this.after > 0 && this.after <= revision && revision - this.after < RESTORE_REVISIONS
+    return typeof this.#range === 'string' && this.#context.hasHistory && isSameHistory
+  }
+
+  /**
+   * Handles the full listing that a node sends if it has dropped the tombstones since `after`. If the watched key
+   * exists, no tombstone is needed: the listing is as good as a merged batch.
+   */
+  #receivedListing(part: WatchBatch): void {
+    const listing = this.#parts.add(part)
+    if (listing === undefined) return
+    if (listing.changes.length === 0) return this.#cancelAsCompacted(part.revision)
+    const changes = listing.changes.filter(({ revision }) => revision > this.after)
+    this.received({ ...part, changes, reset: false, merged: true })
   }
 
   /**
@@ -208,8 +232,10 @@ export class EtcdWatch implements FeedConsumer {
     const { feed } = this.#context
     if (this.#isClosed) return
     // Exceeding the watch limit would make the node close the whole feed, which other clients are also using.
-    if (feed.isFull) this.end(new EtcdError(status.RESOURCE_EXHAUSTED, 'too many watches'))
-    else this.#feedId = feed.add(this)
+    if (feed.isFull) {
+      this.#context.onLimit('too many watches')
+      this.end(new EtcdError(status.RESOURCE_EXHAUSTED, 'too many watches'))
+    } else this.#feedId = feed.add(this)
   }
 }
 

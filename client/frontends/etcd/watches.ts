@@ -84,7 +84,7 @@ class WatchStream {
    * same order as their requests.
    */
   async #create(request: WatchCreateRequest): Promise<void> {
-    const { signal, token } = this.#call
+    const { signal, token, onLimit } = this.#call
     // By default, a watch starts from the cluster's current revision. This node's own revision may be older, so
     // starting there could replay changes that the client has already seen.
     const now = await this.#watches.currentRevision(signal)
@@ -92,7 +92,7 @@ class WatchStream {
     if (problem !== null) return this.#outbox.add(rejection(now, problem))
     while (request.watchId === 0n && this.#watchesById.has(this.#nextId)) this.#nextId += 1n
     const id = request.watchId || this.#nextId++
-    const context = { feed: this.#watches.feed, outbox: this.#outbox, token, hasHistory: this.#hasHistory }
+    const context = { feed: this.#watches.feed, outbox: this.#outbox, token, onLimit, hasHistory: this.#hasHistory }
     const watch = new EtcdWatch(id, request, now, context, () => {
       this.#watchesById.delete(id)
       if (this.#watchesById.size === 0) this.#onEmpty()
