@@ -3,7 +3,7 @@ import { type Change, type ChangeOf, Changes } from './change/queue.ts'
 import { Collection } from './collection/collection.ts'
 import type { Schema } from './collection/schema.ts'
 import { UntrackedUse } from './collection/untracked.ts'
-import { countKeys, readEntryAt, readPageAt, scanAt } from './history/entries.ts'
+import { countKeys, readEntryAt, scanPages } from './history/entries.ts'
 import { type ReadOptions, rejectAt } from './history/options.ts'
 import { InProgress } from './in-progress.ts'
 import { load } from './load/load.ts'
@@ -40,7 +40,6 @@ import {
   type ScanEntry,
   type ScanKey,
   type ScanOptions,
-  scanPages,
   withoutValue,
 } from './program/scan.ts'
 import { traced } from './program/spans.ts'
@@ -237,11 +236,7 @@ export class Database implements AsyncDisposable {
     const { timeoutMs, signal, keysOnly } = options
     const ask = createRequester(this.#session)
     const request: Request = (program) => this.#call('scan', () => ask(program, { timeoutMs, signal }))
-    const pages =
-      options.at === undefined
-        ? scanPages(request, prefix, options)
-        : scanAt((rest) => this.#call('scan', () => readPageAt(this.#session, prefix, rest)), options)
-    for await (const { entries } of pages) {
+    for await (const { entries } of scanPages(request, prefix, options)) {
       for (const entry of entries) yield keysOnly ? withoutValue(entry) : decodeEntry(entry)
     }
   }

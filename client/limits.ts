@@ -162,10 +162,8 @@ export const LIMITS = {
    * doubles with each conflict.
    */
   conflictLastMs: 1_000,
-  /** Maximum number of entries requested per scan page. The program cost limit may force smaller pages. */
+  /** Maximum number of entries requested per scan page. A page also ends at about 1 MiB. */
   pageEntriesMax: 500,
-  /** Target size of a scan page. The number of entries to request is estimated from the previous page. */
-  pageBytes: 1 * MiB,
   /** Maximum number of keys per `getMany` call. It is slightly below what the program cost limit allows. */
   keysMax: 3_000,
   /** Maximum number of entries per `load` transaction. Larger transactions would delay other callers. */

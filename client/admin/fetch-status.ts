@@ -3,8 +3,8 @@ import { type StatusResponse, StoreClient } from '../../proto/gen/decree/v1/stor
 import { describeTlsError } from '../../proto/transport/tls/errors.ts'
 import { SUBJECT_TRAILER, TOKEN_SUBJECT } from '../../proto/wire/error-codes.ts'
 import { OWN_CONNECTION_OPTIONS } from '../limits.ts'
+import { legacySubject } from '../released/errors.ts'
 import { describeConnectError } from '../session/connect-errors.ts'
-import { legacySubject } from '../session/legacy-errors.ts'
 import { unary } from '../session/unary.ts'
 
 /** The addresses and credentials with which admin operations connect to a cluster. */

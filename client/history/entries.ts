@@ -1,23 +1,17 @@
 import { keyProblem, maxKey, prefixProblem } from '../../lang/keys.ts'
 import { compareKeys } from '../../lang/values.ts'
-import type { KeyChange, KeyRange, RowsQuery } from '../../proto/gen/decree/v1/store.ts'
+import type { KeyChange, KeyRange } from '../../proto/gen/decree/v1/store.ts'
 import { DecreeError } from '../errors.ts'
 import { LIMITS } from '../limits.ts'
-import { createRequester } from '../program/requests.ts'
-import {
-  type Bounds,
-  type CountOptions,
-  type FoundEntry,
-  type KeysOptions,
-  type ScanOptions,
-  scanPages,
-} from '../program/scan.ts'
+import { createRequester, type Request } from '../program/requests.ts'
+import type { Bounds, CountOptions, FoundEntry, Page, PageOptions, Paging } from '../program/scan.ts'
+import { isUnknownKind, scanWithPrograms } from '../released/scan.ts'
 import type { CallOptions } from '../session/call.ts'
 import type { Connection } from '../session/connection.ts'
 import { checkText } from '../value.ts'
 import { NULL_VALUE } from '../wire/parts.ts'
 import { parseAt, type ReadOptions } from './options.ts'
-import { type RowsPage, readRows } from './read.ts'
+import { type Query, type RowsPage, requestRows } from './read.ts'
 
 type Executor = Pick<Connection, 'execute'>
 
@@ -28,34 +22,42 @@ export async function readEntryAt(
   options: ReadOptions,
 ): Promise<KeyChange | undefined> {
   checkKey(key, keyProblem, 'the key')
-  const { entries } = await readAt(session, { ranges: [{ prefix: key, from: '', to: `${key}\0` }], limit: 1 }, options)
-  return entries[0]
+  const query = { ranges: [{ prefix: key, from: '', to: `${key}\0` }], limit: 1 }
+  return (await readAt(requestOf(session, options), query, options.at)).entries[0]
 }
 
 /**
- * Reads one page of entries as they were at revision `options.at` (by default, the current revision). A short page does
- * not imply the end of the scan, because large values can fill the page before `limit` is reached.
+ * Scans a prefix page by page. With `options.at`, all pages are read at the same revision. Large values can make any page
+ * shorter than `paging.size`.
  */
-export function readPageAt(session: Executor, prefix: string, options: ScanOptions | KeysOptions): Promise<RowsPage> {
-  const { limit = LIMITS.pageEntriesMax, reverse = false, keysOnly = false } = options
-  const ranges = [rangeOf(prefix, options)]
-  return readAt(session, { ranges, limit: Math.min(limit, LIMITS.pageEntriesMax), reverse, keysOnly }, options)
-}
-
-/** Scans a prefix page by page. All pages are read at the same revision, so they form a consistent snapshot. */
-export async function* scanAt(
-  readPage: (options: ScanOptions | KeysOptions) => Promise<RowsPage>,
-  options: ScanOptions | KeysOptions,
-): AsyncGenerator<{ readonly entries: readonly FoundEntry[] }, void, undefined> {
-  let { at, after, limit = Number.POSITIVE_INFINITY } = options
+export async function* scanPages(
+  request: Request,
+  prefix: string,
+  options: PageOptions = {},
+  paging: Paging = {},
+): AsyncGenerator<Page, void, undefined> {
+  const { reverse = false, keysOnly = false } = options
+  let { at, after, limit: left = Number.POSITIVE_INFINITY } = options
   parseAt(at)
-  while (limit > 0) {
-    const { entries, more, revision } = await readPage({ ...options, at, after, limit })
-    yield { entries: entries.map(foundEntryOf) }
-    if (!more) return
-    at = revision
-    after = entries.at(-1)?.key
-    limit -= entries.length
+  while (left > 0) {
+    const limit = Math.min(left, paging.size ?? LIMITS.pageEntriesMax)
+    const query = { ranges: [rangeOf(prefix, { ...options, after })], limit, reverse, keysOnly }
+    for (const bound of at === undefined ? [options.from, options.to] : [])
+      if (bound) checkKey(prefix + bound, prefixProblem, 'a bound, with the prefix,')
+    let page: RowsPage
+    try {
+      page = await (at === undefined ? requestRows(request, query, false) : readAt(request, query, at))
+    } catch (error) {
+      if (at !== undefined || !isUnknownKind(error)) throw error
+      return yield* scanWithPrograms(request, prefix, { ...options, after, limit: left }, paging)
+    }
+    const { entries, more, revision, isExact = true } = page
+    const last = more || entries.length === limit ? (entries.at(-1)?.key ?? null) : null
+    yield { entries: entries.map(foundEntryOf), after: after ?? null, last, at: BigInt(revision), isExact }
+    if (!more || last === null) return
+    if (at !== undefined) at = revision
+    after = last
+    left -= entries.length
   }
 }
 
@@ -65,33 +67,24 @@ export async function* scanAt(
  */
 export async function countKeys(session: Executor, prefix: string, options: CountOptions): Promise<number> {
   const { at, from, to, after } = options
+  const request = requestOf(session, options)
   try {
-    return (await readAt(session, { ranges: [rangeOf(prefix, { from, to, after })], count: true }, options)).count
+    return (await readAt(request, { ranges: [rangeOf(prefix, { from, to, after })], count: true }, at)).count
   } catch (error) {
     if (at !== undefined || !(error instanceof DecreeError) || error.code !== 'version_mismatch') throw error
   }
-  const ask = createRequester(session)
-  const pages = scanPages((program) => ask(program, pickCallOptions(options)), prefix, {
-    from,
-    to,
-    after,
-    keysOnly: true,
-  })
   let count = 0
-  for await (const { entries } of pages) count += entries.length
+  for await (const { entries } of scanPages(request, prefix, { from, to, after, keysOnly: true }))
+    count += entries.length
   return count
 }
 
-async function readAt(
-  session: Executor,
-  query: Pick<RowsQuery, 'ranges'> & Partial<RowsQuery>,
-  options: ReadOptions,
-): Promise<RowsPage> {
-  const revision = parseAt(options.at)
-  if (revision !== 0) return readRows(session, { ...query, revision: revision ?? 0 }, pickCallOptions(options))
+async function readAt(request: Request, query: Query, at: ReadOptions['at']): Promise<RowsPage> {
+  const revision = parseAt(at)
+  if (revision !== 0) return requestRows(request, { ...query, revision: revision ?? 0, needsHistory: true })
   // The store was empty at revision 0, but the node would take 0 to mean "current". We still want the node to check the
   // access token, so send a request for zero rows (`limit` defaults to 0).
-  const page = await readRows(session, { ranges: query.ranges }, pickCallOptions(options))
+  const page = await requestRows(request, { ranges: query.ranges, needsHistory: true })
   return { ...page, revision, more: false }
 }
 
@@ -117,10 +110,11 @@ function checkKey(text: string, problemOf: typeof keyProblem, name: string): voi
   if (problem !== undefined) throw new DecreeError('invalid_key', `${name} ${problem}`)
 }
 
-function foundEntryOf({ key, value = NULL_VALUE, revision }: KeyChange): FoundEntry {
-  return { key, value, revision: BigInt(revision) }
+function foundEntryOf({ key, value = NULL_VALUE, revision, version, expiresMs, owner }: KeyChange): FoundEntry {
+  return { key, value, revision: BigInt(revision), version, expiresMs, owner }
 }
 
-function pickCallOptions({ timeoutMs, signal }: CallOptions): CallOptions {
-  return { timeoutMs, signal }
+export function requestOf(session: Executor, { timeoutMs, signal }: CallOptions): Request {
+  const ask = createRequester(session)
+  return (operation) => ask(operation, { timeoutMs, signal })
 }

@@ -1,6 +1,7 @@
 import type { KeyChange, RowsQuery } from '../../proto/gen/decree/v1/store.ts'
 import { DecreeError } from '../errors.ts'
-import { unexpectedResponse } from '../program/requests.ts'
+import { type Request, unexpectedResponse } from '../program/requests.ts'
+import { isUnknownKind, queryAsProgram } from '../released/scan.ts'
 import type { CallOptions } from '../session/call.ts'
 import type { Connection } from '../session/connection.ts'
 
@@ -13,7 +14,11 @@ export interface RowsPage {
   readonly entries: readonly KeyChange[]
   readonly more: boolean
   readonly count: number
+  /** See `State.isExact`. */
+  readonly isExact?: boolean
 }
+
+export type Query = Pick<RowsQuery, 'ranges'> & Partial<RowsQuery>
 
 const DEFAULTS = { revision: 0, limit: 0, reverse: false, keysOnly: false, count: false, local: false }
 
@@ -23,18 +28,25 @@ const DEFAULTS = { revision: 0, limit: 0, reverse: false, keysOnly: false, count
  * page at the same revision, starting after the last key.
  *
  * Rejects with `compacted` or `future_revision` if the revision is unavailable, and with `version_mismatch` if the
- * server keeps no history.
+ * server keeps no history. With `needsHistory: false`, every server returns one page of the current state.
  */
-export async function readRows(
-  session: Pick<Connection, 'execute'>,
-  query: Pick<RowsQuery, 'ranges'> & Partial<RowsQuery>,
-  options?: CallOptions,
-): Promise<RowsPage> {
-  const answer = await session.execute({ text: '', parameters: [], rows: { ...DEFAULTS, ...query } }, false, options)
-  if (answer.$case !== 'committed') throw unexpectedResponse('an empty program')
-  const { rows, revision } = answer.value
+export function readRows(session: Pick<Connection, 'execute'>, query: Query, options?: CallOptions): Promise<RowsPage> {
+  const { needsHistory = true } = query
+  const released = needsHistory && queryAsProgram({ ...DEFAULTS, ...query })
+  return requestRows((operation) => session.execute(released || operation, false, options), query, !needsHistory)
+}
+
+/** Sends a query. If `asksOldHistory` is false, the caller handles the rejection by a node up to 0.2.0. */
+export async function requestRows(request: Request, query: Query, asksOldHistory = true): Promise<RowsPage> {
+  const value = { ...DEFAULTS, ...query }
+  const answer = await request({ $case: 'rows', value }).catch((error: unknown) => {
+    if (asksOldHistory && isUnknownKind(error)) return request(queryAsProgram(value))
+    throw error
+  })
+  if (answer.$case !== 'committed') throw unexpectedResponse('a range read')
+  const { rows, revision, inexact } = answer.value
   if (rows === undefined) throw new DecreeError('version_mismatch', NO_HISTORY)
-  return { ...rows, current: revision }
+  return { ...rows, current: revision, isExact: inexact !== true }
 }
 
 const NO_HISTORY =

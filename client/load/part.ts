@@ -1,4 +1,4 @@
-import { type Row, type Statements, withRows } from '../program/deep-rows.ts'
+import { type Row, type RowsText, type Statements, withRows } from '../program/deep-rows.ts'
 import { encodeValue } from '../value.ts'
 import { listValue } from '../wire/parts.ts'
 import type { LoadEntry } from './options.ts'
@@ -61,18 +61,18 @@ export interface Puts extends Statements {
   readonly usesTtl: boolean
 }
 
-const PUTS = 'for key, value in $entries { put key value; }'
+const PUTS: RowsText = (rows) => `for key, value in ${rows} { put key value; }`
 
-const TIMED_PUTS = 'expired = 0; for key, value in $entries { put key value ttl $ttl; }'
+const TIMED_PUTS: RowsText = (rows) => `expired = 0; for key, value in ${rows} { put key value ttl $ttl; }`
 
 /**
  * The statements that write a batch in which each entry has its own expiry time. They skip entries that have already
  * expired, so that an expired entry cannot overwrite a live value in the store.
  */
-const EXPIRING_PUTS = `
+const EXPIRING_PUTS: RowsText = (rows) => `
 next = 0;
 expired = 0;
-for key, value in $entries {
+for key, value in ${rows} {
   end = $ends[next];
   next = next + 1;
   if end == null { put key value; }
@@ -87,7 +87,7 @@ export const RETURN_EXPIRED = 'return expired;'
 /** Builds the statements that write `items`. If `ttlMs` is given, it applies to every entry. */
 export function putsOf(items: readonly Item[], ttlMs?: number): Puts {
   const rows = items.map(({ pair }) => pair)
-  const puts = (statements: string, more: Puts['parameters']): Puts => {
+  const puts = (statements: RowsText, more: Puts['parameters']): Puts => {
     const { text, parameters } = withRows(statements, 'entries', rows)
     return { text, parameters: { ...parameters, ...more }, usesTtl: statements !== PUTS }
   }

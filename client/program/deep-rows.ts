@@ -13,16 +13,19 @@ export interface Statements {
   readonly parameters: Readonly<Record<string, WireValue>>
 }
 
+/** Builds statements around an expression that evaluates to the rows. */
+export type RowsText = (rows: string) => string
+
 /** The maximum nesting depth of a value inside a row. The row and the list of rows take up two levels. */
 const ROW_VALUE_NESTING_MAX = limits.valueNestingMax - 2
 
 /**
- * Binds `rows` to a program's list parameter `$name`. `text` is the program's source code.
+ * Binds `rows` to a program's list parameter `$name`.
  *
  * Wrapping a deeply nested value in a list of rows can push the value over the nesting limit. We send such a value as a
  * separate parameter. The program then reassembles the rows in a variable, where the limit does not apply.
  */
-export function withRows(text: string, name: string, rows: readonly Row[]): Statements {
+export function withRows(text: RowsText, name: string, rows: readonly Row[]): Statements {
   const deep: Record<string, WireValue> = {}
   const indexes: number[] = []
   const shallow = rows.map((row, index) => {
@@ -32,7 +35,7 @@ export function withRows(text: string, name: string, rows: readonly Row[]): Stat
     return listValue(row.with(1, NULL_VALUE))
   })
   const parameters = { [name]: listValue(shallow) }
-  if (indexes.length === 0) return { text, parameters }
+  if (indexes.length === 0) return { text: text(`$${name}`), parameters }
   const values = Object.keys(deep).map((each) => `$${each}`)
   const assemble = `
 all_rows = $${name};
@@ -40,7 +43,7 @@ deep_values = [${values.join()}];
 for deep_index in range(len(deep_values)) { all_rows[$${name}Indexes[deep_index]][1] = deep_values[deep_index]; }
 `
   return {
-    text: assemble + text.replaceAll(`$${name}`, 'all_rows'),
+    text: assemble + text('all_rows'),
     parameters: { ...parameters, ...deep, [`${name}Indexes`]: encodeValue(indexes, 'indexes') },
   }
 }

@@ -58,6 +58,11 @@ test("the library's own programs ask for reads only if they use them", async () 
   await (await db.lock('lock')).release()
   const withReads = sent().flatMap(({ text, omitReads }) => (omitReads ? [] : [text]))
   expect(new Set(withReads)).toEqual(
-    new Set(['get $key;', 'for key in $keys { get key; }', 'get $key; return revision $key;']),
+    new Set([
+      'get $key;',
+      expect.stringContaining('scan $prefix'),
+      'for key in $keys { get key; }',
+      'get $key; return revision $key;',
+    ]),
   )
 })

@@ -1,16 +1,16 @@
 import type { Program as WireProgram } from '../../proto/gen/decree/v1/store.ts'
 import type { WireValue } from '../../proto/wire/wire-value.ts'
 import { DecreeError } from '../errors.ts'
-import type { CallOptions, ProgramResult } from '../session/call.ts'
+import type { CallOptions, Operation, ProgramResult } from '../session/call.ts'
 import type { Session } from '../session/session.ts'
 import { asInt, asList } from '../wire/parts.ts'
 import { mayWrite } from './program.ts'
 
 /** Sends a program to the cluster and returns the raw result. One library call may send several programs. */
-export type SendProgram = (program: WireProgram, options: CallOptions) => Promise<ProgramResult>
+export type SendProgram = (program: Operation, options: CallOptions) => Promise<ProgramResult>
 
 /** Like `SendProgram`, but with the timeout and abort signal already supplied by the enclosing library call. */
-export type Request = (program: WireProgram) => Promise<ProgramResult>
+export type Request = (program: Operation) => Promise<ProgramResult>
 
 /**
  * Returns a function that sends the library's own programs through `session`. The function strips line and column
@@ -19,7 +19,11 @@ export type Request = (program: WireProgram) => Promise<ProgramResult>
 export function createRequester(session: Pick<Session, 'execute'>): SendProgram {
   return async (program, options) => {
     try {
-      return await session.execute(program, mayWrite(program.text), options)
+      return await session.execute(
+        program,
+        'text' in program ? mayWrite(program.text) : program.$case !== 'rows',
+        options,
+      )
     } catch (thrown) {
       const error = DecreeError.from(thrown)
       if (error.position === undefined) throw error
@@ -112,6 +116,14 @@ export async function requireFeature<T>(feature: string, call: Promise<T>): Prom
       cause: error,
     })
   }
+}
+
+/**
+ * Whether a program exceeded one of the language's limits. A full disk produces the same error code, but only errors
+ * about a language limit have a `subject`.
+ */
+export function isTooLarge(error: unknown): boolean {
+  return error instanceof DecreeError && error.code === 'limit_exceeded' && error.subject !== undefined
 }
 
 /** Builds the error for a malformed response to one of the library's own programs. */

@@ -1,6 +1,7 @@
-import { afterAll, afterEach, beforeAll, describe, expect, test } from 'vitest'
+import { afterAll, afterEach, beforeAll, describe, expect, onTestFinished, test, vi } from 'vitest'
 import type { Database } from '../database.ts'
 import { openLocal } from '../local.ts'
+import { Session } from '../session/session.ts'
 import { closeAll, failure, join, serve } from '../testing/connections.ts'
 import { failed, isGreeting } from '../testing/fake-server.ts'
 import { Store } from '../testing/store.ts'
@@ -84,6 +85,13 @@ describe('scan', () => {
     expect(await keysOf(db.scan('many/', { reverse: true, limit: 1 }))).toEqual(['many/01199'])
   })
 
+  test('sends one range read per page, even though the node keeps no history', async () => {
+    const execute = vi.spyOn(Session.prototype, 'execute')
+    onTestFinished(() => execute.mockRestore())
+    await all(db.scan('many/'))
+    expect(execute.mock.calls.map(([operation]) => operation)).toMatchObject(Array(3).fill({ $case: 'rows' }))
+  })
+
   test('omits the values with `keysOnly`', async () => {
     const keys: unknown[] = []
     for await (const entry of db.scan('many/', { keysOnly: true })) keys.push(entry)
@@ -134,7 +142,7 @@ test('a scan fetches each page on demand in one request, and retries it if the c
   let count = 0
   const server = await serve((request) => {
     const answer = store.execute(request)
-    if (!isGreeting(request.request) && count++ === 1) request.hangUp()
+    if (!isGreeting(request.request) && count++ === 2) request.hangUp()
     else request.reply(answer)
   })
   const db = await join(server)

@@ -1,12 +1,15 @@
-import type { Aborted, Committed, Failed, Program, Request } from '../../proto/gen/decree/v1/store.ts'
+import type { Aborted, Committed, Failed, Program, Request, RowsQuery } from '../../proto/gen/decree/v1/store.ts'
 import type { WireValue } from '../../proto/wire/wire-value.ts'
 import { DecreeError, type ErrorCode, isCompileError, isProgramError, type Outcome } from '../errors.ts'
 import { LIMITS } from '../limits.ts'
 import { notesIn } from '../program/notes.ts'
-import { legacySubject } from './legacy-errors.ts'
+import { legacySubject } from '../released/errors.ts'
 import type { Stream } from './stream.ts'
 
 export type RequestKind = NonNullable<Request['kind']>
+
+/** What `Session.execute` sends: a program or call, a range read, or a program or call with the caller's id. */
+export type Operation = Program | Extract<RequestKind, { $case: 'rows' | 'idempotent' }>
 
 /** The result of a program, as encoded on the wire. */
 export type ProgramResult =
@@ -139,6 +142,8 @@ export function outcomeOf(call: SessionCall): Outcome {
 /** Builds the error for a failed call. The message states whether the call may have taken effect. */
 export function failureOf(call: SessionCall, code: ErrorCode, why: string, cause?: unknown): DecreeError {
   const outcome = outcomeOf(call)
+  // Another client may have sent a request with the same id, so we cannot say that it had no effect.
+  if (call.kind.$case === 'idempotent') return new DecreeError(code, why, { outcome, cause })
   if (outcome === 'none') return new DecreeError(code, `${why}; it had no effect`, { outcome, cause })
   const requestId = requestIdOf(call)
   const effect =
@@ -179,12 +184,20 @@ export function requestIdOf({ kind, session = 0, number }: SessionCall): string 
   return `${session}/${kind.$case === 'outcome' ? kind.value.number : number}`
 }
 
-/** Estimates the encoded size of a program, erring on the high side. */
-export function programBytes(program: Program): number {
-  let bytes = 32 + Buffer.byteLength(program.text)
-  for (const { name, value } of program.parameters) bytes += 16 + name.length + valueBytes(value)
-  for (const { prefix, from, to } of program.rows?.ranges ?? []) bytes += 16 + Buffer.byteLength(prefix + from + to)
+/** Estimates the encoded size of a request, erring on the high side. */
+export function programBytes(operation: Operation): number {
+  if ('$case' in operation) {
+    if (operation.$case === 'rows') return rangesBytes(operation.value)
+    const { program, id, fingerprint } = operation.value
+    return Buffer.byteLength(id + fingerprint) + (program === undefined ? 0 : programBytes(program))
+  }
+  let bytes = operation.rows === undefined ? 32 + Buffer.byteLength(operation.text) : rangesBytes(operation.rows)
+  for (const { name, value } of operation.parameters) bytes += 16 + name.length + valueBytes(value)
   return bytes
+}
+
+function rangesBytes({ ranges }: RowsQuery): number {
+  return ranges.reduce((sum, { prefix, from, to }) => sum + 16 + Buffer.byteLength(prefix + from + to), 32)
 }
 
 /** Returns an upper bound on a value's size in a protobuf message, including its field tag and length prefix. */
@@ -193,11 +206,12 @@ export function valueBytes(value: WireValue | undefined): number {
 }
 
 /**
- * Whether a failed request should be retried: the server did not execute it, and the cause was transient, such as
- * overload.
+ * Whether a failed request should be retried: the cause was transient, such as overload, and either the server did not
+ * execute the request or the request has an id.
  */
-export function isRetryableRejection(code: ErrorCode, { unknown }: Failed): boolean {
-  return !unknown && (code === 'overloaded' || code === 'unreachable' || code === 'closed' || code === 'timeout')
+export function isRetryableRejection({ kind }: SessionCall, code: ErrorCode, { unknown }: Failed): boolean {
+  if (unknown && kind.$case !== 'idempotent') return false
+  return code === 'overloaded' || code === 'unreachable' || code === 'closed' || code === 'timeout'
 }
 
 /**

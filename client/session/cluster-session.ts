@@ -32,7 +32,7 @@ export class ClusterSession {
 
   /** Whether the call must wait for a session before it can be sent to this server. */
   mustWait(call: SessionCall, { readsNeedSession }: Stream): boolean {
-    if (this.id !== 0 || call.session !== undefined || isOpening(call)) return false
+    if (this.id !== 0 || call.session !== undefined || isOpening(call) || call.kind.$case === 'idempotent') return false
     return call.mayWrite || readsNeedSession
   }
 

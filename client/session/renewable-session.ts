@@ -1,7 +1,6 @@
-import type { Program } from '../../proto/gen/decree/v1/store.ts'
 import { DecreeError } from '../errors.ts'
 import { LIMITS } from '../limits.ts'
-import type { CallOptions, Conclusion, ProgramResult } from './call.ts'
+import type { CallOptions, Conclusion, Operation, ProgramResult } from './call.ts'
 import type { Connection } from './connection.ts'
 import { Deadline } from './deadline.ts'
 import type { Routes } from './routes.ts'
@@ -72,7 +71,12 @@ export class RenewableSession implements Connection {
   }
 
   /** Runs a program, and retries with a new token if the current one is rejected. `renewals` counts those retries. */
-  async execute(program: Program, mayWrite: boolean, options: CallOptions = {}, renewals = 0): Promise<ProgramResult> {
+  async execute(
+    program: Operation,
+    mayWrite: boolean,
+    options: CallOptions = {},
+    renewals = 0,
+  ): Promise<ProgramResult> {
     const beganMs = performance.now()
     // Refresh the token in the background before it expires. It is safe to ignore a failure here, because we try again
     // when the server rejects the old token.

@@ -1,7 +1,7 @@
 import { calledName } from '../../lang/module/names.ts'
-import type { Failed, Membership, Program, Redirect, Response } from '../../proto/gen/decree/v1/store.ts'
+import type { Failed, Membership, Redirect, Response } from '../../proto/gen/decree/v1/store.ts'
 import { checkTimeout } from '../arguments.ts'
-import { DecreeError, type ErrorCode, errorCode } from '../errors.ts'
+import { copyError, DecreeError, type ErrorCode, errorCode } from '../errors.ts'
 import { LIMITS } from '../limits.ts'
 import { Backoff } from './backoff.ts'
 import {
@@ -13,6 +13,7 @@ import {
   failureOf,
   GREETING,
   isRetryableRejection,
+  type Operation,
   outcomeOf,
   type ProgramResult,
   programBytes,
@@ -95,14 +96,15 @@ export class Session implements StreamOwner {
   }
 
   /** Runs a program. Rejects with a `DecreeError` on failure. If the program aborts, the promise still resolves. */
-  execute(program: Program, mayWrite: boolean, options: CallOptions = {}): Promise<ProgramResult> {
+  execute(program: Operation, mayWrite: boolean, options: CallOptions = {}): Promise<ProgramResult> {
+    if ('$case' in program) return this.#execute(program, mayWrite, options)
     const name = calledName(program.text)
     return name === undefined ? this.#execute(program, mayWrite, options) : this.#stored.execute(name, program, options)
   }
 
-  #execute(program: Program, mayWrite: boolean, options: CallOptions): Promise<ProgramResult> {
+  #execute(program: Operation, mayWrite: boolean, options: CallOptions): Promise<ProgramResult> {
     return new Promise((resolve, reject) => {
-      const kind = { $case: 'program', value: program } as const
+      const kind = '$case' in program ? program : ({ $case: 'program', value: program } as const)
       // The cast is safe, because running a program always yields a `ProgramResult`. The other result types occur only
       // for outcome queries.
       const end = resolve as CallStart['resolve']
@@ -268,7 +270,7 @@ export class Session implements StreamOwner {
   #send(call: SessionCall, stream: Stream): void {
     if (this.#cluster.mustWait(call, stream)) return this.#awaitSession(call)
     if (this.#cluster.id !== 0) call.session ??= this.#cluster.id
-    else call.isBare = call.session === undefined && !isOpening(call)
+    else call.isBare = call.session === undefined && !isOpening(call) && !call.mayWrite
     this.#calls.assignNumber(call)
     const now = performance.now()
     if (!call.isInFlight) call.sentAtMs = now
@@ -305,7 +307,7 @@ export class Session implements StreamOwner {
     this.#window.overloaded(call)
     const leftMs = call.deadlineMs - performance.now() - LIMITS.lastSendMs
     if (leftMs < retryAfterMs && outcomeOf(call) === 'none') {
-      return this.#fail(call, new DecreeError(code, `${message}; it had no effect`, { retryAfterMs }))
+      return this.#fail(call, copyError(failureOf(call, code, message), { retryAfterMs }))
     }
     call.tries++
     this.#releaseNumber(call)
@@ -347,7 +349,7 @@ export class Session implements StreamOwner {
    */
   #releaseNumber(call: SessionCall): void {
     if (call.isInFlight || this.#unknown.open.has(call)) return
-    if (call.kind.$case === 'program' && outcomeOf(call) === 'unknown') return
+    if (call.mayWrite && outcomeOf(call) === 'unknown') return
     // None of the earlier attempts wrote anything, so it is safe to forget them.
     call.attemptsInDoubt = 0
     this.#calls.wait(call)
@@ -405,8 +407,12 @@ export class Session implements StreamOwner {
     const code = errorCode(failed.code)
     if (code === 'session_expired') return this.#expired(call, failed.message)
     if (!failed.unknown) call.forgetCopy()
+    // A node up to 0.2.0 rejects a request with an id. The preferred server can translate it for an older leader.
+    const { home = stream } = this.routes
+    if (code === 'protocol_error' && call.kind.$case === 'idempotent' && stream !== home)
+      return call.askedOn.includes(home) ? undefined : this.#send(call, home)
     if (code === 'protocol_error' && call.isBare && stream.readsNeedSession) return this.#resendInNewSession(call)
-    if (isRetryableRejection(code, failed) || (code === 'timeout' && isOpening(call))) {
+    if (isRetryableRejection(call, code, failed) || (code === 'timeout' && isOpening(call))) {
       if (code === 'closed') this.routes.failOverFrom(stream)
       if (call.isInFlight) return
       return failed.retryAfterMs > 0 ? this.#sendAfter(call, code, failed) : this.#sendLater(call)

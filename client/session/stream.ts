@@ -166,9 +166,10 @@ export class Stream {
       this.#waiting = waiting.splice(1)
       this.#soleRequest = waiting[0]?.request.number
     }
-    // Report the size of each program, so that the liveness check allows enough time for the upload. Other kinds of
-    // request are always small.
-    for (const { request, bytes } of waiting) this.#liveness?.sent(request.kind?.$case === 'program' ? bytes : 0)
+    // Report the size of each request, so that the liveness check allows enough time for the upload. `open` and
+    // `outcome` requests are always small.
+    for (const { request, bytes } of waiting)
+      this.#liveness?.sent(request.kind?.$case === 'open' || request.kind?.$case === 'outcome' ? 0 : bytes)
     const passOn = performance.now() < this.#forwardUntilMs
     splitIntoFrames(waiting).forEach((frame, index) => {
       const session = frame[0]?.session ?? 0

@@ -46,7 +46,8 @@ export class Store {
           return this.#run(kind.value)
         })
       default:
-        throw new Error('unknown request kind')
+        // This store imitates 0.2.0, which has neither range reads nor ids.
+        return failed('protocol_error', 'unknown request kind')
     }
   }
 

@@ -7,6 +7,7 @@ import type { Collection } from '../collection/collection.ts'
 import { TransactionCollection } from '../collection/in-transaction.ts'
 import type { Schema } from '../collection/schema.ts'
 import { DecreeError } from '../errors.ts'
+import { scanPages } from '../history/entries.ts'
 import { rejectAt } from '../history/options.ts'
 import { type Request, readKey } from '../program/requests.ts'
 import {
@@ -17,7 +18,6 @@ import {
   type ScanEntry,
   type ScanKey,
   type ScanRange,
-  scanPages,
   withoutValue,
 } from '../program/scan.ts'
 import { checkTtlOption, type TtlOption } from '../program/ttl.ts'
@@ -198,8 +198,7 @@ export class Attempt implements Transaction {
     const { from = null, to = null, reverse = false, keysOnly } = range
     for (let rest = range; ; rest = { ...rest, limit: 2 * rest.limit }) {
       for await (const page of scanPages(this.#request, prefix, rest)) {
-        const { after, asked, entries } = page
-        const last = entries.length === asked ? (entries.at(-1)?.key ?? null) : null
+        const { after, last, entries } = page
         if (!(await this.reads.addRange({ prefix, from, to, reverse, after, last }, page))) throw this.#conflict()
         const deleted = await this.#deletedWithOwners(entries, earlier)
         for (const entry of entries) {

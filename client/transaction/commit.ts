@@ -11,9 +11,9 @@ import type { Write } from './write-set.ts'
 
 type Writes = readonly Write[]
 
-const PUT_WITHOUT_EXPIRY = 'for key, value in $lasting { put key value; }\n'
-const PUT_PRESERVING_EXPIRY = expiryPreservingPuts('key', 'value').map((put) => `for key, value in $kept { ${put} }\n`)
-const PUT_WITH_TTL = 'for write in $timed { put (write[0]) write[1] ttl write[2]; }\n'
+const PUT_WITHOUT_EXPIRY = (rows: string) => `for key, value in ${rows} { put key value; }\n`
+const PUT_PRESERVING_EXPIRY = expiryPreservingPuts('key', 'value')
+const PUT_WITH_TTL = (rows: string) => `for write in ${rows} { put (write[0]) write[1] ttl write[2]; }\n`
 
 const FIND_EXPIRING_KEYS = `
 expiring = [];
@@ -24,9 +24,9 @@ return expiring;
 /** Validates a transaction's reads and applies its writes in one request. The request aborts if any read is stale. */
 export async function commit(request: Request, reads: ReadSet['check'], writes: Writes): Promise<ProgramResult> {
   let latest = ''
-  const send = (preservingLoop: string, isKept?: (key: string) => boolean) => {
-    latest = preservingLoop
-    return request(buildCommitProgram(reads, writes, preservingLoop, isKept))
+  const send = (preservingPut: string, isKept?: (key: string) => boolean) => {
+    latest = preservingPut
+    return request(buildCommitProgram(reads, writes, preservingPut, isKept))
   }
   try {
     return await requireTtlSupport(writePreservingExpiry(PUT_PRESERVING_EXPIRY, '', send))
@@ -43,13 +43,13 @@ export async function commit(request: Request, reads: ReadSet['check'], writes: 
 /**
  * Builds a program that validates a transaction's reads and then applies its writes.
  *
- * @param preservingLoop the variant of `PUT_PRESERVING_EXPIRY` to use, or an empty string to use plain puts instead
+ * @param preservingPut the variant of `PUT_PRESERVING_EXPIRY` to use, or an empty string to use plain puts instead
  */
 function buildCommitProgram(
   reads: ReadSet['check'],
   writes: Writes,
-  preservingLoop: string,
-  isKept = (_key: string) => preservingLoop !== '',
+  preservingPut: string,
+  isKept = (_key: string) => preservingPut !== '',
 ) {
   const lasting: Row[] = []
   const kept: Row[] = []
@@ -70,7 +70,7 @@ function buildCommitProgram(
   const parts = [
     reads,
     withRows(PUT_WITHOUT_EXPIRY, 'lasting', lasting),
-    ...(kept.length > 0 ? [withRows(preservingLoop, 'kept', kept)] : []),
+    ...(kept.length > 0 ? [withRows((rows) => `for key, value in ${rows} { ${preservingPut} }\n`, 'kept', kept)] : []),
     ...(timed.length > 0 ? [withRows(PUT_WITH_TTL, 'timed', timed)] : []),
   ]
   const parameters = Object.fromEntries(parts.flatMap((part) => Object.entries(part.parameters)))

@@ -1,4 +1,5 @@
 import { hashOfSecret } from '../../proto/util/secret.ts'
+import { ETCD_LIMITS } from './etcd.ts'
 import type { TokenGuard } from './token.ts'
 
 /** The sender of a network request, identified by its access token. */
@@ -7,8 +8,12 @@ export interface Caller {
   readonly secret: string
   /** The hash of the token's secret, in base64url (see `hashOfSecret`). Empty if the request had no token. */
   readonly hash: string
-  /** Set if the request comes from the etcd port of a node. See `etcd-guard.ts`. */
+  /** Set if the request comes from the etcd port of a node. See `etcd.ts`. */
   readonly isEtcd?: true
+  /** Set if the request comes from the Lease service of the etcd port. */
+  readonly managesLeases?: true
+  /** Replaces the usual limits of the caller's programs. */
+  readonly limits?: { readonly costMax: number; readonly scanEntriesMax: number; readonly writesMax: number }
 }
 
 /** The caller for network requests that carry no access token. */
@@ -21,7 +26,7 @@ const CACHED_CALLERS_MAX = 1_000
 const CALLER_CACHE = new Map<string, Caller>()
 
 export function callerWith(secret: string, isEtcd = false): Caller {
-  if (isEtcd) return { ...callerWith(secret), isEtcd }
+  if (isEtcd) return { ...callerWith(secret), isEtcd, limits: ETCD_LIMITS }
   if (secret === '') return ANONYMOUS
   let caller = CALLER_CACHE.get(secret)
   if (caller === undefined) {
@@ -30,6 +35,11 @@ export function callerWith(secret: string, isEtcd = false): Caller {
     CALLER_CACHE.set(secret, caller)
   }
   return caller
+}
+
+/** Applies `Program.manages_leases`, which only the etcd port may set. */
+export function managingLeases(caller: Caller | undefined): Caller | undefined {
+  return caller?.isEtcd ? { ...caller, managesLeases: true } : caller
 }
 
 const BEARER = /^Bearer +(\S+) *$/i

@@ -5,6 +5,7 @@ export {
   callerWith,
   type Gatekeeper,
   type Holder,
+  managingLeases,
   UNRESTRICTED_HOLDER,
 } from './caller.ts'
 export { isGrant, isName } from './grants.ts'

@@ -48,8 +48,6 @@ export interface TokenGuard extends Guard {
   mayCall(name: string): boolean
   /** The serialized rights, for equality comparison. */
   readonly rights: string
-  /** A more permissive guard that lets etcd's Lease service scan and write lease keys. Set only for etcd clients. */
-  readonly forLeases?: Guard
 }
 
 /** Returns a guard that enforces the given rights, or undefined for an admin, whose access is unrestricted. */

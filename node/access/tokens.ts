@@ -1,6 +1,6 @@
 import { type Opened, opened, type Value } from '../../lang/value.ts'
 import type { Caller } from './caller.ts'
-import { etcdGuardOf } from './etcd-guard.ts'
+import { etcdGuardOf, leaseGuardOf } from './etcd.ts'
 import { guardOf, type Token, type TokenGuard } from './token.ts'
 
 /** The key under which all access tokens are stored. Programs cannot access it, because it begins with U+0000. */
@@ -17,21 +17,23 @@ export class Tokens {
   readonly #byHash: ReadonlyMap<string, KnownToken>
   /** Like `#byHash`, but for callers on the etcd port, who are also subject to etcd's access rules for leases. */
   readonly #forEtcd: ReadonlyMap<string, KnownToken>
+  readonly #forLeases: ReadonlyMap<string, KnownToken>
 
   constructor(tokens: readonly Token[]) {
     this.all = tokens.map((token) => ({ ...token, guard: guardOf(token) }))
     this.#byHash = new Map(this.all.map((token) => [token.hash, token]))
-    this.#forEtcd = new Map(
-      this.all.map((token) => [token.hash, { ...token, guard: token.guard && etcdGuardOf(token.guard) }]),
-    )
+    const adapted = (adapt: (guard: TokenGuard) => TokenGuard) =>
+      new Map(this.all.map((token) => [token.hash, { ...token, guard: token.guard && adapt(token.guard) }]))
+    this.#forEtcd = adapted(etcdGuardOf)
+    this.#forLeases = adapted(leaseGuardOf)
   }
 
   /**
    * Returns the caller's token, or undefined if there is no such token. Does not check for expiry. For a caller on the
    * etcd port, the token's guard also enforces etcd's access rules.
    */
-  of({ hash, isEtcd }: Caller): KnownToken | undefined {
-    return (isEtcd ? this.#forEtcd : this.#byHash).get(hash)
+  of({ hash, isEtcd, managesLeases }: Caller): KnownToken | undefined {
+    return (managesLeases ? this.#forLeases : isEtcd ? this.#forEtcd : this.#byHash).get(hash)
   }
 
   /** Decodes the value stored under `ACCESS_KEY`. Throws an Error if it is malformed. */

@@ -1,17 +1,20 @@
-import { ClientFrameTag, ClientHelloTag, OutcomeTag, RequestTag } from '../../proto/gen/decree/v1/store.tags.ts'
+import { ClientFrameTag, ClientHelloTag, RequestTag } from '../../proto/gen/decree/v1/store.tags.ts'
 import { WireReader } from '../../proto/wire/reader.ts'
-import type { Caller } from '../access/index.ts'
+import { type Caller, managingLeases } from '../access/index.ts'
 import { sessionName } from '../codec/session-name.ts'
-import type { Request } from '../exec/requests.ts'
+import { claimedSession, type Request } from '../exec/requests.ts'
 import { LIMITS } from '../shared/limits.ts'
-import { reasonOf } from '../shared/reason.ts'
-import { protocolViolation, readProgram, timeoutMs } from './requests.ts'
+import { protocolViolation, readBody, readSoleField, timeoutMs, type WireKind } from './requests.ts'
+
+const KINDS = new Map<number, WireKind>(
+  (['program', 'open', 'outcome', 'rows', 'idempotent'] as const).map((kind) => [RequestTag[kind], kind]),
+)
 
 /** A request's header. An overloaded node can use the header to reject the request without decoding the body. */
 export interface RequestHead {
   readonly number: number
   readonly timeoutMs: number
-  readonly kind: Request['kind']['type'] | null
+  readonly kind: WireKind | undefined
   /** The offset of the request body within the frame. The body's encoding depends on `kind`. */
   readonly start: number
   readonly end: number
@@ -92,13 +95,13 @@ export class FrameReader {
     const reader = this.#reader
     reader.pos = start
     let [number, givenMs, from, to] = [0, 0, end, end]
-    let kind: RequestHead['kind'] = null
+    let kind: RequestHead['kind']
     while (reader.pos < end) {
       const tag = reader.uint32()
       if (tag === RequestTag.number) number = reader.count()
       else if (tag === RequestTag.timeoutMs) givenMs = reader.count()
-      else if (tag === RequestTag.program || tag === RequestTag.open || tag === RequestTag.outcome) {
-        kind = tag === RequestTag.program ? 'program' : tag === RequestTag.open ? 'open' : 'outcome'
+      else if (KINDS.has(tag)) {
+        kind = KINDS.get(tag)
         to = reader.partEnd(end)
         from = reader.pos
         reader.pos = to
@@ -113,7 +116,9 @@ export class FrameReader {
    */
   request(head: RequestHead): Request {
     const session = this.#session
-    const kind = this.#kind(head)
+    if (head.kind === undefined) throw protocolViolation(`Request ${head.number} has an unknown type.`)
+    this.#reader.pos = head.start
+    const { kind, claim, managesLeases } = readBody(head.kind, this.#reader, head.end)
     if (kind.type !== 'open') {
       // Looking up the outcome of an earlier request requires a session. Writes also require a session, but they are
       // checked later, after the program is compiled.
@@ -122,36 +127,17 @@ export class FrameReader {
       }
       if (head.number === 0) throw protocolViolation('A request has no number; requests are numbered from 1.')
     }
+    const deadlineMs = this.#nowMs + timeoutMs(head.timeoutMs)
+    const caller = managesLeases ? managingLeases(this.#caller) : this.#caller
+    if (claim !== undefined)
+      return { session: claimedSession(claim), number: 1, acked: 0, deadlineMs, caller, kind, claim }
     return {
       session: kind.type === 'open' ? '' : session === 0 ? this.#lane : sessionName('client', session),
       number: head.number,
       acked: this.#acked,
-      deadlineMs: this.#nowMs + timeoutMs(head.timeoutMs),
-      caller: this.#caller,
+      deadlineMs,
+      caller,
       kind,
-    }
-  }
-
-  #kind({ number, kind, start, end }: RequestHead): Request['kind'] {
-    this.#reader.pos = start
-    switch (kind) {
-      case null:
-        throw protocolViolation(`Request ${number} has an unknown type.`)
-      case 'program':
-        return readProgram(this.#reader, end)
-      case 'open':
-        return { type: 'open' }
-      case 'outcome':
-        try {
-          return {
-            type: 'outcome',
-            number: readSoleField(this.#reader, end, OutcomeTag.number, () => this.#reader.count()),
-          }
-        } catch (error) {
-          throw protocolViolation(`The outcome query cannot be decoded: ${reasonOf(error)}.`)
-        }
-      default:
-        return kind satisfies never
     }
   }
 }
@@ -160,15 +146,4 @@ export class FrameReader {
 export function readerOf(message: Buffer): WireReader {
   // Use a plain Uint8Array view, because a Buffer's `slice` would share memory instead of copying.
   return new WireReader(new Uint8Array(message.buffer, message.byteOffset, message.byteLength))
-}
-
-/** Returns the only field of a message, using `read` to decode it. A missing field counts as 0. */
-function readSoleField(reader: WireReader, end: number, fieldTag: number, read: () => number): number {
-  let number = 0
-  reader.message(end, (tag) => {
-    if (tag !== fieldTag) return false
-    number = read()
-    return true
-  })
-  return number
 }

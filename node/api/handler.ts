@@ -3,7 +3,7 @@ import type { Gatekeeper } from '../access/index.ts'
 import type { Request, Respond } from '../exec/requests.ts'
 import type { History } from '../history/index.ts'
 import type { WatchService } from '../watch/index.ts'
-import { serveRows } from './rows.ts'
+import { needsHistory, serveRows } from './rows.ts'
 import type { NodeStatus } from './status.ts'
 
 /** A node's view of the cluster membership. */
@@ -66,12 +66,18 @@ export interface ApiHandler {
   readonly stopping: boolean
 }
 
+const EMPTY_PROGRAM = { type: 'program', text: '', parameters: new Map() } as const
+
 /** Submits a client's request to the node. `passOn` is true if the client asked for forwarding to the leader. */
 export function submitTo(handler: ApiHandler, request: Request, respond: Respond, passOn = false): void {
-  const query = request.kind.type === 'program' ? request.kind.rows : undefined
-  if (query === undefined || handler.history === undefined) return submitOrForward(handler, request, respond, passOn)
-  const confirm = (confirmed: Respond): void => submitOrForward(handler, request, confirmed, passOn)
-  serveRows(handler.history, handler.gatekeeper ?? null, request, query, { confirm, respond })
+  const { kind } = request
+  if (kind.type !== 'rows' || (handler.history === undefined && !needsHistory(kind.query)))
+    return submitOrForward(handler, request, respond, passOn)
+  const confirm = (confirmed: Respond): void =>
+    submitOrForward(handler, { ...request, kind: EMPTY_PROGRAM }, confirmed, passOn)
+  // A response without rows tells the client that this node has no history.
+  if (handler.history === undefined) return confirm(respond)
+  serveRows(handler.history, handler.gatekeeper ?? null, request, kind.query, { confirm, respond })
 }
 
 function submitOrForward(handler: ApiHandler, request: Request, respond: Respond, passOn: boolean): void {

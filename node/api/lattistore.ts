@@ -6,7 +6,8 @@ import { RequestTag } from '../../proto/gen/client.tags.ts'
 import { KVService, type Response as WireResponse } from '../../proto/gen/client.ts'
 import type { WireReader } from '../../proto/wire/reader.ts'
 import { sessionName } from '../codec/session-name.ts'
-import type { Failure, Request, Response } from '../exec/requests.ts'
+import type { Failure, Response } from '../exec/requests.ts'
+import { kindOfText } from '../released/program-text.ts'
 import { RAW_REQUESTS } from '../shared/frames.ts'
 import type { ApiHandler } from './handler.ts'
 import type { Intake } from './intake.ts'
@@ -26,7 +27,7 @@ type Result = NonNullable<WireResponse['result']>
 export function serveLattiStore(server: Server, handler: ApiHandler, intake: Intake): void {
   const execute: handleUnaryCall<Buffer, WireResponse> = (call, send) => {
     receiveMessage(call.request, intake, send, readRequest, ({ id, timeout, body }) => {
-      const kind: Request['kind'] = { type: 'program', text: body, parameters: new Map() }
+      const kind = kindOfText(body, new Map())
       const session = sessionName('lattiStore', id === 0n ? randomUUID() : id)
       submitOnce(call, handler, { session, kind }, timeout, (response) => {
         send(null, { result: toResult(response) }, retryTrailers(response))

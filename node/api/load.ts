@@ -34,7 +34,7 @@ export class CallTimes {
 
   /** Starts timing a request. Returns a wrapper to call instead of `respond`. */
   submitted({ kind }: Request, respond: Respond): Respond {
-    if (kind.type !== 'program') return respond
+    if (kind.type === 'open' || kind.type === 'outcome') return respond
     const sinceMs = this.#nowMs()
     this.#waiting += 1
     return (response, encoded) => {

@@ -2,13 +2,14 @@ import type { Value } from '../../lang/index.ts'
 import { endOfScan, maxKey } from '../../lang/keys.ts'
 import { limits } from '../../lang/limits.ts'
 import { compareKeys } from '../../lang/values.ts'
-import { ParameterTag, ProgramTag } from '../../proto/gen/decree/v1/store.tags.ts'
+import { IdempotentTag, OutcomeTag, ParameterTag, ProgramTag } from '../../proto/gen/decree/v1/store.tags.ts'
 import { RowsQuery } from '../../proto/gen/decree/v1/store.ts'
 import type { WireReader } from '../../proto/wire/reader.ts'
 import { readUntrusted } from '../codec/encoded-value.ts'
 import { withSubject } from '../codec/result.ts'
 import { BeyondLimit, quoted, shortened, ValueReader } from '../codec/value-reader.ts'
-import { type ErrorCode, type Failure, failed, programCall, type Request } from '../exec/requests.ts'
+import { type ErrorCode, type Failure, failed, type Request } from '../exec/requests.ts'
+import { kindOfText } from '../released/program-text.ts'
 import { LIMITS } from '../shared/limits.ts'
 import { reasonOf } from '../shared/reason.ts'
 
@@ -32,16 +33,33 @@ export class BadRequest extends Error {
   }
 }
 
+/** The decoded `kind` field of a `decree.v1.Request`. */
+export interface RequestBody extends Pick<Request, 'kind' | 'claim'> {
+  readonly managesLeases?: boolean
+}
+
+const READERS = {
+  program: readProgram,
+  idempotent: readIdempotent,
+  rows: (reader, end) => ({ kind: { type: 'rows', query: readQuery(reader.source.subarray(reader.pos, end)) } }),
+  open: () => ({ kind: { type: 'open' } }),
+  outcome: (reader, end) => ({
+    kind: { type: 'outcome', number: readSoleField(reader, end, OutcomeTag.number, () => reader.count()) },
+  }),
+} satisfies Record<string, (reader: WireReader, end: number) => RequestBody>
+
+export type WireKind = keyof typeof READERS
+
 /**
- * Decodes the `decree.v1.Program` between the reader's position and `end`, without validating its source text. Throws a
+ * Decodes the message between the reader's position and `end`, without validating a program's source text. Throws a
  * BadRequest if the message is malformed or exceeds a limit. Oversized parameters are rejected before they are decoded.
  */
-export function readProgram(reader: WireReader, end: number): Request['kind'] {
+export function readBody(kind: WireKind, reader: WireReader, end: number): RequestBody {
   try {
-    return readProgramFields(reader, end)
+    return READERS[kind](reader, end)
   } catch (error) {
     if (error instanceof BadRequest) throw error
-    throw protocolViolation(`The program cannot be decoded: ${reasonOf(error)}.`)
+    throw protocolViolation(`The ${kind === 'program' ? kind : 'request'} cannot be decoded: ${reasonOf(error)}.`)
   }
 }
 
@@ -54,7 +72,27 @@ export function timeoutMs(allowedMs: number | bigint): number {
 /** The response to requests that arrive while the node is shutting down. */
 export const STOPPING: Failure = failed('closed', 'This node is stopping.')
 
-function readProgramFields(reader: WireReader, end: number): Request['kind'] {
+function readIdempotent(reader: WireReader, end: number): RequestBody {
+  const claim = { id: '', fingerprint: '' }
+  let programAt: number | null = null
+  reader.message(end, (tag) => {
+    if (tag === IdempotentTag.program) programAt = reader.skipMessage(end)
+    else if (tag === IdempotentTag.id) claim.id = reader.string()
+    else if (tag === IdempotentTag.fingerprint) claim.fingerprint = reader.string()
+    else return false
+    return true
+  })
+  if (programAt === null || claim.id === '' || claim.fingerprint === '')
+    throw protocolViolation('The request needs a program, an id and a fingerprint.')
+  if (Buffer.byteLength(claim.id + claim.fingerprint) >= LIMITS.requestIdBytesMax)
+    throw protocolViolation(
+      `The id and the fingerprint must be shorter than ${LIMITS.requestIdBytesMax} bytes together.`,
+    )
+  reader.pos = programAt
+  return { kind: readProgram(reader, reader.partEnd(end)).kind, claim }
+}
+
+function readProgram(reader: WireReader, end: number): RequestBody {
   const parameters = new Map<string, Value>()
   const values = new ValueReader(reader)
   let textAt: number | null = null
@@ -79,10 +117,10 @@ function readProgramFields(reader: WireReader, end: number): Request['kind'] {
     else reader.skipUnknownField(tag, end)
   }
   reader.expectEnd(end)
-  const call = programCall(textAt === null ? '' : stringAt(reader, textAt), parameters, omitsReads, managesLeases)
-  if (query === null) return call
-  if (call.text !== '') throw protocolViolation('A program with a query must have an empty text.')
-  return { ...call, rows: readQuery(query) }
+  const text = textAt === null ? '' : stringAt(reader, textAt)
+  if (query === null) return { kind: kindOfText(text, parameters, omitsReads), managesLeases }
+  if (text !== '') throw protocolViolation('A program with a query must have an empty text.')
+  return { kind: { type: 'rows', query: { ...readQuery(query), needsHistory: true } } }
 }
 
 function readQuery(bytes: Uint8Array): RowsQuery {
@@ -153,4 +191,15 @@ function limitViolation({ limit, asked }: BeyondLimit, name: string): BadRequest
 /** The error for a request that violates the protocol. */
 export function protocolViolation(sentence: string): BadRequest {
   return new BadRequest('protocol_error', sentence)
+}
+
+/** Returns the only field of a message, using `read` to decode it. A missing field counts as 0. */
+export function readSoleField(reader: WireReader, end: number, fieldTag: number, read: () => number): number {
+  let number = 0
+  reader.message(end, (tag) => {
+    if (tag !== fieldTag) return false
+    number = read()
+    return true
+  })
+  return number
 }

@@ -1,10 +1,10 @@
 import { expect, test, vi } from 'vitest'
-import { type KeyRange, Program } from '../../proto/gen/decree/v1/store.ts'
+import { Idempotent, type KeyRange, Program } from '../../proto/gen/decree/v1/store.ts'
 import { WireReader } from '../../proto/wire/reader.ts'
 import { callerWith, type Holder, UNRESTRICTED_HOLDER } from '../access/index.ts'
 import { failed, type Request, type Respond } from '../exec/requests.ts'
 import { TestNode } from '../watch/testing/fixture.ts'
-import { readProgram } from './requests.ts'
+import { readBody } from './requests.ts'
 import { serveRows } from './rows.ts'
 
 const REQUEST = { caller: callerWith('token'), deadlineMs: 1_000 } as Request
@@ -13,12 +13,12 @@ const QUERY = { revision: 0, limit: 1, reverse: false, keysOnly: false, count: f
 function read(ranges: readonly Partial<KeyRange>[], text = '') {
   const rows = { ...QUERY, ranges: ranges.map((range) => ({ prefix: '', from: '', to: '', ...range })) }
   const bytes = Program.encode({ text, parameters: [], rows }).finish()
-  return readProgram(new WireReader(bytes), bytes.length)
+  return readBody('program', new WireReader(bytes), bytes.length).kind
 }
 
 test('ranges may be adjacent, and empty ranges may appear in any position', () => {
   const ranges = [{ to: 'a' }, { prefix: 'a' }, { from: 'b', to: 'a' }, { from: 'b' }]
-  expect(read(ranges)).toMatchObject({ rows: { ranges } })
+  expect(read(ranges)).toMatchObject({ query: { ranges } })
 })
 
 test.each([
@@ -57,4 +57,19 @@ test('the leader checks the token of a query, even if this node has the revision
   serveRows(node.history, gatekeeper, REQUEST, query, { confirm, respond })
   node.runPendingWork()
   expect(respond.mock.calls.map(([response]) => response.code)).toEqual(['not_allowed'])
+})
+
+test.each([
+  [{ id: '' }, 'needs a program, an id and a fingerprint'],
+  [{ fingerprint: '' }, 'needs a program, an id and a fingerprint'],
+  [{ program: undefined }, 'needs a program, an id and a fingerprint'],
+  [{ id: 'a'.repeat(255) }, 'shorter than 256 bytes'],
+])('a request with an invalid id is rejected (%#)', (fields, message) => {
+  const bytes = Idempotent.encode({
+    program: { text: '', parameters: [] },
+    id: 'a',
+    fingerprint: 'b',
+    ...fields,
+  }).finish()
+  expect(() => readBody('idempotent', new WireReader(bytes), bytes.length)).toThrow(message)
 })

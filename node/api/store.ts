@@ -14,7 +14,7 @@ import type { ApiHandler } from './handler.ts'
 import { Intake } from './intake.ts'
 import { serveLattiStore } from './lattistore.ts'
 import { submitOnce } from './once.ts'
-import { BadRequest, protocolViolation, readProgram, stringAt } from './requests.ts'
+import { BadRequest, protocolViolation, readBody, stringAt } from './requests.ts'
 import { encodeNumbered, encodeResponse } from './responses.ts'
 import { encodeStatus, visibleTo } from './status.ts'
 import { type Streams, serveStreams } from './streams.ts'
@@ -91,7 +91,7 @@ function readExecute(reader: WireReader, end: number) {
     }
     if (programAt === null) throw protocolViolation('The request has no program.')
     reader.pos = programAt
-    const kind = readProgram(reader, reader.partEnd(end))
+    const { kind } = readBody('program', reader, reader.partEnd(end))
     return { session: sessionName('execute', id === '' ? randomUUID() : id), kind, timeoutMs }
   } catch (error) {
     if (error instanceof BadRequest) return error

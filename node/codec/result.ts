@@ -62,6 +62,8 @@ export type Result =
       readonly complete: boolean
       /** True if the read may also reflect writes that are newer than `revision`. This happens only with PostgreSQL. */
       readonly inexact?: boolean
+      /** The page that a range read found: its approximate size, and a function that encodes it as `Rows`. */
+      readonly rows?: { readonly bytes: number; write(writer: BinaryWriter, revisionMax: number): void }
       readonly notes?: readonly Note[]
     }
   | {
@@ -85,7 +87,10 @@ export function encodeFullResult(result: Result): Uint8Array {
   return encoded(WireResponse, { number: NO_NUMBER, kind: { $case: 'failed', value } })
 }
 
-function writeCommitted(writer: BinaryWriter, { revision, reads, value, complete, notes, inexact }: Committed): void {
+function writeCommitted(
+  writer: BinaryWriter,
+  { revision, reads, value, complete, notes, inexact, rows }: Committed,
+): void {
   writer.uint32(ResponseTag.committed).fork()
   if (revision !== 0) writer.uint32(CommittedTag.revision).uint64(revision)
   writeReads(writer, reads)
@@ -93,6 +98,10 @@ function writeCommitted(writer: BinaryWriter, { revision, reads, value, complete
   if (complete) writer.uint32(CommittedTag.complete).bool(true)
   if (notes !== undefined) Notes.encode({ notes: [...notes] }, writer.uint32(CommittedTag.notes).fork()).join()
   if (inexact) writer.uint32(CommittedTag.inexact).bool(true)
+  if (rows !== undefined) {
+    rows.write(writer.uint32(CommittedTag.rows).fork(), revision)
+    writer.join()
+  }
   writer.join()
 }
 

@@ -1,4 +1,4 @@
-import { type Guard, limits, type Program, type RunOptions, type Value, type Written } from '../../lang/index.ts'
+import type { Guard, Program, RunOptions, Value, Written } from '../../lang/index.ts'
 import type { TokenGuard } from '../access/index.ts'
 import { withSubject } from '../codec/result.ts'
 import { isOfKind, sessionName } from '../codec/session-name.ts'
@@ -7,24 +7,26 @@ import { authorizeCaller } from './access.ts'
 import { checkEntryFeatures, mayDeferDeletes, mayTrackCreation } from './features.ts'
 import type { ExecutionContext } from './host.ts'
 import { type Layers, resultBytes, sessionBytes } from './layers.ts'
-import type { NamedCall } from './named-call.ts'
 import type { ExecutorOptions } from './options.ts'
-import { scopedSession } from './own-session.ts'
+import { scopedSession, sessionOfClaim } from './own-session.ts'
 import { blockingOnOwners, markedForDeletion } from './owner-deletion.ts'
 import { isRead, type Work } from './queue.ts'
 import { tryAnswerFromRecord } from './recorded.ts'
 import { overloadedFailure } from './refusals.ts'
 import {
+  type Claim,
   type Failure,
   failed,
+  ID_REUSED,
+  type NamedCall,
   type ProgramCall,
-  programCall,
   type Request,
   type Respond,
   type Result,
 } from './requests.ts'
 import { checkNotRestoring } from './restore.ts'
-import { type EncodedResult, encodeResult } from './results.ts'
+import { decodeResult, type EncodedResult, encodeResult } from './results.ts'
+import { readRows } from './rows.ts'
 import { argumentFailure, type Execution, failureOf, responseBytes, run, runWithoutWrites } from './run.ts'
 import { lookUp, recordedTotals, recordResult } from './sessions.ts'
 import { ENTRY_FIELDS_BYTES, entryBytes } from './size.ts'
@@ -41,7 +43,7 @@ import { NEVER_EXECUTED, openUnrecorded, outcomeUnrecorded, tryAnswerWithoutRunn
  * - A stored program must be parsed first (throws `NotParsed`).
  */
 export function execute(term: Term, work: Work, nowMs: number, context: ExecutionContext): boolean {
-  const { request, named } = work
+  const { request } = work
   const { kind } = request
   if (request.deadlineMs < nowMs) {
     context.answer(work.respond, failed('timeout', 'the deadline passed before the request was executed'))
@@ -50,7 +52,7 @@ export function execute(term: Term, work: Work, nowMs: number, context: Executio
   const guard = guardOf(term, request, context)
   if (guard !== undefined && 'code' in guard)
     return respondIfRejected(tokenFailure(term, request, guard), term, work.respond)
-  const respond = guard === undefined || named !== undefined ? work.respond : withReadable(work.respond, guard)
+  const respond = guard === undefined || kind.type === 'call' ? work.respond : withReadable(work.respond, guard)
   const mayRecord = guard?.mayRecord !== false
   switch (kind.type) {
     case 'open':
@@ -58,6 +60,9 @@ export function execute(term: Term, work: Work, nowMs: number, context: Executio
     case 'outcome':
       if (!mayRecord) return outcomeUnrecorded(term, request, kind.number, respond, context)
       return outcome(term, request, kind.number, respond, context)
+    case 'rows':
+      return read(term, work, kind, guard, respond, context)
+    case 'call':
     case 'program': {
       const canWrite = !isRead(work)
       if (canWrite && mayRecord) return write(term, work, kind, guard, respond, context)
@@ -124,21 +129,24 @@ function outcome(term: Term, request: Request, number: number, respond: Respond,
 function write(
   term: Term,
   work: Work,
-  call: ProgramCall,
+  call: ProgramCall | NamedCall,
   guard: TokenGuard | undefined,
   respond: Respond,
   context: ExecutionContext,
 ): boolean {
-  const { request, program, named } = work
+  const { request, program } = work
   const { session, number } = request
   if (tryAnswerFromRecord(term, session, number, respond, context)) return true
   if (respondIfRejected(checkNotRestoring(term), term, respond)) return true
+  const claim = request.claim && claimId(term, request, request.claim, context)
+  if (claim === 'batch full') return false
+  if (claim === 'reused') return respondIfRejected(ID_REUSED, term, respond)
   const ran = runWork(term, work, call, guard, context)
-  if (named !== undefined || program?.usesExpiry) {
+  if (call.type === 'call' || program?.usesExpiry) {
     const refusal = checkEntryFeatures(ran.writes.values(), term.layers.view, context.memberBelow)
     if (respondIfRejected(refusal, term, respond)) return true
   }
-  const keyGuard = named === undefined ? guard : undefined
+  const keyGuard = call.type === 'program' ? guard : undefined
   if (
     context.shortage !== null &&
     increasesStoredSize(ran.writes, recordedResultBytes(ran, context), term.layers, keyGuard)
@@ -146,6 +154,30 @@ function write(
     return rejectStorageFull(term, request, context.shortage, respond, context)
   }
   return record(term, request, number, withDeletionMarks(ran, term.layers, context.options), respond, context)
+}
+
+/** Records the fingerprint of the first request with an id, and compares the fingerprints of later requests with it. */
+function claimId(
+  term: Term,
+  request: Request,
+  claim: Claim,
+  context: ExecutionContext,
+): 'held' | 'reused' | 'batch full' {
+  const session = sessionOfClaim(claim, request.caller)
+  const known = lookUp(term.layers, session, 1)
+  if (known.type === 'recorded') {
+    const first = decodeResult(known.result)
+    return first.type === 'committed' && first.value === claim.fingerprint ? 'held' : 'reused'
+  }
+  const { revision } = term.layers
+  const ran = runWithoutWrites({
+    type: 'committed',
+    revision,
+    reads: new Map(),
+    value: claim.fingerprint,
+    complete: true,
+  })
+  return record(term, { ...request, session }, 1, ran, () => {}, context) ? 'held' : 'batch full'
 }
 
 /**
@@ -171,7 +203,7 @@ function withDeletionMarks(ran: Execution, layers: Layers, { batchBytesMax }: Ex
 function read(
   term: Term,
   work: Work,
-  call: ProgramCall,
+  call: Exclude<Request['kind'], { type: 'open' | 'outcome' }>,
   guard: TokenGuard | undefined,
   respond: Respond,
   context: ExecutionContext,
@@ -180,7 +212,8 @@ function read(
   const { layers, established } = term
   const { backing } = work.request
   layers.beginRead()
-  const { result } = runWork(term, work, call, guard, context)
+  const result =
+    call.type === 'rows' ? readRows(layers, call.query, guard) : runWork(term, work, call, guard, context).result
   // A read normally waits for all pending writes. This improves batching: readers and writers get their responses
   // together, so they send their next requests together.
   //
@@ -237,15 +270,14 @@ function rejectStorageFull(
 function runWork(
   term: Term,
   work: Work,
-  call: ProgramCall,
+  call: ProgramCall | NamedCall,
   guard: TokenGuard | undefined,
   context: ExecutionContext,
 ): Execution {
-  const { request, program, named } = work
-  if (named !== undefined) return runStored(term, work, named, call, guard, context)
+  const { request, program } = work
+  if (call.type === 'call') return runStored(term, work, call, guard, context)
   if (program === null) throw new Error('a program was not compiled before its execution')
-  const programGuard = (call.managesLeases === true ? guard?.forLeases : undefined) ?? guard
-  return runCall(term, request, call, program, programGuard, context)
+  return runCall(term, request, call, program, guard, context)
 }
 
 /**
@@ -258,30 +290,22 @@ function runWork(
 function runStored(
   term: Term,
   work: Work,
-  named: NamedCall,
-  call: ProgramCall,
+  call: NamedCall,
   guard: TokenGuard | undefined,
   context: ExecutionContext,
 ): Execution {
-  const { name } = named
+  const { name } = call
   const redact = (result: Result) =>
     context.stored.redactor.redact(result, name, context.timeMs(term.layers.building.timeMs), context)
   if (guard?.mayCall(name) === false)
     return runWithoutWrites(failed('not_allowed', `the access token may not call ${name}`))
-  const program = context.stored.current(term, named, work.program)
+  const program = context.stored.current(term, call, work.program)
   if (program === null) return runWithoutWrites(failed('unknown_program', `the program ${name} is not deployed`))
   if ('code' in program) return runWithoutWrites(guard === undefined ? program : redact(program))
-  if (named.isReadOnly && program.canWrite) {
+  if (call.mode === 'readonly' && program.canWrite) {
     return runWithoutWrites(failed('protocol_error', `${name} can write, so it cannot be called as read-only`))
   }
-  const ran = runCall(
-    term,
-    work.request,
-    programCall(call.text, call.parameters, true, false),
-    program,
-    undefined,
-    context,
-  )
+  const ran = runCall(term, work.request, call, program, undefined, context)
   if (guard === undefined) return ran
   const invalid = ran.result.type === 'failed' ? argumentFailure(program, call.parameters) : null
   const result =
@@ -293,7 +317,7 @@ function runStored(
 function runCall(
   { layers }: Term,
   { caller }: Request,
-  call: ProgramCall,
+  call: ProgramCall | NamedCall,
   program: Program,
   guard: Guard | undefined,
   context: ExecutionContext,
@@ -303,17 +327,17 @@ function runCall(
   const given: { -readonly [name in keyof RunOptions]: RunOptions[name] } = {
     nowMs: timeMs(layers.building.timeMs),
     uuid,
-    omitsReads: call.omitsReads === true,
+    omitsReads: call.type === 'call' || call.omitsReads === true,
     onCost: (cost) => context.ran(program, cost),
   }
   if (context.keepAlive !== undefined) given.onProgress = context.keepAlive
   if (costMax !== undefined) given.costMax = costMax
-  if (caller?.isEtcd) {
-    given.costMax = options.etcdCostMax
-    given.scanEntriesMax = limits.elementsMax
-    // Pass the real overhead per write, because the interpreter's default estimate is too low. Otherwise an etcd
+  if (caller?.limits !== undefined) {
+    given.costMax = caller.limits.costMax
+    given.scanEntriesMax = caller.limits.scanEntriesMax
+    // Pass the real overhead per write, because the interpreter's default estimate is too low. Otherwise a
     // request with many writes could pass the size check but be too large for a decree.
-    given.writeLimit = { keysMax: options.etcdWritesMax, entryBytes: ENTRY_FIELDS_BYTES }
+    given.writeLimit = { keysMax: caller.limits.writesMax, entryBytes: ENTRY_FIELDS_BYTES }
   }
   if (program.canWrite && layers.owned !== undefined && mayDeferDeletes(context.memberBelow))
     given.ownedMax = options.programOwnedMax

@@ -21,7 +21,6 @@ import { Preparation } from './preparation.ts'
 import { type ProgramLoad, ProgramLoads } from './program-loads.ts'
 import { type WaitingWork, type Work, WorkQueue } from './queue.ts'
 import { checkExpectedWait, type Leader, overloadedFailure } from './refusals.ts'
-import { upgradeLegacyEtcdRequest } from './released-etcd.ts'
 import { failed, type Request, type Respond, type TokenRequest } from './requests.ts'
 import { type RestoreChunk, restoreChunk, undoRestore } from './restore.ts'
 import { isRestoreInProgress } from './restore-record.ts'
@@ -157,7 +156,7 @@ export class Executor {
   /** Accepts a client's request. `nowMs` is the monotonic time in ms, on the same clock as the request's deadline. */
   submit(submitted: Request, respond: Respond, nowMs: number): void {
     this.#nowMs = Math.max(this.#nowMs, nowMs)
-    const request = upgradeLegacyEtcdRequest(withScopedSession(submitted))
+    const request = withScopedSession(submitted)
     const mode = this.#mode
     // Followers redirect without compiling. Otherwise every node that the client tried would compile the same program.
     if (mode.type === 'follower') return this.#redirect(respond, mode.leader)
@@ -475,8 +474,8 @@ export class Executor {
   #enqueue(work: Work, queue: WorkQueue): void {
     const bytes = requestBytes(work.request)
     if (!this.#room.enter(work.request.session, bytes)) return this.#rejectOverloaded(work.respond)
-    const { request, respond, program, named } = work
-    queue.push({ request, respond, program, named, bytes, parsed: null })
+    const { request, respond, program } = work
+    queue.push({ request, respond, program, bytes, parsed: null })
   }
 
   #unblock(): void {

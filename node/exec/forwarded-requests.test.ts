@@ -7,7 +7,7 @@ const fail = (error: unknown) => {
   throw error
 }
 
-function requestOf(session: string, number: number, kind: Request['kind']['type'] = 'program'): Request {
+function requestOf(session: string, number: number, kind: 'program' | 'open' | 'outcome' = 'program'): Request {
   const kinds = {
     program: { type: 'program', text: 'append a x', parameters: new Map() },
     open: { type: 'open' },

@@ -34,7 +34,7 @@ export class ForwardedRequests {
   expect(request: Request, respond: Respond): () => void {
     // Results are looked up by session id, so track only requests from client sessions, whose ids are unique. Other
     // kinds of session can reuse an id, and we might return the wrong request's result.
-    if (request.kind.type !== 'program' || !isOfKind('client', request.session)) return () => undefined
+    if (!('parameters' in request.kind) || !isOfKind('client', request.session)) return () => undefined
     const waiting = { request: withScopedSession(request), respond }
     this.#waiting.add(waiting)
     return () => this.#waiting.delete(waiting)

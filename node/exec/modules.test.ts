@@ -7,8 +7,9 @@ import { type Caller, callerWith, type Token } from '../access/index.ts'
 import { modulesResponse } from '../api/index.ts'
 import { GRANTS_KEY, keysOfModule } from '../codec/modules.ts'
 import { sessionName } from '../codec/session-name.ts'
+import { kindOfText } from '../released/program-text.ts'
 import { encodePatch, type PatchEntry } from '../store/index.ts'
-import { programCall, type Request, type Respond, type Response } from './requests.ts'
+import type { Request, Respond, Response } from './requests.ts'
 import { createTestLeader, type TestLeader } from './testing/lead.ts'
 import { storedModule } from './testing/stored-module.ts'
 
@@ -68,7 +69,7 @@ async function grant(call: readonly string[], rights: Partial<Token> = {}): Prom
 }
 
 function requestOf(text: string, parameters: Record<string, Value> = {}, caller = SERVICE): Request {
-  const kind = programCall(text, new Map(Object.entries(parameters)), false, false)
+  const kind = kindOfText(text, new Map(Object.entries(parameters)))
   return { session: `xrequest ${++requests}`, number: 1, acked: 0, deadlineMs: 1_000, caller, kind }
 }
 

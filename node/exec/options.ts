@@ -8,16 +8,6 @@ export interface ExecutorOptions {
   /** Maximum execution cost of a program. Defaults to the language's built-in limit. */
   readonly costMax: number | undefined
   /**
-   * Replaces `costMax` for etcd requests. etcd deletes a whole range or lease atomically, so one request can be very
-   * expensive. The default of 1,500,000 is enough to delete 30,000 entries of 3 KB each.
-   */
-  readonly etcdCostMax: number
-  /**
-   * Maximum number of keys that one etcd request may write. Encoding or decoding a decree blocks the event loop, and
-   * this limit keeps that pause well below the heartbeat timeout. Default 30,000.
-   */
-  readonly etcdWritesMax: number
-  /**
    * Maximum size of a batch's encoded body. A batch must be able to hold the largest transaction (3.5 MiB) and its
    * result, but the whole decree must stay below `LIMITS.decreeBytesMax`. Default 3.75 MiB.
    */
@@ -130,8 +120,6 @@ export interface ExecutorOptions {
 
 export const DEFAULT_EXECUTOR_OPTIONS: ExecutorOptions = {
   costMax: undefined,
-  etcdCostMax: 1_500_000,
-  etcdWritesMax: 30_000,
   batchBytesMax: LIMITS.decreeBytesMax - 256 * KiB,
   batchRowsMax: 10_000,
   nearBatchBytes: 1 * MiB,

@@ -1,6 +1,6 @@
 import type { Caller } from '../access/index.ts'
-import { isOfKind } from '../codec/session-name.ts'
-import type { Request } from './requests.ts'
+import { isOfKind, sessionName } from '../codec/session-name.ts'
+import type { Claim, Request } from './requests.ts'
 
 /**
  * How many characters of the token's hash go into a session name. A few are enough: clients cannot choose their token's
@@ -37,4 +37,9 @@ export function withScopedSession(request: Request): Request {
   const { session, caller } = request
   if (caller === undefined || caller.hash === '' || session === '' || isOfKind('reads', session)) return request
   return { ...request, session: scopedSession(session, caller) }
+}
+
+/** Returns the session that records the fingerprint of the first request with the claim's id. */
+export function sessionOfClaim({ id }: Claim, caller: Caller | undefined): string {
+  return scopedSession(sessionName('execute', id), caller)
 }

@@ -1,6 +1,5 @@
 import type { CacheStats, ParseJob, ParseOutcome, Program } from '../../lang/index.ts'
 import type { Compiler } from './compiler.ts'
-import { parseNamedCall } from './named-call.ts'
 import { type Parked, ParkedWork } from './parking.ts'
 import type { WaitingWork, Work } from './queue.ts'
 import { PARSER_EXITED, validateRequest } from './refusals.ts'
@@ -52,8 +51,6 @@ export class Preparation {
     const { kind } = request
     let program: Program | null = null
     if (kind.type === 'program') {
-      const named = parseNamedCall(kind.text)
-      if (named !== undefined) return this.#validate({ request, respond, program, named })
       const prepared = this.#compiler.prepare(kind.text)
       if ('code' in prepared) this.#host.answer(respond, prepared)
       else if ('shape' in prepared) this.park({ request, respond }, kind.text, prepared)
@@ -68,9 +65,9 @@ export class Preparation {
    * or must wait for the parser.
    */
   resume(waiting: WaitingWork, nowMs: number): Work | null {
-    const { request, respond, program, named, parsed } = waiting
+    const { request, respond, program, parsed } = waiting
     const { kind } = request
-    if (kind.type !== 'program' || named !== undefined || (program !== null && parsed === null)) return waiting
+    if (kind.type !== 'program' || (program !== null && parsed === null)) return waiting
     // Skip compilation if the deadline has passed. `execute` will respond with a timeout.
     if (request.deadlineMs < nowMs) return waiting
     if (parsed === null) return this.prepare(request, respond)
@@ -97,9 +94,9 @@ export class Preparation {
     // The requests may all have timed out by now. Compile the program anyway, so that a retry finds it in the cache.
     const first = this.#compiler.finish(text, job, outcome)
     const parsed = { job, outcome }
-    return waiting.map(({ request, respond, named, text: own, bytes }) => {
+    return waiting.map(({ request, respond, text: own, bytes }) => {
       const program = own === text && !('code' in first) ? first : null
-      return { request, respond, program, named, bytes, parsed }
+      return { request, respond, program, bytes, parsed }
     })
   }
 
@@ -114,10 +111,10 @@ export class Preparation {
   }
 
   /** Holds a request until the parser thread has parsed its program. Rejects the request if too many are waiting. */
-  park({ request, respond, named }: Omit<Work, 'program'>, text: string, job: ParseJob): void {
-    const bytes = requestBytes(request) + job.shape.length + (named === undefined ? 0 : text.length)
+  park({ request, respond }: Omit<Work, 'program'>, text: string, job: ParseJob): void {
+    const bytes = requestBytes(request) + job.shape.length + (request.kind.type === 'call' ? text.length : 0)
     if (!this.#room.enter(request.session, bytes)) return this.#host.refuse(respond)
-    this.#parked.park({ request, respond, named, text, bytes }, job)
+    this.#parked.park({ request, respond, text, bytes }, job)
     this.#startNextJob()
   }
 

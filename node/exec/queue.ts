@@ -1,6 +1,5 @@
 import type { ParseJob, ParseOutcome, Program } from '../../lang/index.ts'
 import { Fifo } from '../shared/fifo.ts'
-import type { NamedCall } from './named-call.ts'
 import type { Request, Respond } from './requests.ts'
 import type { WaitingRoom } from './waiting-room.ts'
 
@@ -8,15 +7,13 @@ import type { WaitingRoom } from './waiting-room.ts'
 export interface Work {
   readonly request: Request
   readonly respond: Respond
-  /** The compiled program. Usually null if the request calls a stored program (see `named`). */
+  /** The compiled program. Usually null if the request calls a stored program, which is looked up later. */
   readonly program: Program | null
-  /** Set if the request calls a stored program, which is looked up when the request is executed. */
-  readonly named?: NamedCall | undefined
 }
 
 /** Whether the request is guaranteed not to write, whatever the stored data. */
-export function isRead({ program, named }: Work): boolean {
-  return named?.isReadOnly ?? program?.canWrite === false
+export function isRead({ program, request: { kind } }: Work): boolean {
+  return kind.type === 'call' ? kind.mode === 'readonly' : kind.type === 'rows' || program?.canWrite === false
 }
 
 /** The result of parsing a program outside this thread. */

@@ -1,7 +1,9 @@
 import type { Value } from '../../lang/index.ts'
 import type { RowsQuery } from '../../proto/gen/decree/v1/store.ts'
+import { REQUEST_ID_SUBJECT } from '../../proto/wire/error-codes.ts'
 import type { Caller, Token } from '../access/index.ts'
-import type { Result } from '../codec/result.ts'
+import { failed, type Result, withSubject } from '../codec/result.ts'
+import { sessionName } from '../codec/session-name.ts'
 import type { Backing } from '../core/index.ts'
 
 export { type ErrorCode, type Failure, failed, type Result } from '../codec/result.ts'
@@ -12,7 +14,7 @@ export interface Request {
    * The session id, in one of these forms:
    *
    * - `s<number>` for a session that a client opened.
-   * - `x<id>` for a single `Execute` call.
+   * - `x<id>` for a single request that is identified by its caller's id.
    * - `l<id>` for a single call to the LattiStore API.
    * - `r<stream>` for a read without a session. The stream id lets us schedule clients fairly.
    * - An empty string for a request that opens a session.
@@ -28,7 +30,14 @@ export interface Request {
   readonly caller?: Caller | undefined
   /** The promised ballot of the follower that forwarded this request, if any. See `Backing`. */
   readonly backing?: Backing | undefined
-  readonly kind: ProgramCall | { readonly type: 'open' } | { readonly type: 'outcome'; readonly number: number }
+  /** Reserves the caller's id for this request. `session` must be `claimedSession(claim)`. */
+  readonly claim?: Claim | undefined
+  readonly kind:
+    | ProgramCall
+    | NamedCall
+    | { readonly type: 'rows'; readonly query: RowsQuery }
+    | { readonly type: 'open' }
+    | { readonly type: 'outcome'; readonly number: number }
 }
 
 export interface ProgramCall {
@@ -37,27 +46,40 @@ export interface ProgramCall {
   readonly parameters: ReadonlyMap<string, Value>
   /** If true, the result omits the values that the program read. Default: false. */
   readonly omitsReads?: boolean
-  /**
-   * Whether the program is allowed to manage the keys that store etcd leases. See `TokenGuard.forLeases`. Default:
-   * false.
-   */
-  readonly managesLeases?: boolean
-  /**
-   * If set, the request reads these key ranges instead of running a program. The executor ignores this field, because
-   * the ranges are read locally by the node that the client contacted.
-   */
-  readonly rows?: RowsQuery
 }
 
-export function programCall(
-  text: string,
-  parameters: ProgramCall['parameters'],
-  omitsReads: boolean,
-  managesLeases: boolean,
-): ProgramCall {
-  if (managesLeases) return { type: 'program', text, parameters, omitsReads, managesLeases }
-  return omitsReads ? { type: 'program', text, parameters, omitsReads } : { type: 'program', text, parameters }
+/** A request to run a stored program. */
+export interface NamedCall {
+  readonly type: 'call'
+  /** The qualified program name, for example `bank.transfer`. */
+  readonly name: string
+  readonly module: string
+  readonly parameters: ReadonlyMap<string, Value>
+  /**
+   * What the client has declared the call to be. Unless it is `readonly`, we record the result for retries. We cannot
+   * infer the mode from the program, which a deployment can replace between two attempts.
+   */
+  readonly mode: 'readonly' | 'write' | 'undeclared'
 }
+
+/** See `Idempotent` in store.proto. */
+export interface Claim {
+  readonly id: string
+  readonly fingerprint: string
+}
+
+/**
+ * Returns the session that records the result of a request with a claim. The claim itself is recorded in the session
+ * `x<id>`, which may expire first. The fingerprint keeps the id's next user from receiving this result.
+ */
+export function claimedSession({ id, fingerprint }: Claim): string {
+  return sessionName('execute', `${id}.${fingerprint}`)
+}
+
+export const ID_REUSED = withSubject(
+  failed('invalid_argument', 'a different request has used this id within the last ten minutes'),
+  REQUEST_ID_SUBJECT,
+)
 
 export type Response =
   | Result

@@ -11,6 +11,7 @@ import {
 } from '../../lang/index.ts'
 import { toEncoded } from '../codec/encoded-value.ts'
 import { withSubject } from '../codec/result.ts'
+import { queryBytes } from '../history/index.ts'
 import { reasonOf } from '../shared/reason.ts'
 import { DamagedRowError, StoreError } from '../store/index.ts'
 import { Interrupted } from './heads.ts'
@@ -133,6 +134,7 @@ export function failureOf(error: unknown): Failure {
 /** Estimates the memory used by a result that is waiting to be sent. */
 export function responseBytes(result: Result): number {
   if (result.type === 'failed') return 0
+  if (result.type === 'committed' && result.rows !== undefined) return result.rows.bytes
   let bytes = Math.min(valueBytes(result.value), DEEP_BYTES)
   for (const [key, value] of result.reads) bytes += key.length + Math.min(valueBytes(value), DEEP_BYTES)
   return bytes
@@ -141,8 +143,9 @@ export function responseBytes(result: Result): number {
 /** Estimates the memory used by a queued request. */
 export function requestBytes(request: Request): number {
   const { kind } = request
-  if (kind.type !== 'program') return REQUEST_BYTES
-  let bytes = REQUEST_BYTES + kind.text.length
+  if (kind.type === 'rows') return queryBytes(kind.query)
+  if (!('parameters' in kind)) return REQUEST_BYTES
+  let bytes = REQUEST_BYTES + (kind.type === 'call' ? kind.name : kind.text).length
   for (const [name, value] of kind.parameters) bytes += name.length + Math.min(valueBytes(value), DEEP_BYTES)
   return bytes
 }

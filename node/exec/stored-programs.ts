@@ -3,9 +3,8 @@ import type { StoredModule, StoredProgram } from '../../proto/gen/decree/v1/stor
 import { decodeModule, FULL_MODULE_PREFIX, SUMMARY_PREFIX } from '../codec/modules.ts'
 import type { Compiler } from './compiler.ts'
 import type { Layers } from './layers.ts'
-import type { NamedCall } from './named-call.ts'
 import { Redactor } from './redaction.ts'
-import { type Failure, failed } from './requests.ts'
+import { type Failure, failed, type NamedCall } from './requests.ts'
 
 /** A module's metadata, and the revision at which the module was deployed. */
 export interface Deployment extends StoredModule {

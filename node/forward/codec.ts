@@ -7,15 +7,16 @@ import {
   ForwardFrameTag,
 } from '../../proto/gen/decree/v1/peer.tags.ts'
 import { ForwardedRequest } from '../../proto/gen/decree/v1/peer.ts'
-import { ProgramTag, RequestTag } from '../../proto/gen/decree/v1/store.tags.ts'
+import { IdempotentTag, ProgramTag, RequestTag } from '../../proto/gen/decree/v1/store.tags.ts'
 import {
+  Idempotent,
   type Program as WireProgram,
   Request as WireRequest,
   Response as WireResponse,
 } from '../../proto/gen/decree/v1/store.ts'
 import { encodedBy, encodeToSharedBuffer } from '../../proto/wire/encode.ts'
 import { WireReader } from '../../proto/wire/reader.ts'
-import { callerWith } from '../access/index.ts'
+import { callerWith, managingLeases } from '../access/index.ts'
 import { timeoutMs } from '../api/requests.ts'
 import { encodeResponse } from '../api/responses.ts'
 import { readUntrusted } from '../codec/encoded-value.ts'
@@ -24,8 +25,9 @@ import { decodeBallot, decodeNodeId } from '../codec/records.ts'
 import { isOfKind, sessionId, sessionName } from '../codec/session-name.ts'
 import { writeEntry } from '../codec/value-writer.ts'
 import type { Backing } from '../core/index.ts'
-import { type ProgramCall, programCall, type Request, type Response } from '../exec/requests.ts'
+import type { NamedCall, ProgramCall, Request, Response } from '../exec/requests.ts'
 import { decodeResultKind } from '../exec/results.ts'
+import { kindOfText, textOfKind } from '../released/program-text.ts'
 
 /** The version of the protocol for forwarding requests. */
 export const FORWARD_PROTOCOL_VERSION = 1
@@ -51,7 +53,7 @@ export function encodeForwarded(id: number, request: Request, nowMs: number, bac
     const fromEtcd = request.caller?.isEtcd
     ForwardedRequest.encode({ id, session, acked, request: undefined, lane, token, node, promised, fromEtcd }, passed)
     WireRequest.encode({ number, timeoutMs, kind: encodeKind(kind) }, writer.uint32(ForwardedRequestTag.request).fork())
-    if (kind.type === 'program') writeProgram(writer, kind)
+    if ('parameters' in kind) writeProgram(writer, kind, request)
     writer.join().join()
   })
 }
@@ -62,14 +64,22 @@ export function decodeForwarded(
   nowMs: number,
 ): Request {
   if (request === undefined) throw new ProtocolError('The forwarded message is not a request.')
+  const { kind } = request
+  const claim = kind?.$case === 'idempotent' ? kind.value : undefined
+  const program = kind?.$case === 'program' ? kind.value : claim?.program
+  const caller = callerWith(token, fromEtcd)
   return {
     session: lane === 0 ? session : sessionName('reads', lane),
     number: request.number,
     acked,
     deadlineMs: nowMs + timeoutMs(request.timeoutMs),
-    caller: callerWith(token, fromEtcd),
+    caller: program?.managesLeases ? managingLeases(caller) : caller,
+    claim,
     ...(node !== '' && { backing: { node: decodeNodeId(node), promised: decodeBallot(promised) } }),
-    kind: decodeKind(request),
+    kind:
+      program === undefined
+        ? decodeKind(request)
+        : kindOfText(program.text, decodeParameters(program), program.omitReads),
   }
 }
 
@@ -131,41 +141,41 @@ function decodeResponse(encoded: Uint8Array): Response {
   }
 }
 
-/** Converts a request kind to its wire form. Returns undefined for a program, which `writeProgram` encodes instead. */
+/** Converts a request kind to its wire form. Returns undefined for a program or call, which `writeProgram` encodes. */
 function encodeKind(kind: Request['kind']): WireRequest['kind'] {
   if (kind.type === 'open') return { $case: 'open', value: {} }
+  if (kind.type === 'rows') return { $case: 'rows', value: kind.query }
   return kind.type === 'outcome' ? { $case: 'outcome', value: { number: kind.number } } : undefined
 }
 
-function writeProgram(writer: BinaryWriter, { text, parameters, omitsReads, managesLeases }: ProgramCall): void {
-  writer.uint32(RequestTag.program).fork().uint32(ProgramTag.text).string(text)
-  for (const [name, value] of parameters) {
+function writeProgram(writer: BinaryWriter, kind: ProgramCall | NamedCall, { caller, claim }: Request): void {
+  if (claim === undefined) writer.uint32(RequestTag.program)
+  else
+    Idempotent.encode({ ...claim, program: undefined }, writer.uint32(RequestTag.idempotent).fork()).uint32(
+      IdempotentTag.program,
+    )
+  writer.fork().uint32(ProgramTag.text).string(textOfKind(kind))
+  for (const [name, value] of kind.parameters) {
     writer.uint32(ProgramTag.parameters).fork()
     writeEntry(writer, name, value)
     writer.join()
   }
-  if (omitsReads === true) writer.uint32(ProgramTag.omitReads).bool(true)
-  if (managesLeases === true) writer.uint32(ProgramTag.managesLeases).bool(true)
+  if (kind.type === 'program' && kind.omitsReads) writer.uint32(ProgramTag.omitReads).bool(true)
+  if (caller?.managesLeases) writer.uint32(ProgramTag.managesLeases).bool(true)
   writer.join()
+  if (claim !== undefined) writer.join()
 }
 
 function decodeKind({ kind }: WireRequest): Request['kind'] {
   switch (kind?.$case) {
-    case 'program':
-      return programCall(
-        kind.value.text,
-        decodeParameters(kind.value),
-        kind.value.omitReads === true,
-        kind.value.managesLeases === true,
-      )
+    case 'rows':
+      return { type: 'rows', query: kind.value }
     case 'open':
       return { type: 'open' }
     case 'outcome':
       return { type: 'outcome', number: kind.value.number }
-    case undefined:
-      throw new ProtocolError('The forwarded request has an unknown type.')
     default:
-      return kind satisfies never
+      throw new ProtocolError('The forwarded request has an unknown type.')
   }
 }
 

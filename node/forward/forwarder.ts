@@ -5,6 +5,7 @@ import { OutgoingConnection } from '../../proto/transport/http2/outgoing.ts'
 import type { ApiHandler, RequestForwarder } from '../api/handler.ts'
 import type { Backing } from '../core/index.ts'
 import { failed, type Request, type Respond, type Response } from '../exec/requests.ts'
+import { submitWithClaim } from '../released/claim.ts'
 import { LIMITS } from '../shared/limits.ts'
 import { reasonOf } from '../shared/reason.ts'
 import { LeaderStream, type PendingRequest, type RequestToForward } from './outgoing.ts'
@@ -71,7 +72,11 @@ export class Forwarder implements RequestForwarder {
   }
 
   forward(request: Request, respond: Respond): void {
-    this.#submit({ request, respond, hops: 0 })
+    if (request.claim === undefined) this.#submit({ request, respond, hops: 0 })
+    else
+      submitWithClaim(request, request.claim, respond, (request, respond) =>
+        this.#submit({ request, respond, hops: 0 }),
+      )
   }
 
   /** Waits up to `CLOSE_MS_MAX` for pending responses, then closes all connections. */

@@ -1,4 +1,4 @@
-import { describe, expect, test } from 'vitest'
+import { describe, expect, test, vi } from 'vitest'
 import type { Encoded } from '../../lang/value.ts'
 import type { RowsQuery } from '../../proto/gen/decree/v1/store.ts'
 import { MARKED_MS } from '../../proto/wire/entries-format.ts'
@@ -46,6 +46,17 @@ describe('a read', () => {
     const states = [1, 2, 3, 4, 0].map((revision) => read(node, { revision }))
     expect(states).toEqual(['1: a=1 b=1', '2: a=2 b=1', '3: b=1 c=1', '4: a=3 c=1', '4: a=3 c=1'])
     expect(read(node, { revision: 5 })).toBe('future_revision')
+  })
+
+  test('undoes each change only once for all pages of a scan, and notices later changes', async () => {
+    const node = await TestNode.open()
+    node.write({ a: '1', b: '1', c: '1' }, { a: '2', b: '2' })
+    const pageFrom = (from: string) => read(node, { ranges: [{ prefix: '', from, to: '' }], revision: 1, limit: 1 })
+    const changesAfter = vi.spyOn(node.history.window, 'changesAfter')
+    expect([pageFrom('a'), pageFrom('b')]).toEqual(['1: a=1 more', '1: b=1 more'])
+    node.write({ c: null })
+    expect(pageFrom('c')).toBe('1: c=1')
+    expect(changesAfter.mock.calls.map(([revision]) => revision)).toEqual([1, 2, 2])
   })
 
   test('respects its ranges in both directions, and counts keys beyond its limit', async () => {

@@ -5,6 +5,7 @@ import { type Failure, failed } from '../codec/result.ts'
 import { type ReadView, unlessDamaged } from '../store/index.ts'
 import { type Page, PageReader } from './page-reader.ts'
 import { PastState } from './past-state.ts'
+import { queryBytes } from './query.ts'
 import type { HistoryWindow } from './window.ts'
 
 /** The services that `History` needs from its node. */
@@ -40,13 +41,11 @@ const STEP_UNITS = 128 * 1024
 const READ_UNITS = 1_024
 /** Maximum number of reads that run concurrently. Each running read can hold a page of results in memory. */
 const ACTIVE_MAX = 64
-/**
- * The maximum memory that all pending queries may use together, in bytes. The size of a query is estimated as
- * `READ_BYTES`, plus `RANGE_BYTES` per range, plus the length of each range's prefix and bounds.
- */
+/** The maximum memory that all pending queries may use together, in bytes. */
 const QUERIES_BYTES_MAX = 32 * 2 ** 20
-const READ_BYTES = 3_000
-const RANGE_BYTES = 200
+/** Limits on the states that are kept between pages. A changed key takes about 64 bytes. */
+const KEPT_STATES_MAX = 64
+const KEPT_KEYS_MAX = 256_000
 
 /**
  * Serves reads at the current revision or a recent one. Each read runs in short steps, so that even a large read does
@@ -60,6 +59,8 @@ export class History {
   readonly #work: SlicedWork
   /** Reads that cannot start yet, because the node is behind or too many other reads are running. */
   readonly #waiting = new Set<RowsRead>()
+  /** The states of unfinished scans, newest first. Without them, each page would undo the same changes again. */
+  #kept: PastState[] = []
   #active = 0
   #queriesBytes = 0
   #hasEnded = false
@@ -81,9 +82,7 @@ export class History {
   }
 
   read(given: RowsRead): void {
-    let bytes = READ_BYTES
-    for (const { prefix, from, to } of given.query.ranges)
-      bytes += RANGE_BYTES + prefix.length + from.length + to.length
+    const bytes = queryBytes(given.query)
     if (this.#queriesBytes + bytes > QUERIES_BYTES_MAX) return given.respond(OVERLOADED)
     this.#queriesBytes += bytes
     const respond: RowsRead['respond'] = (result) => {
@@ -97,6 +96,7 @@ export class History {
 
   /** Starts any queued reads that can now proceed. Call this on every tick and whenever the node has merged decrees. */
   wake(): void {
+    if (this.#kept.length > 0) this.#kept = this.#kept.filter(({ revision }) => revision >= this.window.start)
     for (const read of this.#waiting) this.#begin(read)
   }
 
@@ -168,16 +168,32 @@ export class History {
     if (query.revision > window.revision) return futureRevision(query.revision, window.revision)
     const refusal = progress.reader === null ? this.#host.refusal() : null
     if (refusal !== null) return refusal
-    progress.reader ??= new PageReader(
-      new PastState(window, this.#view, isLatest ? window.revision : query.revision, commonPrefix(query)),
-      query,
-    )
+    progress.reader ??= new PageReader(this.#stateAt(query.revision || window.revision, commonPrefix(query)), query)
     const { reader } = progress
     if (reader.state.isLost) return isLatest ? 'waiting' : compacted(query.revision, window.start)
     if (!reader.state.catchUp(this.#rowsPerStep * CHANGES_PER_ROW)) return 'later'
     const outcome = reader.read(this.#rowsPerStep)
     if (outcome === 'half deleted') return isLatest ? 'waiting' : halfDeleted(query.revision)
-    return outcome === 'done' ? reader : 'later'
+    if (outcome === 'later') return outcome
+    this.#keep(reader)
+    return reader
+  }
+
+  #stateAt(revision: number, prefix: string): PastState {
+    const kept = this.#kept.find((state) => state.revision === revision && state.prefix === prefix)
+    return kept && revision >= this.window.start ? kept : new PastState(this.window, this.#view, revision, prefix)
+  }
+
+  /** Keeps a page's state if another page follows. The least recently used states are dropped. */
+  #keep({ state, more }: PageReader): void {
+    const others = this.#kept.filter((other) => other !== state).slice(0, KEPT_STATES_MAX - 1)
+    this.#kept = more ? [state] : []
+    let keys = 0
+    for (const other of others) {
+      if (keys > KEPT_KEYS_MAX) break
+      keys += other.changedKeys
+      this.#kept.push(other)
+    }
   }
 }
 

@@ -14,6 +14,7 @@ export interface Page {
   readonly more: boolean
   /** The total number of matching keys, or 0 if the query did not request a count. */
   readonly count: number
+  readonly bytes: number
 }
 
 /**
@@ -23,24 +24,32 @@ export interface Page {
 const PAGE_BYTES = 1024 * 1024
 /** Per-entry overhead in a message, excluding key, owner and value. */
 const ENTRY_BYTES = 48
+/** An omitted value must still be read, so this share of its size counts toward the page. */
+const OMITTED_SHARE = 1 / 4
 /** Work is measured in rows. Reading this many bytes of a value counts as one extra row. */
 const ROW_BYTES = 1_024
 
+interface ReadableState {
+  readonly revision: number
+  markedOwners(): ReadonlySet<string>
+  scan(range: ScanRange, keysOnly: boolean): Iterable<Keyed<PatchEntry | undefined>>
+}
+
 /**
- * Incrementally reads one page of entries from a `PastState`. If the query asks for a count, the reader continues past
+ * Incrementally reads one page of entries from a state. If the query asks for a count, the reader continues past
  * the end of the page to count all matching keys.
  */
-export class PageReader implements Page {
+export class PageReader<State extends ReadableState = PastState> implements Page {
   readonly entries: Keyed<PatchEntry>[] = []
   more = false
   count = 0
-  readonly state: PastState
+  bytes = 0
+  readonly state: State
   readonly #query: RowsQuery
   /** A stack of the ranges that remain to be read. The last element is read next. */
   readonly #ranges: ScanRange[]
-  #bytes = 0
 
-  constructor(state: PastState, query: RowsQuery) {
+  constructor(state: State, query: RowsQuery) {
     this.state = state
     this.#query = query
     const { ranges, reverse } = query
@@ -81,7 +90,7 @@ export class PageReader implements Page {
   }
 
   get #isFull(): boolean {
-    return this.entries.length >= this.#query.limit || this.#bytes >= PAGE_BYTES
+    return this.entries.length >= this.#query.limit || this.bytes >= PAGE_BYTES
   }
 
   /** Adds an entry to the page unless the page is full. Returns the cost of reading the entry (see `ROW_BYTES`). */
@@ -94,7 +103,8 @@ export class PageReader implements Page {
     }
     const bytes = valueBytes(entry.value)
     this.entries.push([key, keysOnly ? { ...entry, value: null } : entry])
-    this.#bytes += ENTRY_BYTES + Buffer.byteLength(key + (entry.owner ?? '')) + (keysOnly ? 0 : bytes)
+    this.bytes +=
+      ENTRY_BYTES + Buffer.byteLength(key + (entry.owner ?? '')) + (keysOnly ? bytes * OMITTED_SHARE : bytes)
     return 1 + bytes / ROW_BYTES
   }
 }

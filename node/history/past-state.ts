@@ -14,7 +14,7 @@ export class PastState {
   readonly revision: number
   readonly #window: HistoryWindow
   readonly #view: ReadView
-  readonly #prefix: string
+  readonly prefix: string
   #cursor: Cursor
   /**
    * Maps each key that has changed since `revision` to its entry at `revision`, or to undefined if the key did not
@@ -32,8 +32,12 @@ export class PastState {
     this.revision = revision
     this.#window = window
     this.#view = view
-    this.#prefix = prefix
+    this.prefix = prefix
     this.#cursor = { revision, skipped: 0 }
+  }
+
+  get changedKeys(): number {
+    return this.#undone.size
   }
 
   /**
@@ -87,7 +91,7 @@ export class PastState {
   #undo({ key, before, after }: Change): void {
     const wasMarked = before?.expiresMs === MARKED_MS
     if ((wasMarked || after.expiresMs === MARKED_MS) && !this.#wasMarked.has(key)) this.#wasMarked.set(key, wasMarked)
-    if (!key.startsWith(this.#prefix) || this.#undone.has(key)) return
+    if (!key.startsWith(this.prefix) || this.#undone.has(key)) return
     this.#undone.set(key, before)
     this.#undoneKeys.add(key)
   }

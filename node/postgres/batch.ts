@@ -17,6 +17,7 @@ import {
   type Respond,
   type Response,
   type StoredPrograms,
+  sessionOfClaim,
   Term,
   type Work,
 } from '../exec/index.ts'
@@ -258,7 +259,7 @@ class Batch {
   #explore({ layers }: Term, work: Work): void {
     const { request } = work
     const program = expectedProgram(work, this.#options.stored)
-    if (program === null || request.kind.type !== 'program') return
+    if (program === null || !('parameters' in request.kind)) return
     this.#ids.begin(work)
     const options = { nowMs: this.#view.timeMs, uuid: () => this.#ids.next() }
     explore(program, layers, request.kind.parameters, options)
@@ -435,8 +436,8 @@ function sortedByKey<T>(named: ReadonlyMap<string, T>): readonly (readonly [stri
  * Returns the program that a request will probably run. For a stored program this is a guess, because the current
  * version is known only inside the transaction.
  */
-function expectedProgram({ program, named }: Work, stored: StoredPrograms): Program | null {
-  return named === undefined ? program : (stored.latest(named) ?? program)
+function expectedProgram({ program, request: { kind } }: Work, stored: StoredPrograms): Program | null {
+  return kind.type === 'call' ? (stored.latest(kind) ?? program) : program
 }
 
 const PREDICTION_MS_MAX = 20
@@ -450,12 +451,13 @@ function predictReads(works: readonly Work[], tasks: readonly Task[], stored: St
   const untilMs = performance.now() + PREDICTION_MS_MAX
   for (const { keys } of tasks) for (const key of keys) wanted.keys.add(key)
   for (const work of works) {
-    const { session, kind } = work.request
+    const { session, kind, claim, caller } = work.request
     const program = expectedProgram(work, stored)
-    if (work.named !== undefined) wanted.keys.add(SUMMARY_PREFIX + work.named.module)
+    if (kind.type === 'call') wanted.keys.add(SUMMARY_PREFIX + kind.module)
+    if (claim !== undefined) wanted.sessions.add(sessionOfClaim(claim, caller))
     const isAffordable =
       program?.name === undefined || (wanted.keys.size < PREDICTED_KEYS_MAX && performance.now() < untilMs)
-    if (kind.type === 'program' && isAffordable)
+    if ('parameters' in kind && isAffordable)
       for (const key of program?.knownKeys(kind.parameters) ?? []) wanted.keys.add(key)
     if (session !== '' && !isRead(work)) wanted.sessions.add(session)
   }

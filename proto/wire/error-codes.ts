@@ -24,5 +24,8 @@ export type CallErrorCode = (typeof CALL_ERROR_CODES)[number]
  */
 export const TOKEN_SUBJECT = 'token'
 
+/** The `subject` of the error for a request whose id has been used for a different request. */
+export const REQUEST_ID_SUBJECT = 'request id'
+
 /** The name of the gRPC trailer that carries an error's `subject` field. */
 export const SUBJECT_TRAILER = 'decree-subject'

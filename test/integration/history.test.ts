@@ -5,7 +5,7 @@ import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vites
 import { administer } from '../../client/admin.ts'
 import { connect, connectSession } from '../../client/connect.ts'
 import { createApp } from '../../client/frontends/http/app.ts'
-import { readPageAt } from '../../client/history/entries.ts'
+import { requestOf, scanPages } from '../../client/history/entries.ts'
 import { SILENT } from '../../client/in-process/local-cluster.ts'
 import { type ServerOptions, startServer } from '../../client/server.ts'
 import { failure } from '../../client/testing/connections.ts'
@@ -101,7 +101,9 @@ it('access tokens restrict historical reads, counts and previous values', async 
   // node's raw response.
   const session = await connectSession({ servers, token })
   onTestFinished(() => session.close())
-  expect((await readPageAt(session, 'shop/', { at })).entries).toMatchObject([{ owner: HIDDEN_OWNER }])
+  expect((await scanPages(requestOf(session, {}), 'shop/', { at }).next()).value?.entries).toMatchObject([
+    { owner: HIDDEN_OWNER },
+  ])
   const watching = new Watches(session).begin('shop/', {
     after: Promise.resolve(Number(at)),
     deliversEmptyFirstBatch: false,

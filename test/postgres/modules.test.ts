@@ -5,8 +5,8 @@ import { connectPostgres } from '../../client/postgres.ts'
 import { callerWith } from '../../node/access/index.ts'
 import { keysOfModule } from '../../node/codec/modules.ts'
 import type { RedactedFailure } from '../../node/exec/index.ts'
-import { programCall } from '../../node/exec/requests.ts'
 import { type EngineOptions, PostgresEngine } from '../../node/postgres/index.ts'
+import { kindOfText } from '../../node/released/program-text.ts'
 import { BackupPiece, type RestoreRequest } from '../../proto/gen/decree/v1/store.ts'
 import { PostgresServer } from '../support/postgres-server.ts'
 
@@ -100,7 +100,7 @@ test('modules and grants survive a backup, and errors are redacted', async () =>
   }
   await restoreBackup({ head, trailer: { entries: head.entries, sha256: 'x' }, read }, send, () => undefined)
   expect(metaOf('target', 'format')).toBe('2')
-  const kind = programCall('call counter.fail', new Map(), false, false)
+  const kind = kindOfText('call counter.fail', new Map())
   const request = { session: 'x1', number: 1, acked: 0, deadlineMs: Number.POSITIVE_INFINITY, caller: service, kind }
   const response = await new Promise((resolve) => target.submit(request, resolve))
   expect(logged).toMatchObject([{ details: expect.stringContaining('secret') }])

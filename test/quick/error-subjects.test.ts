@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
 import { openLocal } from '../../client/local.ts'
-import { legacySubject } from '../../client/session/legacy-errors.ts'
+import { legacySubject } from '../../client/released/errors.ts'
 import { compile } from '../../lang/index.ts'
 import { decodeResult, encodeResult } from '../../node/exec/results.ts'
 import { failureOf } from '../../node/exec/run.ts'

@@ -8,7 +8,7 @@ import { isModuleKey, MARKED_MS } from '../../proto/wire/entries-format.ts'
 import { AccessTruth } from './access-truth.ts'
 import { Failure } from './failure.ts'
 import { ModuleTruth } from './module-truth.ts'
-import { canWrite } from './programs.ts'
+import { isReadOnly } from './programs.ts'
 import type { RestoreTruth } from './restore.ts'
 import { TrueClock } from './true-clock.ts'
 import { TrueUptime } from './true-uptime.ts'
@@ -146,8 +146,8 @@ export class Decrees {
    */
   expectAnswer(node: string, request: Request): (response: Response) => void {
     const { kind } = request
-    const isRead = kind.type === 'program' && !canWrite(kind.text)
-    const isRecorded = kind.type === 'program' && !isRead
+    const isRead = isReadOnly(kind)
+    const isRecorded = 'parameters' in kind && !isRead
     const revisionMin = isRead ? (this.#answeredWhenForwarded.get(request) ?? this.#answeredRevision) : 0
     return (response) => {
       if (isRecorded && response.type === 'failed' && response.code === 'type_error') {

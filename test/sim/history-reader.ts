@@ -1,8 +1,10 @@
 import { isDeepStrictEqual } from 'node:util'
 import { compareKeys } from '../../lang/values.ts'
-import type { Failure as Refusal } from '../../node/codec/result.ts'
+import { trustedValue } from '../../node/codec/encoded-value.ts'
+import { encodeFullResult, type Failure as Refusal } from '../../node/codec/result.ts'
+import type { Response } from '../../node/exec/index.ts'
 import type { Page } from '../../node/history/index.ts'
-import type { RowsQuery } from '../../proto/gen/decree/v1/store.ts'
+import { type RowsQuery, Response as WireResponse } from '../../proto/gen/decree/v1/store.ts'
 import { MARKED_MS } from '../../proto/wire/entries-format.ts'
 import type { Random } from '../support/random.ts'
 import { Failure } from './failure.ts'
@@ -34,7 +36,7 @@ export class HistoryReader {
     const random = this.#random
     const current = this.#world.truth.watches.revision
     const back = random.below(random.pick([3, 30, 1_000]))
-    this.#read({
+    const query = {
       ranges: [{ prefix: random.pick(PREFIXES), from: '', to: random.pick(['', '', 'n']) }],
       revision: random.chance(0.3) ? 0 : Math.max(0, current - back),
       limit: random.pick([0, 2, 1_000]),
@@ -42,7 +44,9 @@ export class HistoryReader {
       keysOnly: false,
       count: random.chance(0.5),
       local: false,
-    })
+    }
+    this.#read(query)
+    if (query.revision === 0) this.#readOnLeader({ ...query, count: false })
     this.#world.schedule.after(random.between(10, 150), () => this.begin())
   }
 
@@ -75,6 +79,40 @@ export class HistoryReader {
         this.#continue(query, result)
       })
     })
+  }
+
+  /** Reads through the executor, as a node without a history does. Followers redirect or forward the request. */
+  #readOnLeader(query: RowsQuery): void {
+    const { machines, truth, schedule, caller, witness } = this.#world
+    const machine = this.#random.pick(machines)
+    const request = {
+      session: 'r1',
+      number: 1,
+      acked: 0,
+      deadlineMs: 0,
+      caller,
+      kind: { type: 'rows', query },
+    } as const
+    const check = (response: Response): void => {
+      if (response.type !== 'committed') return
+      const { kind } = WireResponse.decode(encodeFullResult(response))
+      const rows = kind?.$case === 'committed' ? kind.value.rows : undefined
+      if (rows === undefined) throw new Failure('history', `${machine.name} answered a range read without rows`)
+      // The read may have run in the middle of a decree that does not record its intermediate states.
+      if (truth.watches.step(truth.watches.countUpTo(rows.revision))?.isWhole === false) return
+      const entries = rows.entries.map(
+        ({ key, value, owner, ...rest }) =>
+          [key, { ...rest, value: value ? trustedValue(value) : null, owner: owner || key }] as const,
+      )
+      this.#check(machine, query, response.revision, { ...rows, entries, bytes: 0 })
+      if (entries.length > 0) witness.record('range read by the executor')
+    }
+    machine.submit(
+      request,
+      TIMEOUT_MS,
+      (response) => schedule.after(0, () => check(response)),
+      () => undefined,
+    )
   }
 
   #checkRejection({ code, message }: Refusal): void {

@@ -1,9 +1,9 @@
 import { isDeepStrictEqual } from 'node:util'
 import type { Value } from '../../lang/index.ts'
 import { callerWith } from '../../node/access/index.ts'
-import { type Request, type Response, withScopedSession } from '../../node/exec/index.ts'
+import { type Request, type Response, sessionOfClaim, withScopedSession } from '../../node/exec/index.ts'
+import { claimedSession, ID_REUSED } from '../../node/exec/requests.ts'
 import type { StoredModule } from '../../proto/gen/decree/v1/store.ts'
-import { READ_ONLY_PREFIX, WRITE_PREFIX } from '../../proto/wire/modules.ts'
 import type { Random } from '../support/random.ts'
 import { Failure } from './failure.ts'
 import { CALL_PREFIX, type ModuleTruth, mayCall, type Rules } from './module-truth.ts'
@@ -117,11 +117,25 @@ export class ModuleCallers {
       ['fails', this.#random.chance(0.1)],
     ])
     const kind = {
-      type: 'program',
-      text: `${isReadOnly ? READ_ONLY_PREFIX : WRITE_PREFIX}call app.run`,
+      type: 'call',
+      name: 'app.run',
+      module: 'app',
+      mode: isReadOnly ? 'readonly' : 'write',
       parameters,
     } as const
-    const request = { session: `xcall ${id}`, number: 1, acked: 1, deadlineMs: 0, caller: SERVICE, kind }
+    // Of every four calls, two compete for one request id.
+    const number = this.#calls.length
+    const claim =
+      this.#mayResend && !isReadOnly && number % 4 < 2 ? { id: `id ${number >> 2}`, fingerprint: id } : undefined
+    const request = {
+      session: claim ? claimedSession(claim) : `xcall ${id}`,
+      claim,
+      number: 1,
+      acked: 1,
+      deadlineMs: 0,
+      caller: SERVICE,
+      kind,
+    }
     const call = { id, request, isReadOnly, confirmed: this.#confirmed }
     this.#calls.push(call)
     return call
@@ -143,6 +157,14 @@ export class ModuleCallers {
    * Checks a response. `hadWritten` is true if the call had already committed its write before this attempt was sent.
    */
   #check(call: ModuleCall, hadWritten: boolean, response: Response): void {
+    const { claim } = call.request
+    const isReused = isDeepStrictEqual(response, ID_REUSED)
+    if (claim !== undefined && (isReused || response.type === 'committed')) {
+      const first = this.#world.truth.decrees.resultOf(sessionOfClaim(claim, SERVICE), 1)
+      if (first?.type !== 'committed' || isReused === (first.value === call.id))
+        fail(call, 'contradicts the chosen claim of its id')
+      if (isReused) return this.#world.witness.record('request id reused')
+    }
     if (response.type === 'committed') {
       const ran = String(response.value)
       if (call.isReadOnly && ran.startsWith('writes')) fail(call, 'is read-only and ran a program that writes')
@@ -186,7 +208,7 @@ function mayFail({ isReadOnly, request: { kind } }: ModuleCall, code: string, ru
   if (!mayCall(rules, SERVICE.hash)) return code === 'not_allowed'
   if (rules.version === null) return code === 'unknown_program'
   if (isReadOnly && rules.version.startsWith('writes')) return code === 'protocol_error'
-  return kind.type === 'program' && kind.parameters.get('fails') === true
+  return kind.type === 'call' && kind.parameters.get('fails') === true
 }
 
 function moduleOf(version: string, canWrite: boolean, nesting = 0): StoredModule {

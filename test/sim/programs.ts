@@ -6,8 +6,7 @@ import {
   ProgramCache,
   parseShape,
 } from '../../lang/index.ts'
-import type { Programs } from '../../node/exec/index.ts'
-import { parseNamedCall } from '../../node/exec/named-call.ts'
+import type { Programs, Request } from '../../node/exec/index.ts'
 
 // Compilation is deterministic, so we save time by sharing compiled programs across all simulated nodes and runs.
 // `NodePrograms` simulates each node's cache misses.
@@ -31,10 +30,13 @@ export function outcomeOf(job: ParseJob): ParseOutcome {
   return getOrCompute(OUTCOMES, job.shape, () => parseShape(job))
 }
 
+export function isReadOnly(kind: Request['kind']): boolean {
+  if (kind.type === 'program') return !canWrite(kind.text)
+  return kind.type === 'call' ? kind.mode === 'readonly' : kind.type === 'rows'
+}
+
 /** Whether the program can write. Returns false for an invalid program. */
 export function canWrite(text: string): boolean {
-  const named = parseNamedCall(text)
-  if (named !== undefined) return !named.isReadOnly
   try {
     const prepared = prepare(text)
     return ('shape' in prepared ? finish(text, prepared, outcomeOf(prepared)) : prepared).canWrite

@@ -3,7 +3,7 @@ import type { Request, Response } from '../../node/exec/index.ts'
 import type { PeerMessage } from '../../node/peer/index.ts'
 import { TICK_MS } from '../../node/shared/tick.ts'
 import { Failure } from './failure.ts'
-import { canWrite } from './programs.ts'
+import { isReadOnly } from './programs.ts'
 import type { Schedule } from './schedule.ts'
 
 /**
@@ -53,7 +53,7 @@ export class Shadow {
    * We check this rule directly, because breaking it rarely causes a stale read in a simulation.
    */
   checkResponse({ kind }: Request, response: Response): void {
-    if (kind.type !== 'program' || canWrite(kind.text) || response.type !== 'committed') return
+    if (!isReadOnly(kind) || response.type !== 'committed') return
     const members = this.engine.core?.state.config.members.length ?? 0
     if (this.#peers.size > members / 2) return
     throw new Failure('invariants', 'a leader without its disk answered a read that no majority had confirmed')

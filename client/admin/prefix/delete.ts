@@ -1,8 +1,8 @@
-import { listOf, programOf, type Request } from '../../program/requests.ts'
-import { scanPages } from '../../program/scan.ts'
+import { programPages } from '../../program/pages.ts'
+import { isTooLarge, listOf, programOf, type Request, stateOf } from '../../program/requests.ts'
+import { supportsOwners } from '../../released/scan.ts'
 import { decodeValue, encodeValue } from '../../value.ts'
 import { asInt, asList, asString } from '../../wire/parts.ts'
-import { isTooLarge, supportsOwners } from './owners.ts'
 
 /**
  * Before deleting an owner, such as a lease, we check its keys for concurrent writes. If the owner has more than this
@@ -37,13 +37,11 @@ export interface PrefixCount extends PrefixExtent {
  */
 const pageProgram = (statements: string) => `
 found = [];
-revisions = [];
 for key, value in scan $prefix after $after limit $limit {
   ${statements}
   found = append(found, [key, result]);
-  revisions = append(revisions, 0);
 }
-return [found, revisions];
+return found;
 `
 
 /** Counts the entries under `prefix`, and any other entries that they own. Throws a DecreeError on failure. */
@@ -54,17 +52,18 @@ export async function countPrefix(request: Request, prefix: string): Promise<Pre
   const text = pageProgram((await supportsOwners(request)) ? 'result = owned(key);' : 'result = [];')
   // If even a single-entry page is too large, the entry owns more keys than one request can return. Retry without
   // fetching the owned keys.
-  const requestWithFallback: Request = (program) =>
-    request(program).catch((error: unknown) => {
-      const limit = asInt(program.parameters.find(({ name }) => name === 'limit')?.value)
-      if (limit !== 1n || !isTooLarge(error)) throw error
-      return request({ ...program, text: pageProgram('result = null;') })
+  const pages = programPages((page) => {
+    const parameters = { prefix: encodeValue(prefix, 'prefix'), ...page }
+    return request(programOf(text, parameters)).catch((error: unknown) => {
+      if (asInt(page.limit) !== 1n || !isTooLarge(error)) throw error
+      return request(programOf(pageProgram('result = null;'), parameters))
     })
-  for await (const page of scanPages(requestWithFallback, prefix, {}, text)) {
-    if (page.after === null) revision = page.at
-    entries += page.entries.length
-    for (const { key, value } of page.entries) {
-      const owned = asList(value)
+  })
+  for await (const { after, answer, rows } of pages) {
+    if (after === null) revision = stateOf(answer).at
+    entries += rows.length
+    for (const { key, columns } of rows) {
+      const owned = asList(columns[0])
       if (owned === undefined || owned.length > OWNED_KEYS_MAX) {
         largeOwners.push(key)
         continue
@@ -125,12 +124,12 @@ export async function deletePrefix(
   let [entries, outside] = [0, 0]
   const revision = encodeValue(count.revision, 'revision')
   const hasOwners = await supportsOwners(request)
-  const more = [{ name: 'revision', value: revision }]
-  if (hasOwners) more.push({ name: 'skipped', value: encodeValue(count.largeOwners, 'skipped') })
-  const withCount: Request = (program) => request({ ...program, parameters: [...program.parameters, ...more] })
-  for await (const page of scanPages(withCount, prefix, {}, hasOwners ? DELETE_WITH_OWNED : DELETE)) {
-    for (const { value } of page.entries) {
-      const [inside, others] = listOf(value).map(asInt)
+  const skipped = hasOwners && { skipped: encodeValue(count.largeOwners, 'skipped') }
+  const parameters = { prefix: encodeValue(prefix, 'prefix'), revision, ...skipped }
+  const text = hasOwners ? DELETE_WITH_OWNED : DELETE
+  for await (const { rows } of programPages((page) => request(programOf(text, { ...parameters, ...page })))) {
+    for (const { columns } of rows) {
+      const [inside, others] = listOf(columns[0]).map(asInt)
       entries += Number(inside)
       outside += Number(others)
     }

@@ -1,4 +1,5 @@
 import type { PatchEntry } from '../../../proto/gen/decree/v1/record.ts'
+import { scanPages } from '../../history/entries.ts'
 import { formatValue } from '../../json/value.ts'
 import { programOf, type Request, unexpectedResponse } from '../../program/requests.ts'
 import type { FoundEntry } from '../../program/scan.ts'
@@ -6,7 +7,6 @@ import { asInt, NULL_VALUE } from '../../wire/parts.ts'
 import { flattenChunks, liveEntriesOf, mergeJoin } from '../backup/entries.ts'
 import type { BackupFile } from '../backup/reader.ts'
 import { shiftExpiry } from '../backup/source.ts'
-import { type EntryWithOwner, pagesWithOwners } from './owners.ts'
 import type { BulkRunner } from './programs.ts'
 import type { Write } from './writes.ts'
 
@@ -37,7 +37,10 @@ export async function* comparePrefix(
   const savedEntries = flattenChunks(liveEntriesOf(backup, prefix), (entries) => {
     return entries.map((entry) => shiftExpiry(entry, aheadMs))
   })
-  const presentEntries = flattenChunks(pagesWithOwners(request, prefix), (entries) => entries)
+  const presentEntries = flattenChunks(
+    scanPages(request, prefix, {}, { needsMetadata: true }),
+    ({ entries }) => entries,
+  )
   for await (const [then, now] of mergeJoin(savedEntries, presentEntries)) {
     // Treat expired entries as absent. The cluster may still return them, because it deletes them after a delay.
     const [saved, present] = [then && hasExpired(then) ? undefined : then, now && hasExpired(now) ? undefined : now]
@@ -69,7 +72,7 @@ async function createClusterClock(request: Request): Promise<() => number> {
 
 function differenceOf(
   saved: PatchEntry | undefined,
-  present: EntryWithOwner | undefined,
+  present: FoundEntry | undefined,
   aheadMs: number,
 ): Difference | null {
   if (saved === undefined) return present === undefined ? null : 'added'

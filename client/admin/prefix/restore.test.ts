@@ -163,7 +163,7 @@ test('never overwrites concurrent writes', async () => {
   const backup = await openBackup(file)
   const request = createThrottledRequest(session)
   const meddling: Request = async (program) => {
-    if (program.text.includes('put key')) {
+    if ('text' in program && program.text.includes('put key')) {
       const text = 'put "u/0001" "theirs"; put "u/0003" "theirs"; put "u/new" "theirs";'
       await request({ text, parameters: [] })
     }
@@ -195,7 +195,9 @@ test('uses cluster time, not the local clock, to decide which entries have expir
   const backup = await openBackup(file)
   const request = createThrottledRequest(session)
   const late: Request = (program) =>
-    request({ ...program, text: program.text.replace('return now()', 'return now() + 2h') })
+    request(
+      'text' in program ? { ...program, text: program.text.replace('return now()', 'return now() + 2h') } : program,
+    )
   const check = (by: Request) => restorePrefix({ request: by, aheadMs: 0 }, backup, 'u/', { check: true })
   const [now, then] = [await check(request), await check(late)]
   await backup.close()

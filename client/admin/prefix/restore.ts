@@ -1,10 +1,10 @@
 import { quoted } from '../../../lang/tools/visible.ts'
 import { invalid } from '../../arguments.ts'
+import { supportsOwners } from '../../released/scan.ts'
 import { liveEntriesOf } from '../backup/entries.ts'
 import { type BackupFile, openBackup } from '../backup/reader.ts'
 import { entriesText } from '../words.ts'
 import { comparePrefix } from './differences.ts'
-import { supportsOwners } from './owners.ts'
 import type { BulkRunner } from './programs.ts'
 import { createWriteBatcher, deleteUnlessOwner, type Write, writeOwned, writeUnowned } from './writes.ts'
 

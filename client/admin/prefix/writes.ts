@@ -1,12 +1,11 @@
 import { DecreeError } from '../../errors.ts'
-import { withRows } from '../../program/deep-rows.ts'
-import { listOf, programOf, type Request } from '../../program/requests.ts'
+import { type RowsText, withRows } from '../../program/deep-rows.ts'
+import { isTooLarge, listOf, programOf, type Request } from '../../program/requests.ts'
 import type { FoundEntry } from '../../program/scan.ts'
 import { requireTtlSupport } from '../../program/ttl.ts'
 import { encodeValue } from '../../value.ts'
 import { asInt, listValue } from '../../wire/parts.ts'
 import { countedBytes } from '../../wire/size.ts'
-import { isTooLarge } from './owners.ts'
 
 /**
  * A conditional write, applied only if the key is still at the given revision. Revision 0 means that the key must not
@@ -51,11 +50,12 @@ export function createWriteBatcher(send: (writes: readonly Write[]) => Promise<v
   return { add, flush }
 }
 
-const forEachUnchanged = (statements: string) => `
+const forEachUnchanged = (statements: string) => (rows: string) =>
+  `
 next = 0;
 written = 0;
 blocked = [];
-for key, value in $entries {
+for key, value in ${rows} {
   if revision key == $revisions[next] { ${statements} }
   next = next + 1;
 }
@@ -137,15 +137,15 @@ async function bisectBatch(
   return { written: first.written + second.written, blocked: [...first.blocked, ...second.blocked] }
 }
 
-async function run(request: Request, text: string, writes: readonly Write[]): Promise<Outcome> {
+async function run(request: Request, text: RowsText, writes: readonly Write[]): Promise<Outcome> {
   const column = (name: keyof Omit<Write, 'value'>) => listValue(writes.map((write) => encodeValue(write[name], name)))
   const rows = writes.map(({ key, value }) => [encodeValue(key, 'key'), value] as const)
   const statements = withRows(text, 'entries', rows)
   const parameters = {
     ...statements.parameters,
     revisions: column('revision'),
-    ...(text.includes('$ends') && { ends: column('expiresMs') }),
-    ...(text.includes('$owners') && { owners: column('owner') }),
+    ...(statements.text.includes('$ends') && { ends: column('expiresMs') }),
+    ...(statements.text.includes('$owners') && { owners: column('owner') }),
   }
   const [written, indexes] = listOf((await request(programOf(statements.text, parameters))).value.value)
   return {

@@ -2,9 +2,10 @@ import { once } from 'node:events'
 import { quoted } from '../../../lang/tools/visible.ts'
 import type { WireValue } from '../../../proto/wire/wire-value.ts'
 import { countText } from '../../admin/words.ts'
+import { scanPages } from '../../history/entries.ts'
 import { formatValue } from '../../json/value.ts'
 import type { Request } from '../../program/requests.ts'
-import { type Bounds, type FoundEntry, scanPages } from '../../program/scan.ts'
+import type { Bounds, FoundEntry } from '../../program/scan.ts'
 import { asString } from '../../wire/parts.ts'
 import { displayOf } from '../pretty.ts'
 import type { SharedOptions, Streams } from '../shared-options.ts'
@@ -30,7 +31,7 @@ export async function printScan(
   // On a terminal, fetch one extra entry to find out whether the output is truncated.
   const bounds = { after, reverse, limit: display === undefined ? limit : limit + 1 }
   let count = 0
-  for await (const page of scanPages(request, prefix, keysOnly ? { ...bounds, keysOnly } : bounds)) {
+  for await (const page of scanPages(request, prefix, { ...bounds, keysOnly })) {
     const entries = page.entries.slice(0, limit - count)
     count += page.entries.length
     if (entries.length === 0) break

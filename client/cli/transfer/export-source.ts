@@ -3,15 +3,15 @@ import type { WireValue } from '../../../proto/wire/wire-value.ts'
 import { liveEntriesOf } from '../../admin/backup/entries.ts'
 import { openBackup } from '../../admin/backup/reader.ts'
 import { withConnection } from '../../admin/diagnosis.ts'
-import { type EntryWithOwner, pagesWithOwners } from '../../admin/prefix/owners.ts'
 import { DecreeError } from '../../errors.ts'
-import { hasExpiring } from '../../program/expiry-pages.ts'
+import { scanPages } from '../../history/entries.ts'
 import { createRequester, type Request } from '../../program/requests.ts'
+import type { FoundEntry } from '../../program/scan.ts'
 import { snapshotEntries } from '../../watch/moment.ts'
 import type { Connect } from '../connect-with-progress.ts'
 
 /** An entry to export. It never expires if `expiresMs` is 0 or absent. */
-export interface ExportedEntry extends Pick<EntryWithOwner, 'key' | 'expiresMs' | 'owner'> {
+export interface ExportedEntry extends Pick<FoundEntry, 'key' | 'expiresMs' | 'owner'> {
   readonly value: WireValue | undefined
 }
 
@@ -65,10 +65,14 @@ const PAGE_ENTRIES = 500
  */
 function pagedSource(request: Request, prefix: string, why: DecreeError): ExportSource {
   return {
-    hasExpiring: () => hasExpiring(request, prefix),
+    hasExpiring: async () => {
+      for await (const { entries } of scanPages(request, prefix, { keysOnly: true }, { needsMetadata: true }))
+        if (entries.some(({ expiresMs }) => expiresMs !== 0)) return true
+      return false
+    },
     entries: async function* (notify) {
       notify(`The entries are read page by page, not from a consistent snapshot: ${why.message}.`)
-      yield* pagesWithOwners(request, prefix, notify)
+      for await (const page of scanPages(request, prefix, {}, { needsMetadata: true, warn: notify })) yield page.entries
     },
   }
 }

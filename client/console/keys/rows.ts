@@ -22,7 +22,7 @@ export interface TablePage {
  * A program that scans a folder and returns the rows to display. Values are filtered and truncated on the leader. The
  * program avoids recent language features, because a leader running an older version would reject them.
  */
-const ROWS = String.raw`
+const rowsProgram = (owner: string) => String.raw`
 rows = []; reads = 0; last = null;
 for key, value in scan $prefix after $after limit $limit {
   reads += 1; last = key; source = "";
@@ -40,15 +40,16 @@ for key, value in scan $prefix after $after limit $limit {
       if isMap && len(value) <= ${COLUMNS_MAX} {
         for name, field in value { fields += [[name, slice(text(field), 0, ${CELL_LENGTH})]]; }
       }
-      rows += [{key: key, json: slice(source, 0, ${CELL_LENGTH}), fields: fields, size: size, expiresMs: expires key, owner: entry(key).owner}];
+      rows += [{key: key, json: slice(source, 0, ${CELL_LENGTH}), fields: fields, size: size, expiresMs: expires key, owner: ${owner}}];
       if len(rows) == $wanted { break; }
     }
   }
 }
 return [rows, reads, last];`
 
+const ROWS = rowsProgram('entry(key).owner')
 /** The fallback for servers without the `entry` function. */
-const ROWS_WITHOUT_OWNERS = ROWS.replace('entry(key).owner', 'null')
+const ROWS_WITHOUT_OWNERS = rowsProgram('null')
 
 /** Reads one page of a folder's table, starting after the key `after`. */
 export async function* readPage(prefix: string, filter: string, after: string | null): Steps<TablePage> {

@@ -1,13 +1,13 @@
 import type { FastifyRequest } from 'fastify'
 import { limits } from '../../../lang/limits.ts'
+import { quoted } from '../../../lang/tools/visible.ts'
 import type { WireValue } from '../../../proto/wire/wire-value.ts'
-import { DecreeError } from '../../errors.ts'
-import { readPageAt } from '../../history/entries.ts'
-import type { RowsPage } from '../../history/read.ts'
-import { changeJson } from '../../json/answer.ts'
+import { requestOf, scanPages } from '../../history/entries.ts'
 import { formatValue } from '../../json/value.ts'
-import { listOf, type Reads, readsOf, stateOf } from '../../program/requests.ts'
-import { asString } from '../../wire/parts.ts'
+import { withinLimits } from '../../program/pages.ts'
+import { listOf, type Reads, readsOf, stateOf, unexpectedResponse } from '../../program/requests.ts'
+import type { FoundEntry } from '../../program/scan.ts'
+import { asInt, asString, NULL_VALUE } from '../../wire/parts.ts'
 import type { SessionPool } from '../shared/session-pool.ts'
 import { runCall, runRead } from './calls.ts'
 import { KEY_PARAMETER, RAW, readEntry } from './entries.ts'
@@ -15,16 +15,6 @@ import { LIMITS } from './limits.ts'
 import { HttpError, invalid } from './problem.ts'
 import type { Api } from './schema-types.ts'
 import { AT, jsonResponse, optionalFields, PREFIX, responses, TIMEOUT, text } from './schemas.ts'
-
-/** Returns `[key, version, revision]` for up to `$limit` entries. The values are in the result's `reads`. */
-const LIST_PROGRAM = `
-items = [];
-for key, value in scan $prefix after $after limit $limit {
-  get key;
-  items = append(items, [key, version key, revision key]);
-}
-return items;
-`
 
 /**
  * The program that lists keys like the contents of a directory. For example, with the prefix `a/` and the delimiter
@@ -62,15 +52,6 @@ return items;
  * the last possible key with that prefix.
  */
 const HIGHEST_CHARACTERS = ['', '\u007f', '\u07ff', '\uffff', '\u{10ffff}'] as const
-
-interface Query {
-  /** If set, the request reads this single key instead of listing keys. */
-  readonly key?: string
-  readonly prefix: string
-  readonly after?: string
-  readonly limit: number
-  readonly delimiter?: string
-}
 
 const QUERY = {
   ...PREFIX,
@@ -117,48 +98,37 @@ export function addListRoute(app: Api, sessions: SessionPool): void {
   app.get('/v1/kv', { schema, preValidation }, async (request, reply) => {
     const query = request.query
     if (query.key !== undefined) return readEntry(sessions, query.key, request, reply)
-    if (query.at !== undefined) {
-      if (query.delimiter !== undefined) throw invalid('at cannot be combined with delimiter; omit one of them.')
-      const { prefix, after, limit, at } = query
-      const page = await runRead(sessions, request, reply, (session, waiting) =>
-        readPageAt(session, prefix, { ...waiting, after, limit, at }),
-      )
-      return reply.type('application/json').send(rowsJson(page))
-    }
+    const { prefix, after, limit, at, delimiter } = query
+    const send = (page: Items) => reply.type('application/json').send(pageJson(page, limit))
     // Fetch one extra item to detect whether there is a next page.
-    const items = await listWithinLimits(query.limit + 1, async (count) => {
-      const answer = await runCall(sessions, request, reply, { ...programFor(query, count), reads: true })
-      const found = listOf(answer.value.value)
-      const shown = found.slice(0, query.limit)
-      return { shown, values: readsOf(answer), hasMore: found.length === count, at: stateOf(answer).at }
-    })
-    return reply.type('application/json').send(pageJson(items))
+    const size = limit + 1
+    if (delimiter === undefined) {
+      const { value: page } = await runRead(sessions, request, reply, (session, waiting) =>
+        scanPages(requestOf(session, waiting), prefix, { after, at }, { size }).next(),
+      )
+      if (page === undefined) throw unexpectedResponse('a scan')
+      return send({ items: page.entries, hasMore: page.last !== null, at: page.at })
+    }
+    if (at !== undefined) throw invalid('at cannot be combined with delimiter; omit one of them.')
+    const [answer, asked] = await withinLimits(size, (count) =>
+      runCall(sessions, request, reply, groupedProgram(prefix, after ?? '', delimiter, count)),
+    )
+    const values = readsOf(answer)
+    const items = listOf(answer.value.value).map((item) => asString(item) ?? entryOf(item, values))
+    return send({ items, hasMore: items.length === asked, at: stateOf(answer).at })
   })
 }
 
-/** The contents of a page, and whether more pages follow. */
+/** The entries and groups of a page, and whether more pages follow. */
 interface Items {
-  readonly shown: readonly WireValue[]
-  readonly values: Reads
+  readonly items: readonly (FoundEntry | string)[]
   readonly hasMore: boolean
   /** The revision of the state that was read. */
   readonly at: bigint
 }
 
-/** Lists a page of up to `most` items. Whenever `list` fails with `limit_exceeded`, tries again with fewer items. */
-async function listWithinLimits(most: number, list: (count: number) => Promise<Items>): Promise<Items> {
-  for (let count = most; ; count = Math.ceil(count / 4)) {
-    try {
-      return await list(count)
-    } catch (error) {
-      if (!(error instanceof DecreeError) || error.code !== 'limit_exceeded' || count === 1) throw error
-    }
-  }
-}
-
 /** Builds the program that lists up to `count` items. */
-function programFor({ prefix, after = '', delimiter }: Query, count: number) {
-  if (delimiter === undefined) return { name: 'list', text: LIST_PROGRAM, parameters: { prefix, after, limit: count } }
+function groupedProgram(prefix: string, after: string, delimiter: string, count: number) {
   const parameters = {
     prefix,
     after: skipListedGroup(after, prefix, delimiter),
@@ -169,7 +139,7 @@ function programFor({ prefix, after = '', delimiter }: Query, count: number) {
     last: HIGHEST_CHARACTERS[4].repeat(limits.keyBytesMax / 4),
     ends: HIGHEST_CHARACTERS.slice(0, 4),
   }
-  return { name: 'list with delimiter', text: GROUPED_LIST_PROGRAM, parameters }
+  return { text: GROUPED_LIST_PROGRAM, parameters, reads: true }
 }
 
 /**
@@ -185,36 +155,23 @@ function skipListedGroup(after: string, prefix: string, delimiter: string): stri
   return start + HIGHEST_CHARACTERS[4].repeat(Math.floor(room / 4)) + HIGHEST_CHARACTERS[room % 4]
 }
 
-function pageJson({ shown, values, hasMore, at }: Items): string {
+function entryOf(item: WireValue, values: Reads): FoundEntry {
+  const [name, version, revision] = listOf(item)
+  const key = asString(name) ?? ''
+  return { key, value: values.get(key) ?? NULL_VALUE, version: Number(asInt(version)), revision: asInt(revision) ?? 0n }
+}
+
+function pageJson({ items, hasMore, at }: Items, limit: number): string {
   const entries: string[] = []
   const prefixes: string[] = []
   let last = 'null'
-  for (const item of shown) {
-    const prefix = asString(item)
-    if (prefix !== undefined) {
-      last = JSON.stringify(prefix)
-      prefixes.push(last)
-    } else {
-      const parts = listOf(item)
-      const [key, version, revision] = parts.map((part) => formatValue(part, 'compact'))
-      const value = formatValue(values.get(asString(parts[0]) ?? ''), 'compact')
-      last = String(key)
-      entries.push(`{"key":${key},"value":${value},"version":${version},"revision":${revision}}`)
+  for (const item of items.slice(0, limit)) {
+    last = quoted(typeof item === 'string' ? item : item.key)
+    if (typeof item === 'string') prefixes.push(last)
+    else {
+      const value = formatValue(item.value, 'compact')
+      entries.push(`{"key":${last},"value":${value},"version":${item.version},"revision":${item.revision}}`)
     }
   }
-  return listJson(entries, prefixes, hasMore ? last : 'null', at)
-}
-
-function rowsJson({ entries, more, revision }: RowsPage): string {
-  return listJson(entries.map(changeJson), [], JSON.stringify(more ? entries.at(-1)?.key : null), revision)
-}
-
-/** Builds the body of a list response. All arguments except `revision` must already be formatted as JSON. */
-function listJson(
-  entries: readonly string[],
-  prefixes: readonly string[],
-  next: string,
-  revision: bigint | number,
-): string {
-  return `{"entries":[${entries.join()}],"prefixes":[${prefixes.join()}],"next":${next},"revision":${revision}}`
+  return `{"entries":[${entries.join()}],"prefixes":[${prefixes.join()}],"next":${hasMore ? last : null},"revision":${at}}`
 }

@@ -1,11 +1,17 @@
-import { Server, type sendUnaryData } from '@grpc/grpc-js'
-import { expect, onTestFinished, test } from 'vitest'
-import { type Response, StoreService } from '../../../proto/gen/decree/v1/store.ts'
-import { listen } from '../../../proto/testing/addresses.ts'
-import { PLAIN_CREDENTIALS } from '../../../proto/transport/channel.ts'
+import { afterEach, expect, onTestFinished, test } from 'vitest'
+import { connectSession } from '../../connect.ts'
 import { encodeProgram } from '../../program/program.ts'
-import type { PooledSession } from '../shared/session-pool.ts'
-import { retryingExecutor } from './once.ts'
+import { closeAll, serve } from '../../testing/connections.ts'
+import { committed, type FakeServer, failed, programs, redirect } from '../../testing/fake-server.ts'
+import { executeOnce } from './once.ts'
+
+afterEach(closeAll)
+
+async function execute(text: string, ...servers: readonly FakeServer[]) {
+  const session = await connectSession({ servers: servers.map(({ address }) => address) })
+  onTestFinished(() => session.close())
+  return executeOnce({ session, token: '' }, encodeProgram(text), { key: 'key', name: text }, { timeoutMs: 30_000 })
+}
 
 test.each([
   [['syntax_error'], 'none', 'call bank.transfer'],
@@ -14,20 +20,25 @@ test.each([
   [['syntax_error'], 'unknown', 'module bank; export program close() { delete "a"; }'],
 ])('after the failures %j, the outcome is %s for %s', async (codes, outcome, text) => {
   const remaining = [...codes]
-  const server = new Server()
-  onTestFinished(() => server.forceShutdown())
-  server.addService(StoreService, {
-    execute(_call: unknown, respond: sendUnaryData<Response>) {
+  const server = await serve(
+    programs(({ reply }) => {
       const code = remaining.shift() ?? ''
-      const value = { code, message: code, unknown: code === 'timeout', position: undefined, retryAfterMs: 0 }
-      respond(null, { number: 0, kind: { $case: 'failed', value } })
-    },
-  })
-  const routes = { leader: { address: await listen(server) }, all: [] }
-  const pooled = { session: { routes }, credentials: PLAIN_CREDENTIALS } as unknown as PooledSession
-  const execute = retryingExecutor(pooled, { timeoutMs: 30_000, signal: new AbortController().signal })
-  await expect(execute(encodeProgram(text), 'id')).rejects.toMatchObject({
-    code: codes.at(-1),
-    outcome,
-  })
+      reply(failed(code, code, code === 'timeout'))
+    }),
+  )
+  await expect(execute(text, server)).rejects.toMatchObject({ code: codes.at(-1), outcome })
+  expect(server.opened).toBe(0)
+})
+
+test('a request returns to the local node if it fails over to a node that does not know ids', async () => {
+  let hasReachedOld = false
+  const old = await serve(
+    programs(({ reply }) => {
+      hasReachedOld = true
+      reply(failed('protocol_error', 'unknown type'))
+    }),
+  )
+  const local = await serve(programs(({ reply }) => reply(hasReachedOld ? committed({}) : redirect(old.address))))
+  local.forwardsRequests = true
+  expect(await execute('put "a" 1;', local, old)).toMatchObject({ $case: 'committed' })
 })

@@ -1,5 +1,6 @@
 import { type ParseJob, parseShape } from '../../../lang/index.ts'
 import type { Config } from '../../core/index.ts'
+import { kindOfText } from '../../released/program-text.ts'
 import { openMemoryStore, type ReadView } from '../../store/index.ts'
 import { Executor } from '../executor.ts'
 import type { ExecutorHost } from '../host.ts'
@@ -67,7 +68,7 @@ export async function createTestLeader(options: Partial<ExecutorOptions> = {}): 
     redacted: [],
     submit(text, session = `lown${++sessions}`) {
       const responses: Response[] = []
-      const kind = { type: 'program', text, parameters: new Map() } as const
+      const kind = kindOfText(text, new Map())
       const request = { session, number: 1, acked: 0, deadlineMs: 1_000, kind }
       executor.submit(request, (response) => responses.push(response), 0)
       return responses

@@ -1,10 +1,11 @@
-import { beforeEach, describe, expect, it } from 'vitest'
+import { beforeEach, describe, expect, it, vi } from 'vitest'
 import { ForwardFrame } from '../../proto/gen/decree/v1/peer.ts'
-import { type Caller, callerOf, callerWith } from '../access/index.ts'
+import type { ExecutorOptions } from '../exec/options.ts'
+import type { Response } from '../exec/requests.ts'
+import { createTestLeader, type TestLeader } from '../exec/testing/lead.ts'
 import { decodeForwarded, encodeForwarded } from '../forward/codec.ts'
-import type { ExecutorOptions } from './options.ts'
-import type { Response } from './requests.ts'
-import { createTestLeader, type TestLeader } from './testing/lead.ts'
+import { ETCD_LIMITS } from './etcd.ts'
+import { type Caller, callerOf, callerWith, managingLeases } from './index.ts'
 
 const LEASE = '"etcd/lease/0000000000000001"'
 const GRANT = `put ${LEASE} 60 ttl 60s;`
@@ -19,8 +20,15 @@ let requests = 0
 /** Submits the request as if from a follower, so that forwarding is tested too. */
 async function run(caller: Caller, text: string, managesLeases = false): Promise<Response | undefined> {
   const responses: Response[] = []
-  const kind = { type: 'program', text, parameters: new Map(), managesLeases } as const
-  const request = { session: `x${++requests}`, number: 1, acked: 0, deadlineMs: 1_000, caller, kind }
+  const kind = { type: 'program', text, parameters: new Map() } as const
+  const request = {
+    session: `x${++requests}`,
+    number: 1,
+    acked: 0,
+    deadlineMs: 1_000,
+    caller: managesLeases ? managingLeases(caller) : caller,
+    kind,
+  }
   for (const forwarded of ForwardFrame.decode(encodeForwarded(1, request, 0, null)).requests) {
     leader.executor.submit(decodeForwarded(forwarded, 0), (response) => responses.push(response), 0)
   }
@@ -116,7 +124,11 @@ describe('permissions of calls from the etcd port', () => {
 })
 
 describe('limits on calls from the etcd port', () => {
-  useLeader({ etcdWritesMax: 6_000, batchBytesMax: 3.55 * 1024 * 1024 })
+  useLeader({ batchBytesMax: 3.55 * 1024 * 1024 })
+  beforeEach(() => {
+    const lowered = vi.spyOn(ETCD_LIMITS, 'writesMax', 'get').mockReturnValue(6_000)
+    return () => lowered.mockRestore()
+  })
 
   /** Grants the test lease and attaches `count` keys with the given prefix to it. */
   async function fill(count: number, prefix = 'k/'): Promise<void> {

@@ -1,9 +1,10 @@
 import { expect, test } from 'vitest'
-import { createTestLeader } from './testing/lead.ts'
+import { createTestLeader } from '../exec/testing/lead.ts'
+import { kindOfText } from './program-text.ts'
 
 /**
  * An excerpt from a program that the etcd frontend sent before 0.2.0. Do not reformat it, because
- * `upgradeLegacyEtcdRequest` looks for exact substrings.
+ * `upgradeEtcdProgram` looks for exact substrings.
  */
 const RELEASED = `
 holds = true;
@@ -17,7 +18,7 @@ test('an unbounded range from an etcd port older than 0.2.0 still reaches the la
   const leader = await createTestLeader()
   leader.submit('put "a/1" 1; put "a/2" 1; put "b/1" 1; put "b/2" 1;')
   await leader.decree()
-  const kind = { type: 'program', text: RELEASED, parameters: new Map([['compare', []]]) } as const
+  const kind = kindOfText(RELEASED, new Map([['compare', []]]))
   leader.executor.submit({ session: 'letcd', number: 1, acked: 0, deadlineMs: 1_000, kind }, () => {}, 0)
   while (leader.jobs.length > 0) leader.parse()
   await leader.decree()

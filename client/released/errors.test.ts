@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { legacySubject } from './legacy-errors.ts'
+import { legacySubject } from './errors.ts'
 
 test.each([
   ['limit_exceeded', 'a key of 2000 bytes exceeds keyBytesMax, which is 1024', 'keyBytesMax'],

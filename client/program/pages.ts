@@ -1,0 +1,52 @@
+import type { WireValue } from '../../proto/wire/wire-value.ts'
+import { DecreeError } from '../errors.ts'
+import { LIMITS } from '../limits.ts'
+import type { ProgramResult } from '../session/call.ts'
+import { encodeValue } from '../value.ts'
+import { asString } from '../wire/parts.ts'
+import { listOf, unexpectedResponse } from './requests.ts'
+
+/** Calls `run` with `most`, and then with ever smaller counts for as long as it fails with `limit_exceeded`. */
+export async function withinLimits<T>(
+  most: number,
+  run: (count: number) => Promise<T>,
+): Promise<[result: T, count: number]> {
+  for (let count = most; ; count = Math.ceil(count / 4)) {
+    try {
+      return [await run(count), count]
+    } catch (error) {
+      if (!(error instanceof DecreeError) || error.code !== 'limit_exceeded' || count === 1) throw error
+    }
+  }
+}
+
+/**
+ * Runs a program for each page of a scan. The program takes `$after` and `$limit`, and returns one list per entry, which
+ * begins with the key.
+ */
+export async function* programPages(
+  run: (parameters: { after: WireValue; limit: WireValue }) => Promise<ProgramResult>,
+  after: string | null = null,
+  left = Number.POSITIVE_INFINITY,
+  sizeMax: number = LIMITS.pageEntriesMax,
+) {
+  for (let size = sizeMax; left > 0; ) {
+    const [answer, asked] = await withinLimits(Math.min(size, left), (limit) =>
+      run({ after: encodeValue(after, 'after'), limit: encodeValue(limit, 'limit') }),
+    )
+    const rows = listOf(answer.value.value).map(rowOf)
+    const last = rows[asked - 1]?.key ?? null
+    yield { answer, rows, after, last }
+    if (last === null) return
+    after = last
+    left -= asked
+    size = Math.min(sizeMax, 2 * asked)
+  }
+}
+
+function rowOf(row: WireValue): { readonly key: string; readonly columns: readonly WireValue[] } {
+  const [first, ...columns] = listOf(row)
+  const key = asString(first)
+  if (key === undefined) throw unexpectedResponse('a scan')
+  return { key, columns }
+}
