@@ -698,7 +698,7 @@ export class Engine {
     this.#host.serve(request, isUrgent, (piece) => {
       if (this.#core === null) return
       if (piece === null) {
-        this.#repair.noteUnserved(request.to, request, this.#core.state.tick)
+        this.#repair.noteUnserved(request.to, request.cursor, this.#core.state.tick)
         return this.#step({ type: 'unserved', node: request.to })
       }
       const { chunk, cursor } = piece

@@ -112,8 +112,9 @@ it('does not bring back a row from a peer that missed its deletion, when the tom
 it.each<[string, boolean, (tick: number) => string | null]>([
   ['is stuck before the row', true, () => 'ea'],
   ['is stuck after the row', false, () => 'ss2'],
-  ['advances', false, (tick) => `e${Math.floor(tick / 500)}`],
+  ['is stuck at changing places', true, (tick) => `e${Math.floor(tick / 500)}`],
   ['has stopped asking', false, (tick) => (tick < 900 ? 'ea' : null)],
+  ['has only just become stuck', false, (tick) => (tick > 900 ? 'ea' : null)],
 ])('if the only readable copy is on a lagging member that %s, the row is lost: %s', async (_, isLost, cursorAt) => {
   const [store, add] = [await damagedStore(), network()]
   add('b', await damagedStore(), stateOf(marksOf(6)))
@@ -121,8 +122,26 @@ it.each<[string, boolean, (tick: number) => string | null]>([
   const repair = add('a', store, stateOf(marksOf(6)))
   for (let tick = 1; tick < 1_200; tick += 1) {
     const cursor = cursorAt(tick)
-    if (cursor !== null) repair.noteUnserved('c', { after: 2, cursor }, tick)
+    if (cursor !== null) repair.noteUnserved('c', cursor, tick)
     repair.tick(stateOf(marksOf(6), { tick }))
   }
   expect(() => store.view.session('s1')).toThrow(expect.objectContaining({ isLost }))
+})
+
+it('keeps trying while stuck members have all slots between them', async () => {
+  const [store, add] = [await damagedStore(), network()]
+  for (const [id, marks] of [
+    ['b', marksOf(2)],
+    ['c', marksOf(0, 3, 4)],
+  ] as const)
+    add(id, await mergeInto(await openMemoryStore(), marks), stateOf(marks))
+  const state = stateOf(marksOf(6), { recent: new Map() })
+  const repair = add('a', store, state)
+  for (let tick = 1; tick < 1_200; tick += 1) {
+    for (const id of 'bc') repair.noteUnserved(id, '', tick)
+    repair.tick({ ...state, tick })
+  }
+  expect(() => store.view.session('s1')).toThrow(expect.objectContaining({ isLost: false }))
+  repair.tick(stateOf(marksOf(6), { tick: 1_300 }))
+  expect([...(store.view.session('s1')?.results.keys() ?? [])]).toEqual(SLOTS)
 })

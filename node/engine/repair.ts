@@ -22,7 +22,7 @@ const REQUEST_TICKS = 25
 const ROWS_MAX = 256
 /** After damage is found, all rows are verified at this many bytes per tick, which takes a few milliseconds. */
 const URGENT_SCRUB_BYTES = 128 * 1024
-/** A member counts as stuck once this node's damage has blocked its snapshot at one place for this long. */
+/** How long to wait for a row whose only readable copies are on members that cannot catch up. */
 const STUCK_TICKS = 1_000
 /** A request's nonce is this number plus the configuration version. The core and `Comparison` use smaller nonces. */
 const NONCE_MIN = 2 ** 53 - 2 ** 32
@@ -44,20 +44,16 @@ interface Offer extends RowCopies {
   readonly version: number
 }
 
-/** The start of a snapshot chunk. */
-interface ChunkRequest {
-  readonly after: number
-  readonly cursor: string
-}
-
 /** Replaces this node's damaged rows with other members' copies. See "Damaged rows" in docs/internals/protocol.md. */
 export class Repair {
   readonly #options: Pick<EngineOptions, 'id' | 'log' | 'view'>
   readonly #host: RepairHost
   readonly #damage: MergedRows['damage']
   readonly #offers = new Map<NodeId, Offer>()
-  /** The chunk that each member is waiting for, with the ticks of the first and the latest failure to read it. */
-  readonly #blocked = new Map<NodeId, ChunkRequest & { readonly since: number; readonly until: number }>()
+  /** For each member, the latest snapshot chunk that this node could not read. */
+  readonly #unserved = new Map<NodeId, { readonly cursor: string; readonly tick: number }>()
+  /** For each row, the tick since which its only readable copies have been on members that cannot catch up. */
+  readonly #stuckSince = new Map<string, number>()
   /** The rows of the latest request that are still damaged. */
   #wanted: readonly string[] = []
   /** Goes through the damaged rows in turn, so that unrepairable rows do not hold up the others. */
@@ -83,9 +79,10 @@ export class Repair {
     if (this.#options.view.isMerging === true) return
     this.#logChange()
     if (damage.count > 0) this.#repair(state)
-    else if (this.#offers.size + this.#blocked.size > 0) {
+    else if (this.#offers.size + this.#unserved.size > 0) {
       this.#offers.clear()
-      this.#blocked.clear()
+      this.#unserved.clear()
+      this.#stuckSince.clear()
     }
     if (!damage.wantsCheckpoint || state.tick < this.#checkpointAt) return
     this.#checkpointAt = Number.POSITIVE_INFINITY
@@ -96,10 +93,8 @@ export class Repair {
   }
 
   /** Records that a damaged row kept this node from serving a chunk to a member. */
-  noteUnserved(member: NodeId, { after, cursor }: ChunkRequest, tick: number): void {
-    const last = this.#blocked.get(member)
-    const isRepeated = last?.after === after && last.cursor === cursor
-    this.#blocked.set(member, { after, cursor, since: isRepeated ? last.since : tick, until: tick })
+  noteUnserved(member: NodeId, cursor: string, tick: number): void {
+    this.#unserved.set(member, { cursor, tick })
   }
 
   #logChange(): void {
@@ -118,9 +113,9 @@ export class Repair {
     const hadRequest = this.#wanted.length > 0
     this.#wanted = this.#wanted.filter((at) => this.#damage.has(at))
     if (state.tick < this.#requestAt && !(hadRequest && this.#wanted.length === 0)) return
-    this.#useUnion(others, state)
+    const combinable = this.#useUnion(state)
     for (const at of this.#wanted) this.#damage.reread(at)
-    if (isSettled(state) && this.#damage.integrity?.isMending !== true) this.#giveUp(others, state)
+    if (isSettled(state) && this.#damage.integrity?.isMending !== true) this.#giveUp(others, combinable, state)
     this.#requestAt = state.tick + REQUEST_TICKS
     this.#offers.clear()
     this.#wanted = this.#nextRows()
@@ -165,10 +160,13 @@ export class Repair {
    *
    * Every slot but the last two has been merged by a majority, even across a membership change. Members that intersect
    * every majority therefore have all those slots between them (see rule C).
+   *
+   * Returns the rows that have enough copies, even if this attempt came too late to use them.
    */
-  #useUnion(others: readonly Member[], state: State): void {
+  #useUnion(state: State): ReadonlySet<string> {
+    const combinable = new Set<string>()
     // A copy from before a membership change may lack slots that its sender had to merge for that change.
-    const offers = others
+    const offers = state.config.members
       .flatMap(({ id }) => this.#offers.get(id) ?? [])
       .filter(({ version }) => version === state.config.version)
     const floor = Math.max(0, ...offers.map((offer) => offer.floor))
@@ -181,28 +179,40 @@ export class Repair {
       // A member below the floor may hold a row whose tombstone has been dropped. Its copy counts only for the slots
       // after the floor, so another member must supply the slots up to the floor.
       if (sources.every(({ offer }) => offer.complete < floor)) continue
+      combinable.add(at)
       const copies = sources.map(({ offer, copy }) => (offer.complete < floor ? withoutSlotsUpTo(floor, copy) : copy))
       let upTo = Math.max(0, Math.min(...sources.map(({ offer }) => offer.after)) - 2)
       while (upTo < state.marks.complete && sources.some(({ offer }) => covers(offer, upTo + 1))) upTo += 1
       this.#use({ copies: [copies.reduce(mergeCopies)], revision, upTo, floor }, state)
     }
-  }
-
-  /** Whether the member has just failed again to catch up, and its snapshot has not reached the row `at`. */
-  #isStuckBefore(at: string, member: NodeId, tick: number): boolean {
-    const blocked = this.#blocked.get(member)
-    if (blocked === undefined || compareKeys(at, blocked.cursor) <= 0) return false
-    return blocked.until - blocked.since >= STUCK_TICKS && tick - blocked.until <= 2 * REQUEST_TICKS
+    return combinable
   }
 
   /**
-   * Gives up on the requested rows for which every other member's copy is damaged too, or belongs to a stuck member.
-   * A stuck member's copy may be out of date, and the member cannot catch up until the row is replaced.
+   * Whether every other member's copy of a row is damaged too, or is on a member whose snapshot this node's damage has
+   * blocked for `STUCK_TICKS`. Such a copy may be out of date, and its member cannot catch up until the row is replaced.
    */
-  #giveUp(others: readonly Member[], { tick }: State): void {
-    const lacks = ({ id }: Member, at: string) =>
-      this.#offers.get(id)?.copies.some((copy) => copy.at === at && (copy.damaged || this.#isStuckBefore(at, id, tick)))
-    const lost = this.#wanted.filter((at) => others.every((other) => lacks(other, at)) && this.#damage.giveUp(at))
+  #isLost(at: string, others: readonly Member[], isCombinable: boolean, { tick, config }: State): boolean {
+    const since = this.#stuckSince.get(at) ?? tick
+    this.#stuckSince.delete(at)
+    let isLost = true
+    for (const { id } of others) {
+      const [offer, unserved] = [this.#offers.get(id), this.#unserved.get(id)]
+      const copy = offer?.copies.find((each) => each.at === at)
+      if (copy === undefined || offer?.version !== config.version || isCombinable) return false
+      if (copy.damaged) continue
+      if (unserved === undefined || compareKeys(at, unserved.cursor) <= 0) return false
+      isLost &&= unserved.tick - since >= STUCK_TICKS
+    }
+    if (!isLost) this.#stuckSince.set(at, since)
+    return isLost
+  }
+
+  #giveUp(others: readonly Member[], combinable: ReadonlySet<string>, state: State): void {
+    for (const at of this.#stuckSince.keys()) if (!this.#damage.has(at)) this.#stuckSince.delete(at)
+    const lost = this.#wanted.filter(
+      (at) => this.#isLost(at, others, combinable.has(at), state) && this.#damage.giveUp(at),
+    )
     if (lost[0] === undefined) return
     const fields = { ...recordAt(lost[0]), ...(lost.length === 1 ? {} : { further: lost.length - 1 }) }
     this.#options.log.error(fields, 'a record is damaged, and no other node could supply a copy')
@@ -230,6 +240,8 @@ export class Repair {
     this.#offers.set(from, offer)
     for (const { at, row } of offer.copies) this.#damage.repairExactly(at, row)
     this.#use(offer, state)
+    // Under load, the decrees since the offers are soon forgotten.
+    this.#useUnion(state)
     return true
   }
 }

@@ -152,13 +152,15 @@ export const CURRENT_COPIES_DAMAGED: Fault = {
     if (!isSetUp || !truth.isFormedEverywhere) return false
     const absent = random.pick(machines)
     const others = machines.filter((machine) => machine !== absent)
+    const complete = absent.engine?.core?.state.durableComplete ?? 0
     absent.crash()
     schedule.after(500, () => {
       for (const machine of others) machine.crash()
       const stored = others.map(({ disk }) => disk.rowFile?.targets('sessions', 'value damaged') ?? [])
       const session = stored.flat().find((id) => isOfKind('client', id) && stored.every((ids) => ids.includes(id)))
       if (session !== undefined) {
-        truth.decrees.lostSessions.add(session)
+        // Unless the absent member has missed an update, its copy must repair the row.
+        if (truth.lastUpdateOf(session) > complete) truth.decrees.lostSessions.add(session)
         for (const { disk } of others) disk.rowFile?.damage('sessions', session, 'value damaged')
       }
       for (const machine of machines) machine.start()

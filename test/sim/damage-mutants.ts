@@ -23,7 +23,7 @@ export const DAMAGE_MUTANTS: readonly Mutant[] = [
   // Damage is local.
   mutant('serving a bad row stops the node', 'node/engine-storage.ts', '!isDamage(error) && ', ''),
   {
-    ...mutant('stuck member awaited forever', REPAIR, 'blocked.until - blocked.since >= STUCK_TICKS', 'false'),
+    ...mutant('stuck member awaited forever', REPAIR, 'unserved.tick - since >= STUCK_TICKS', 'false'),
     from: 556,
   },
   // A damaged node does not lead while a sound node can.

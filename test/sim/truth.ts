@@ -177,6 +177,11 @@ export class Truth {
     }
   }
 
+  /** The latest slot that updated a session. */
+  lastUpdateOf(session: string): number {
+    return this.#sessionSlots.get(session)?.at(-1) ?? 0
+  }
+
   /** Checks that a node's recovered state matches its durable writes. */
   checkRestored(node: NodeId, { promised, accepted, marks, recent }: Restored): void {
     const durable = this.#diskOf(node)
