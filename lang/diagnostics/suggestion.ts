@@ -26,28 +26,18 @@ export function nearestName(name: string, known: Iterable<string>, editsMax = DI
 /**
  * Returns the minimum number of edits that turn `a` into `b`. An edit inserts, deletes or replaces a character, or
  * swaps two adjacent characters. If more than `most` edits are needed, returns some number greater than `most`.
+ *
+ * Only the first difference needs an edit, so the function tries each kind of edit there. For a fixed `most`, the time
+ * is linear in the length of the names, which come from requests and can be very long.
  */
 function editDistance(a: string, b: string, most: number): number {
-  if (Math.abs(a.length - b.length) > most) return most + 1
-  let [older, last]: [number[], number[]] = [[], Array.from({ length: b.length + 1 }, (_, index) => index)]
-  for (let row = 1; row <= a.length; row++) {
-    const next = [row]
-    for (let column = 1; column <= b.length; column++) {
-      const isSame = a[row - 1] === b[column - 1]
-      let least = Math.min(at(last, column) + 1, at(next, column - 1) + 1, at(last, column - 1) + (isSame ? 0 : 1))
-      const isSwap = row > 1 && column > 1 && a[row - 1] === b[column - 2] && a[row - 2] === b[column - 1]
-      if (isSwap) least = Math.min(least, at(older, column - 2) + 1)
-      next.push(least)
-    }
-    if (Math.min(...next) > most) return most + 1
-    older = last
-    last = next
-  }
-  return at(last, b.length)
-}
-
-function at(row: readonly number[], column: number): number {
-  return row[column] ?? Number.POSITIVE_INFINITY
+  if (a === b) return 0
+  if (most <= 0 || Math.abs(a.length - b.length) > most) return most + 1
+  let same = 0
+  while (a.charCodeAt(same) === b.charCodeAt(same)) same++
+  const after = (inA: number, inB: number) => 1 + editDistance(a.slice(same + inA), b.slice(same + inB), most - 1)
+  const isSwap = a[same] === b[same + 1] && a[same + 1] === b[same]
+  return Math.min(after(1, 0), after(0, 1), after(1, 1), isSwap ? after(2, 2) : most + 1)
 }
 
 const DISTANCE_MAX = 2

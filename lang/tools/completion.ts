@@ -70,7 +70,7 @@ function cursorContext(text: string): CursorContext {
     const isKey = last.isUnclosed === true && text[last.start] !== '$' && expectsKey(text, before)
     return { from: last.start, spans: before, isKey, isText: true }
   }
-  const from = text.length - (/\$?[A-Za-z_0-9]*$/.exec(text)?.[0] ?? '').length
+  const from = text.length - (/\$?(?<!\w)\w*$/.exec(text)?.[0] ?? '').length
   const before = tokensBefore(from)
   return { from, spans: before, isKey: expectsKey(text, before), isText: false }
 }

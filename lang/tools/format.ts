@@ -272,7 +272,8 @@ class Formatter {
   }
 
   #commentText({ start, end }: Lexeme): string {
-    return this.#lexemes.text.slice(start, end).replace(/[ \t\r]+$/, '')
+    // Without the lookbehind, a long run of spaces inside the comment would take quadratic time.
+    return this.#lexemes.text.slice(start, end).replace(/(?<![ \t\r])[ \t\r]+$/, '')
   }
 
   #isAfterEmptyLine(offset: number): boolean {

@@ -34,7 +34,7 @@ export function functionAt(text: string): string | undefined {
     } else if (span.look === 'sign' && ')]}'.includes(written)) open.pop()
     previous = span
   }
-  const word = /[A-Za-z_0-9]+$/.exec(text)?.[0]
+  const word = /\b\w+$/.exec(text)?.[0]
   return word !== undefined && builtins.has(word) ? word : open.at(-1)
 }
 

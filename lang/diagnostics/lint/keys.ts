@@ -24,7 +24,7 @@ function partialKey({ first: read, terms: [next] }: Sum, context: Context): void
   if (key?.type !== 'literal') return
   context.suspect(read.at, (literals) => {
     const name = String(literals[key.slot])
-    if (!ENDS_WITH_SEPARATOR.test(name)) return undefined
+    if (!endsWithSeparator(name)) return undefined
     const [prefix, rest] = [codeOf(read.key, literals), codeOf(next.operand, literals)]
     return `this reads the key "${abbreviate(name)}" and adds ${rest} to its value; write ${read.type} (${prefix} + ${rest})`
   })
@@ -40,8 +40,7 @@ function ambiguousCall({ key, value }: Put, context: Context): void {
   if (!builtins.has(name) && !context.scope?.programs.has(name)) return
   const call = `${name}(`
   context.suspect(at, (_, source) => {
-    if (!source.text.includes(call) || source.token(at) !== name || !source.token(at + 1).startsWith('('))
-      return undefined
+    if (!source.includes(call) || source.token(at) !== name || !source.token(at + 1).startsWith('(')) return undefined
     return `this writes to the key in the variable ${abbreviate(name)}; to call the function, write put (${abbreviate(name)}(...)) value, or else add a space before "("`
   })
 }
@@ -62,7 +61,7 @@ function repeatedPrefix(prefix: Literal, bound: Expression | null, context: Cont
   if (first?.type !== 'literal') return
   context.suspect(first.at, (literals) => {
     const start = String(literals[prefix.slot])
-    if (!ENDS_WITH_SEPARATOR.test(start) || !String(literals[first.slot]).startsWith(start)) return undefined
+    if (!endsWithSeparator(start) || !String(literals[first.slot]).startsWith(start)) return undefined
     return `from and to take what comes after the prefix; leave out "${abbreviate(start)}" here`
   })
 }
@@ -79,4 +78,6 @@ function missingPrefix(prefix: Literal, after: Literal, context: Context): void 
   })
 }
 
-const ENDS_WITH_SEPARATOR = /[/:]$/
+function endsWithSeparator(key: string): boolean {
+  return key.endsWith('/') || key.endsWith(':')
+}

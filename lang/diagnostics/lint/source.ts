@@ -6,6 +6,7 @@ export class Source {
   readonly text: string
   readonly literals: readonly Value[]
   readonly findings: { readonly at: number; readonly sentence: string }[] = []
+  readonly #searches = new Map<string, boolean>()
   #tokens: string[] | undefined
 
   constructor(text: string, literals: readonly Value[]) {
@@ -15,6 +16,13 @@ export class Source {
 
   report(at: number, sentence: string | undefined): void {
     if (sentence !== undefined) this.findings.push({ at, sentence })
+  }
+
+  /** Whether the text contains `part`. The result is cached, because a check may ask once for every statement. */
+  includes(part: string): boolean {
+    const isFound = this.#searches.get(part) ?? this.text.includes(part)
+    this.#searches.set(part, isFound)
+    return isFound
   }
 
   /**
