@@ -4,7 +4,8 @@ import { hashOfSecret, newSecret } from '../../proto/util/secret.ts'
 import { invalid } from '../arguments.ts'
 import { DecreeError } from '../errors.ts'
 import type { ClusterAccess } from './fetch-status.ts'
-import { ADMIN_RETRY_MS_MAX, type AdminRpc, callLeader } from './leader-client.ts'
+import { ADMIN_RETRY_MS_MAX, AdminRejection, type AdminRpc, callLeader } from './leader-client.ts'
+import { sendToLeader } from './modules/transports.ts'
 
 /** An access token. Only the token's holder knows its secret. */
 export interface Token {
@@ -35,6 +36,8 @@ export interface AddedToken {
   readonly secret: string
   /** Whether this is the cluster's first token. Adding the first token turns on authentication for all requests. */
   readonly isFirst: boolean
+  /** The grants in `call` that match no deployed program. They take effect once such a program is deployed. */
+  readonly unmatchedGrants: readonly string[]
 }
 
 export async function listTokens(access: ClusterAccess, timeoutMs = ADMIN_RETRY_MS_MAX): Promise<readonly Token[]> {
@@ -57,6 +60,8 @@ export async function addToken(
   if (expires !== null && !(expires instanceof Date && expires.getTime() > 0)) {
     throw invalid(`expires is ${String(expires)}; it must be a Date`)
   }
+  // Check the grants first, because a failure after the token was added would lose its secret.
+  const unmatchedGrants = call.length === 0 ? [] : await findUnmatchedGrants(access, call, patienceMs)
   const secret = newSecret()
   const expiresMs = expires?.getTime() ?? 0
   const token = { name, read: [...read], write: [...write], call: [...call], admin, expiresMs, createdMs: 0 }
@@ -78,7 +83,25 @@ export async function addToken(
       throw error
     })
   })
-  return { name, secret, isFirst: tokens.length === 1 }
+  return { name, secret, isFirst: tokens.length === 1, unmatchedGrants }
+}
+
+async function findUnmatchedGrants(
+  access: ClusterAccess,
+  grants: readonly string[],
+  patienceMs: number,
+): Promise<readonly string[]> {
+  try {
+    const { modules } = await sendToLeader(access, { type: 'list' }, patienceMs)
+    const known = new Set(
+      modules.flatMap(({ name, programs }) => [`${name}.*`, ...programs.map((program) => `${name}.${program.name}`)]),
+    )
+    return grants.filter((grant) => !known.has(grant))
+  } catch (error) {
+    // The cluster rejects the listing if a module is damaged. That must not prevent adding a token.
+    if (error instanceof AdminRejection) return []
+    throw error
+  }
 }
 
 export async function revokeToken(access: ClusterAccess, name: string, patienceMs = ADMIN_RETRY_MS_MAX): Promise<void> {

@@ -205,3 +205,10 @@ describe('HTTP', () => {
     expect((await node.http.inject('/v1/openapi.json')).body).not.toContain('shop')
   })
 })
+
+it('token add warns about grants that match no deployed program', async () => {
+  expect(await client(admin, 'token add early --call shop.* shop.ping shop.pong shpo.*')).toMatchObject({
+    status: 0,
+    stderr: 'warning: no deployed program matches shop.pong\nwarning: no deployed program matches shpo.*\n',
+  })
+})

@@ -26,10 +26,11 @@ export function addTokenCommands(define: Define, streams: Streams): void {
       const expires = time === undefined ? null : validUntil(time)
       return report(given, async () => {
         const wanted = { name, read, write, call, admin, expires }
-        const { secret, isFirst } = await addToken(clusterOf(given), wanted, explicitTimeoutOf(given))
+        const { secret, isFirst, unmatchedGrants } = await addToken(clusterOf(given), wanted, explicitTimeoutOf(given))
         if (isFirst && !given.json) {
           streams.stderr.write('From now on, every request to the cluster needs an access token.\n')
         }
+        for (const grant of unmatchedGrants) streams.stderr.write(`warning: no deployed program matches ${grant}\n`)
         return { text: secret, fields: { name, secret } }
       })
     },
