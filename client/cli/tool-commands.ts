@@ -82,10 +82,16 @@ function writeProgram({ name, formatted, encode }: Extract<FormatResult, { forma
 
 async function formatted(program: NamedProgram): Promise<FormatResult> {
   try {
-    return { ...program, formatted: await format(program.text) }
+    return { ...program, formatted: await formatKeepingCrlf(program.text) }
   } catch (error) {
     return { ...program, error: DecreeError.from(error) }
   }
+}
+
+/** Keeps CRLF if every line ends with it. With mixed line endings, converting could change a multi-line string. */
+async function formatKeepingCrlf(text: string): Promise<string> {
+  if (!text.includes('\r\n') || /(?<!\r)\n/.test(text)) return format(text)
+  return (await format(text.replaceAll('\r\n', '\n'))).replaceAll('\n', '\r\n')
 }
 
 function isChanged(result: FormatResult): result is Extract<FormatResult, { formatted: string }> {

@@ -25,6 +25,8 @@ test.each([
   ['f(a: {x: int})', 'f(a: {x: int, y: int})', 'the parameter a changes'],
   ['f(): int', 'f(): int?', 'the result changes from int to int?'],
   ['f(): {x: int, y: int}', 'f(): {x: int}', 'the result changes'],
+  ['f(): {x: int, y: int?}', 'f(): {x: int}', 'the result changes'],
+  ['f(): [{x: {y: int?}}]?', 'f(): [{x: {z: int?}}]?', 'the result changes'],
   ['f(): int', 'f()', 'the result is removed'],
 ])('%s cannot become %s', (before, after, reason) => {
   expect(breakingChanges(exported(before), exported(after))).toEqual([expect.stringContaining(`f: ${reason}`)])

@@ -30,13 +30,15 @@ function* signatureChanges(before: Signature, after: Signature): Generator<strin
 
 /**
  * Whether a value of type `sent` is compatible with a receiver that expects type `expected`. A result may have extra
- * fields, because callers ignore them. An argument may not, because programs reject unknown fields.
+ * fields, because callers ignore them. An argument may not, because programs reject unknown fields. A result must
+ * keep its optional fields too, because callers would mistake a removed field for one that is not set.
  */
 function fits(sent: Type, expected: Type, use: 'argument' | 'result'): boolean {
   if (expected.kind === 'optional') return fits(sent.kind === 'optional' ? sent.of : sent, expected.of, use)
   if (sent.kind !== expected.kind) return false
   if ('of' in sent && 'of' in expected) return fits(sent.of, expected.of, use)
   if (sent.kind !== 'record' || expected.kind !== 'record') return true
+  if (use === 'result' && expected.fields.some(({ name }) => find(sent.fields, name) === undefined)) return false
   if (missingFields(sent.fields, expected.fields).length > 0) return false
   return sent.fields.every(({ name, type }) => {
     const field = find(expected.fields, name)

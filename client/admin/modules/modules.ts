@@ -1,8 +1,8 @@
 import { abbreviate } from '../../../lang/diagnostics/abbreviate.ts'
 import type { Module } from '../../../lang/module/module.ts'
 import { formatSignature, type Signature } from '../../../lang/module/signature.ts'
-import type { ModulesResponse, StoredModule } from '../../../proto/gen/decree/v1/store.ts'
-import type { ModuleRequest } from '../../../proto/wire/modules.ts'
+import { type ModulesResponse, StoredModule } from '../../../proto/gen/decree/v1/store.ts'
+import { MODULE_LIMITS, type ModuleRequest } from '../../../proto/wire/modules.ts'
 import { describeArgument, invalid, validateCallOptions } from '../../arguments.ts'
 import { DecreeError } from '../../errors.ts'
 import { unexpectedResponse } from '../../program/requests.ts'
@@ -143,13 +143,24 @@ async function compile(source: string): Promise<Module> {
   // Import the compiler lazily, because its parser is slow to load and only deployments need it.
   const { compileModule } = await import('../../../lang/module/module.ts')
   const module = convertLanguageErrors(() => compileModule(source))
-  const { name, notes, programs } = module
-  if (programs.length === 0)
-    throw invalid(`${name} exports no programs; write "export program" for those that clients call`)
+  const { name, notes } = module
+  const problem = deploymentProblem(module, source)
+  if (problem !== undefined) throw invalid(problem)
   if (notes.length === 0) return module
   throw new DecreeError('invalid_argument', `${name} was not deployed, because it contains probable mistakes`, {
     notes,
   })
+}
+
+/** Explains why a module that compiles cannot be deployed. Returns undefined if it can be. */
+export function deploymentProblem(module: Module, source: string): string | undefined {
+  const { name, programs } = module
+  if (programs.length === 0) return `${name} exports no programs; write "export program" for those that clients call`
+  // The limit includes the two fields that the leader sets.
+  const stored = { ...encode(module, source), hash: '0'.repeat(64), deployedMs: Date.now() }
+  const bytes = StoredModule.encode(stored).finish().byteLength
+  if (bytes <= MODULE_LIMITS.storedBytesMax) return undefined
+  return `${name} compiles to ${bytes} bytes, but the limit for a deployed module is ${MODULE_LIMITS.storedBytesMax}; split the module`
 }
 
 function checkString(value: string, what: string): void {

@@ -17,7 +17,7 @@ export interface Problem extends Position {
 
 export interface CompiledFile {
   /** The compiled module. Present only if the file contains a module and `problems` is empty. */
-  readonly module?: Module
+  readonly module?: Module & { readonly source: string }
   readonly problems: readonly Problem[]
 }
 
@@ -41,7 +41,7 @@ export async function compileFile(file: string, encoding?: string): Promise<Comp
     if (!isModule(text)) return { problems: compile(text).notes.map((note) => locate(file, text, 'note', note)) }
     const module = compileModule(text)
     const problems = module.notes.map((note) => locate(file, text, 'error', note))
-    return problems.length === 0 ? { module, problems } : { problems }
+    return problems.length === 0 ? { module: { ...module, source: text }, problems } : { problems }
   } catch (error) {
     if (!(error instanceof LanguageError)) throw error
     return { problems: [locate(file, text, 'error', error)] }

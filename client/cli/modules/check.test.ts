@@ -64,7 +64,32 @@ test.each(['', 'return 1;', 'module a;', 'module a; export', 'module a; export p
   },
 )
 
-test("the shop example's generated code is up to date", async () => {
+test('check rejects two files that declare one module, but accepts one file under two paths', async () => {
+  const [a, b] = [save('a.decree', BANK), save('b.decree', BANK)]
+  const stderr = expect.stringContaining(`${b}:1:1: error: ${a} also declares the module bank`)
+  expect(await runClient(['check', a, b])).toEqual({ status: 1, stdout: '', stderr })
+  expect(await runClient(['check', a, `${directory}/./a.decree`])).toEqual(PASSED)
+})
+
+test.each([
+  [0, 'exports no programs'],
+  [20, 'the limit for a deployed module is 1048576'],
+])('check rejects a module with %i large programs, as deploy would', async (length, message) => {
+  const programs = Array.from({ length }, (_, index) => `export program f${index}() { return large(); }\n`)
+  const file = save('a.decree', `module a;\nprogram large() { return "${'x'.repeat(60_000)}"; }\n${programs.join('')}`)
+  expect(await runClient(['check', file])).toMatchObject({ status: 1, stderr: expect.stringContaining(message) })
+})
+
+test('format keeps CRLF line endings, including those in strings', async () => {
+  const file = save('a.decree', asOnWindows(BANK))
+  expect(await runClient(['format', '--check', file])).toEqual(PASSED)
+  await runClient(['format', '--write', save('a.decree', asOnWindows(BANK.replace('  return', 'return')))])
+  expect(readFileSync(file, 'utf8')).toBe(asOnWindows(BANK))
+  expect((await runClient(['format'], 'return "a\nb";\r\n')).stdout).toBe('return "a\nb";\n')
+})
+
+test('the shop example is formatted, and its generated code is up to date', async () => {
   const shop = fileURLToPath(new URL('../../../docs/examples/shop/shop.decree', import.meta.url))
   expect(await runClient(['check', shop])).toEqual(PASSED)
+  expect(await runClient(['format', '--check', shop])).toEqual(PASSED)
 })

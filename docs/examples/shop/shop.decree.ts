@@ -110,18 +110,22 @@ module shop;
 
 
 export program register(email: string, account: {id: string, salt: string, hash: string}) {
-  if exists key("account", email) { abort "this address is taken"; }
+  if exists key("account", email) {
+    abort "this address is taken";
+  }
   put key("account", email) account;
 }`,
 }
 
 const $attemptLogin = {
   text: `
-module shop;${'\n'.repeat(8)}
+module shop;${'\n'.repeat(10)}
 export program attemptLogin(email: string): {salt: string, hash: string}? {
   counter = key("logins", email, now() / 1m);
   attempts = get counter ?? 0;
-  if attempts >= 5 { abort "too often"; }
+  if attempts >= 5 {
+    abort "too often";
+  }
   put counter attempts + 1 ttl 1m;
   return get key("account", email);
 }`,
@@ -129,7 +133,7 @@ export program attemptLogin(email: string): {salt: string, hash: string}? {
 
 const $saveSession = {
   text: `
-module shop;${'\n'.repeat(17)}
+module shop;${'\n'.repeat(21)}
 export program saveSession(session: string, email: string) {
   put key("session", session) email ttl 1h;
 }`,
@@ -137,7 +141,7 @@ export program saveSession(session: string, email: string) {
 
 const $customerOf = {
   text: `
-module shop;${'\n'.repeat(17)}
+module shop;${'\n'.repeat(21)}
        program saveSession(session: string, email: string) {
   put key("session", session) email ttl 1h;
 }
@@ -145,20 +149,24 @@ module shop;${'\n'.repeat(17)}
 
 export program customerOf(session: string): string? {
   email = get key("session", session);
-  if email != null { saveSession(session, email); }
+  if email != null {
+    saveSession(session, email);
+  }
   return email;
 }`,
 }
 
 const $putInCart = {
   text: `
-module shop;${'\n'.repeat(29)}
+module shop;${'\n'.repeat(35)}
 export program putInCart(email: string, item: string, count: int): {[string]: int} {
   cart = unset(cartOf(email), item);
-  if count > 0 { cart[item] = count; }
+  if count > 0 {
+    cart[item] = count;
+  }
   put key("cart", email) cart ttl 7d;
   return cart;
-}${'\n'.repeat(33)}
+}${'\n'.repeat(39)}
 program cartOf(email: string): {[string]: int} {
   return get key("cart", email) ?? {};
 }`,
@@ -166,13 +174,17 @@ program cartOf(email: string): {[string]: int} {
 
 const $order = {
   text: `
-module shop;${'\n'.repeat(37)}
+module shop;${'\n'.repeat(45)}
 export program order(email: string): int {
   cart = cartOf(email);
-  if len(cart) == 0 { abort "anything in the cart"; }
+  if len(cart) == 0 {
+    abort "anything in the cart";
+  }
   for item, count in cart {
     stock = get $"stock/{item}" ?? 0;
-    if stock < count { abort item; }
+    if stock < count {
+      abort item;
+    }
     put $"stock/{item}" stock - count;
   }
   delete key("cart", email);
@@ -180,7 +192,7 @@ export program order(email: string): int {
   put "orders" number;
   put key("job", number) {email: email, number: number, cart: cart};
   return number;
-}${'\n'.repeat(17)}
+}${'\n'.repeat(19)}
 program cartOf(email: string): {[string]: int} {
   return get key("cart", email) ?? {};
 }`,
@@ -188,10 +200,12 @@ program cartOf(email: string): {[string]: int} {
 
 const $takeJob = {
   text: `
-module shop;${'\n'.repeat(53)}
+module shop;${'\n'.repeat(65)}
 export program takeJob(leaseMs: int): {email: string, number: int, cart: {[string]: int}}? {
   for _, job in scan keyPrefix("job") limit 100 {
-    if exists key("taken", job.number) { continue; }
+    if exists key("taken", job.number) {
+      continue;
+    }
     put key("taken", job.number) true ttl leaseMs;
     return job;
   }
@@ -201,7 +215,7 @@ export program takeJob(leaseMs: int): {email: string, number: int, cart: {[strin
 
 const $finishJob = {
   text: `
-module shop;${'\n'.repeat(63)}
+module shop;${'\n'.repeat(77)}
 export program finishJob(number: int) {
   delete key("job", number);
   delete key("taken", number);
