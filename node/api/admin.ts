@@ -191,7 +191,8 @@ export async function tokensResponse(leader: string, response: Response): Promis
 export async function modulesResponse(leader: string, response: Response): Promise<ModulesResponse> {
   if (response.type === 'failed' && response.code === 'not_allowed') throw new NotAllowed(response)
   const encoded = response.type === 'committed' && Array.isArray(response.value) ? response.value : []
-  return { leader, ...errorFields(response), modules: encoded.map(decodeModule) }
+  const revision = response.type === 'committed' ? response.revision : undefined
+  return { leader, ...errorFields(response), modules: encoded.map(decodeModule), revision }
 }
 
 function errorFields(response: Response): { readonly why: string; readonly temporary: boolean } {

@@ -75,7 +75,7 @@ function decide(layers: Layers, request: ModuleRequest, context: ChangeContext):
 
 function deploy(
   layers: Layers,
-  { module, expectedHash }: DeployModuleRequest,
+  { module, expectedHash, unchangedSince }: DeployModuleRequest,
   context: ChangeContext,
 ): Result | Change {
   if (module === undefined) return failed('invalid_argument', 'The request contains no module.')
@@ -89,6 +89,7 @@ function deploy(
   const whole = encodeModule(stored)
   const count = current === null ? summaries(layers).length + 1 : 0
   const refusal =
+    checkUnchanged(layers, name, unchangedSince) ??
     checkHash(name, current, expectedHash) ??
     checkLimit('The size of the compiled module in bytes', whole.byteLength, MODULE_LIMITS.storedBytesMax) ??
     checkLimit('The number of modules', count, MODULE_LIMITS.modulesMax) ??
@@ -97,11 +98,12 @@ function deploy(
   return refusal ?? { type: 'change', name, summary: encodeModule(summaryOf(stored)), whole }
 }
 
-function remove(layers: Layers, { name, expectedHash }: RemoveModuleRequest): Result | Change {
+function remove(layers: Layers, { name, expectedHash, unchangedSince }: RemoveModuleRequest): Result | Change {
   if (layers.isLost(SUMMARY_PREFIX + name)) return { type: 'change', name, summary: null, whole: null }
   const current = currentSummary(layers, name)
   if (current === null) return listing(layers, [])
-  return checkHash(name, current, expectedHash) ?? { type: 'change', name, summary: null, whole: null }
+  const refusal = checkUnchanged(layers, name, unchangedSince) ?? checkHash(name, current, expectedHash)
+  return refusal ?? { type: 'change', name, summary: null, whole: null }
 }
 
 function currentSummary(layers: Layers, name: string): StoredModule | null {
@@ -137,6 +139,15 @@ function checkName(name: string): Failure | null {
 
 function checkLimit(what: string, amount: number, max: number): Failure | null {
   return amount <= max ? null : failed('limit_exceeded', `${what} would be ${amount}, but the limit is ${max}.`)
+}
+
+/** Keeps a retried or delayed request from undoing a rollback, which restores the hash that the request expects. */
+function checkUnchanged(layers: Layers, name: string, since: number | undefined): Failure | null {
+  if (since === undefined || (layers.get(SUMMARY_PREFIX + name)?.revision ?? 0) <= since) return null
+  return failed(
+    'invalid_argument',
+    `Another request changed the module ${name} in the meantime, and its change stays in effect.`,
+  )
 }
 
 function checkHash(name: string, current: StoredModule | null, expected: string | undefined): Failure | null {

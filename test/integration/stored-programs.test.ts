@@ -3,12 +3,15 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest'
 import { credentialsOf } from '../../client/access.ts'
+import { administerModules } from '../../client/admin/modules/modules.ts'
+import { sendToLeader } from '../../client/admin/modules/transports.ts'
 import { verifyCopy } from '../../client/cli/copy/copy.ts'
 import { openCluster, openDirectory } from '../../client/cli/copy/place.ts'
 import { openApiOf } from '../../client/cli/modules/openapi.ts'
 import { openLocal } from '../../client/local.ts'
 import { runClient } from '../../client/testing/run-client.ts'
 import { compileModule } from '../../lang/module/module.ts'
+import { PLAIN_CREDENTIALS } from '../../proto/transport/channel.ts'
 import { type NodeWithFrontends, startWithFrontends } from '../support/frontends.ts'
 import { responseChecker } from '../support/openapi.ts'
 
@@ -211,4 +214,20 @@ it('token add warns about grants that match no deployed program', async () => {
     status: 0,
     stderr: 'warning: no deployed program matches shop.pong\nwarning: no deployed program matches shpo.*\n',
   })
+})
+
+it.each(['deploy', 'remove'] as const)('a retried %s does not undo a rollback', async (action) => {
+  const other = await startWithFrontends()
+  onTestFinished(() => other.stop())
+  const access = { servers: [other.address], credentials: PLAIN_CREDENTIALS }
+  await other.admin.modules.deploy(SHOP)
+  const retrying = administerModules(async (request) => {
+    if (request.type === action) {
+      await sendToLeader(access, request)
+      await other.admin.modules.deploy(SHOP)
+    }
+    return sendToLeader(access, request)
+  })
+  await expect(retrying[action](action === 'deploy' ? `${SHOP}// faulty` : 'shop')).rejects.toThrow('in the meantime')
+  expect((await other.admin.modules.get('shop'))?.source).toBe(SHOP)
 })

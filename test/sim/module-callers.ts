@@ -1,3 +1,4 @@
+import { hash } from 'node:crypto'
 import { isDeepStrictEqual } from 'node:util'
 import type { Value } from '../../lang/index.ts'
 import { callerWith } from '../../node/access/index.ts'
@@ -6,8 +7,8 @@ import { claimedSession, ID_REUSED } from '../../node/exec/requests.ts'
 import type { StoredModule } from '../../proto/gen/decree/v1/store.ts'
 import type { Random } from '../support/random.ts'
 import { Failure } from './failure.ts'
-import { CALL_PREFIX, type ModuleTruth, mayCall, type Rules } from './module-truth.ts'
-import { leaderIn, Operator } from './operator.ts'
+import { CALL_PREFIX, LATE_VERSION, type ModuleTruth, mayCall, type Rules } from './module-truth.ts'
+import { ADMIN, leaderIn, Operator } from './operator.ts'
 import type { World } from './world.ts'
 
 /**
@@ -93,12 +94,30 @@ export class ModuleCallers {
     if (!this.#world.isStorm) return
     const next = (): void => {
       this.#confirmed = this.#truth.current
+      this.#deployLate()
       this.#world.schedule.after(this.#random.between(0, 300), () => this.#change())
     }
     const choice = this.#random.fraction()
     if (choice < 0.65) this.#operator.manageModules({ type: 'deploy', module: this.#random.pick(VERSIONS) }, next)
     else if (choice < 0.8) this.#operator.manageModules({ type: 'remove', name: 'app' }, next)
     else this.#operator.changeTokens({ type: 'revoke', name: 'service' }, () => this.#grant(next))
+  }
+
+  /** After a rollback, delivers a deployment that was prepared when the restored version was first deployed. */
+  #deployLate(): void {
+    const { version, revision } = this.#truth.restored ?? {}
+    if (!version) return
+    const conditions = { expectedHash: hash('sha256', version, 'hex'), unchangedSince: revision }
+    for (const machine of this.#world.machines) {
+      machine.manageModules(
+        { type: 'deploy', module: moduleOf(LATE_VERSION, false), ...conditions },
+        ADMIN,
+        (response) => {
+          if (response.type === 'failed' && response.code === 'invalid_argument')
+            this.#world.witness.record('late deployment rejected after a rollback')
+        },
+      )
+    }
   }
 
   #call(): void {

@@ -9,6 +9,9 @@ import { Failure } from './failure.ts'
  */
 export const CALL_PREFIX = 'call/'
 
+/** The version in deployments that arrive after a rollback. It must never be deployed. */
+export const LATE_VERSION = 'late'
+
 /**
  * The module version and access tokens in effect from `revision` until the next change. The tokens determine who may
  * call the module, and the version determines which code runs.
@@ -38,6 +41,12 @@ export class ModuleTruth {
     return this.#history.at(-1) ?? INITIAL_RULES
   }
 
+  /** If the current version was replaced and later deployed again, the rules of its first deployment. */
+  get restored(): Rules | undefined {
+    const first = this.#history.find(({ version }) => version === this.current.version)
+    return first && this.since(first).some(({ version }) => version !== first.version) ? first : undefined
+  }
+
   /** Returns the given `Rules` and all later ones, oldest first. */
   since({ revision }: Rules): readonly Rules[] {
     return this.#history.filter((rules) => rules.revision >= revision)
@@ -56,6 +65,7 @@ export class ModuleTruth {
       if (key === ACCESS_KEY) this.#history.push({ ...this.current, revision, tokens: Tokens.decode(value).all })
       if (key === `${FULL_MODULE_PREFIX}app`) {
         const deployed = value === null ? null : decodeModule(value).description
+        if (deployed === LATE_VERSION) throw new Failure('modules', `slot ${slot} undoes a rollback`)
         this.#history.push({ ...this.current, revision, version: deployed })
       }
       if (!key.startsWith(CALL_PREFIX)) continue

@@ -944,6 +944,15 @@ export const MUTANTS: readonly Mutant[] = [
     'layers.view.get(ACCESS_KEY)',
   ),
   {
+    ...mutant(
+      'a late deployment undoes the rollback of a module',
+      'node/exec/manage-modules.ts',
+      'since === undefined',
+      'true',
+    ),
+    from: 34,
+  },
+  {
     ...mutant('a redeployed module keeps running', 'node/exec/manage-modules.ts', '  term.modules.delete(name)\n', ''),
     from: 34,
   },

@@ -94,6 +94,7 @@ export const WITNESSES = [
   'request id reused',
   "stored program from the parser's thread",
   'failure of a stored program redacted',
+  'late deployment rejected after a rollback',
   'call retried after its module was removed',
   'call retried after its program became read-only',
   'call retried after its grant was revoked',

@@ -92,9 +92,10 @@ type Send = (request: ModuleRequest, options: CallOptions) => Promise<ModulesRes
 
 /** Creates the API for managing stored modules. All its requests go through `send`. */
 export function administerModules(send: Send): AdminModules {
-  const read = async (name: string, options: CallOptions): Promise<StoredModule | undefined> => {
+  const read = async (name: string, options: CallOptions) => {
     checkString(name, 'the name of a module')
-    return (await send({ type: 'get', name }, options)).modules[0]
+    const { modules, revision } = await send({ type: 'get', name }, options)
+    return { current: modules[0], revision }
   }
   return {
     async deploy(text, options = {}) {
@@ -105,13 +106,14 @@ export function administerModules(send: Send): AdminModules {
       const source = text.replace(/^\ufeff/, '').replaceAll('\r\n', '\n')
       const module = await compile(source)
       const { name } = module
-      const current = await read(name, options)
+      const { current, revision } = await read(name, options)
       const previousHash = current?.hash ?? null
       if (current?.source === source) return { name, hash: current.hash, previousHash }
       checkHash(name, previousHash, options.ifHash)
       if (current !== undefined && options.force !== true) checkCompatible(current, module)
-      // `expectedHash` makes the deployment fail if the stored module has changed since the checks above.
-      const request = { type: 'deploy', module: encode(module, source), expectedHash: previousHash ?? '' } as const
+      // The conditions make the deployment fail if the stored module has changed since the checks above.
+      const conditions = { expectedHash: previousHash ?? '', unchangedSince: revision }
+      const request = { type: 'deploy', module: encode(module, source), ...conditions } as const
       const [deployed] = (await send(request, options)).modules
       if (deployed === undefined) throw unexpectedResponse('a deployment')
       return { name, hash: deployed.hash, previousHash }
@@ -120,20 +122,20 @@ export function administerModules(send: Send): AdminModules {
       return (await send({ type: 'list' }, options)).modules.map(summarize)
     },
     async get(name, options = {}) {
-      const stored = await read(name, options)
-      return stored === undefined ? null : decode(stored)
+      const { current } = await read(name, options)
+      return current === undefined ? null : decode(current)
     },
     async remove(name, options = {}) {
-      const current = await read(name, options).catch((error: unknown) => {
+      const { current, revision } = await read(name, options).catch((error: unknown) => {
         // The cluster rejects the read if the module is damaged, and removing the module is the remedy for that.
         if (error instanceof DecreeError && error.code === 'invalid_argument' && options.ifHash === undefined)
-          return null
+          return { current: null, revision: undefined }
         throw error
       })
       if (current === undefined) return false
       if (current !== null) checkHash(name, current.hash, options.ifHash)
-      // Send the expected hash, so that a retried request cannot remove a version that was deployed in the meantime.
-      await send({ type: 'remove', name, expectedHash: current?.hash }, options)
+      // Send the conditions, so that a retried request cannot remove a version that was deployed in the meantime.
+      await send({ type: 'remove', name, expectedHash: current?.hash, unchangedSince: revision }, options)
       return true
     },
   }
