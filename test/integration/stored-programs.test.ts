@@ -214,6 +214,8 @@ it('token add warns about grants that match no deployed program', async () => {
     status: 0,
     stderr: 'warning: no deployed program matches shop.pong\nwarning: no deployed program matches shpo.*\n',
   })
+  const added = await http(admin, 'POST /v1/tokens', { name: 'web', call: ['shop.pong'] })
+  expect(JSON.stringify(added)).toContain('"unmatchedGrants":["shop.pong"]')
 })
 
 it.each(['deploy', 'remove'] as const)('a retried %s does not undo a rollback', async (action) => {

@@ -43,10 +43,12 @@ function TokenForm() {
   )
 }
 
-interface Secret {
+export interface Secret {
   /** The name of the access token. */
   readonly name: string
   readonly secret: string
+  /** Absent if the node runs version 0.2.0 or earlier. */
+  readonly unmatchedGrants?: readonly string[]
 }
 
 /**
@@ -64,7 +66,7 @@ export function SecretDialog() {
   return shown.value === null ? null : <CopyDialog {...shown.value} />
 }
 
-function CopyDialog({ name, secret }: Secret) {
+function CopyDialog({ name, secret, unmatchedGrants = [] }: Secret) {
   const text = useRef<HTMLParagraphElement>(null)
   const [outcome, setOutcome] = useState('')
   useEffect(() => askBeforeClosing(() => true), [])
@@ -85,6 +87,7 @@ function CopyDialog({ name, secret }: Secret) {
       <p ref={text} class="panel secret code">
         {secret}
       </p>
+      {unmatchedGrants.length > 0 && <p>Warning: no deployed program matches {unmatchedGrants.join(', ')}.</p>}
       <p role="status">{outcome}</p>
       <div class="row actions">
         <Button kind="main" onClick={copy}>

@@ -1,4 +1,4 @@
-import { showSecret } from '../access/dialogs.tsx'
+import { type Secret, showSecret } from '../access/dialogs.tsx'
 import { fetchApi } from '../api/ask.ts'
 import { saveToken, token } from '../api/token.ts'
 import { useForm } from '../forms.ts'
@@ -36,11 +36,11 @@ export function NewTokenDialog({ isFirst, onClose }: NewTokenDialogProps) {
       : { read: prefixesIn(read), write: prefixesIn(write), call: call.match(/\S+/g) ?? [] }
     const body = JSON.stringify({ name, ...rights, ...(expires !== null && { expires }) })
     const response = await fetchApi('v1/tokens', { method: 'POST', body })
-    const { secret } = (await response.json()) as { readonly secret: string }
-    showSecret({ name, secret })
+    const added = (await response.json()) as Secret
+    showSecret(added)
     // Creating the first token turns on access control. If the console has no token yet, use the new one so that the
     // user is not locked out.
-    if (token.value === '') saveToken(secret)
+    if (token.value === '') saveToken(added.secret)
     form.end()
     onClose()
   }

@@ -55,14 +55,17 @@ export function addTokenRoutes(app: Api, sessions: SessionPool): void {
     querystring,
     body: BODY,
     response: responses({
-      201: jsonResponse('The secret, which cannot be shown again.', object({ name: NAME, secret: TEXT })),
+      201: jsonResponse(
+        'The secret, which cannot be shown again, and the grants that match no deployed program.',
+        object({ name: NAME, secret: TEXT, unmatchedGrants: { type: 'array', items: TEXT } }),
+      ),
     }),
   }
   app.post('/v1/tokens', { schema: adding }, async (request, reply) => {
     const wanted = { ...request.body, expires: expiryOf(request.body.expires) }
     const access = await sessions.accessOf(tokenOf(request))
-    const { name, secret } = await addToken(access, wanted, request.query.timeoutMs)
-    return reply.code(201).header('cache-control', 'no-store').send({ name, secret })
+    const { name, secret, unmatchedGrants } = await addToken(access, wanted, request.query.timeoutMs)
+    return reply.code(201).header('cache-control', 'no-store').send({ name, secret, unmatchedGrants })
   })
 
   const revoking = {
