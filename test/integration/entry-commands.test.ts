@@ -32,6 +32,12 @@ test.each([
   ['put k 1.10 --type string', '', '"1.10"', '1.10'],
   ['put k', '\ufeff{"a": 1.0}\n', '{"a":1.0}', '{"a":1.0}\n'],
   ['put k', 'two\nlines\n', '"two\\nlines\\n"', 'two\nlines\n'],
+  ...['-', '-h', '--json', '--', '77950e8', 'null', ''].map((text) => [
+    `put --string=${text} -- k`,
+    'unread',
+    `"${text}"`,
+    text,
+  ]),
   ['put k -', '', '""', ''],
   ['put k --type bytes', '12', '{"$bytes":"MTI="}', '12'],
 ])('%s with the input %j stores %s', async (line, input, json, raw) => {
@@ -48,6 +54,17 @@ test('binary data round-trips unchanged', async () => {
   expect(stdout.read()).toEqual(bytes)
 })
 
+test.each(['-h', '--server-ip', '"q"', 'a\\b', 'two\nlines', '\u202e', '\ufffd'])(
+  '--quoted accepts the key %j as scan prints it',
+  async (key) => {
+    await client(`put --quoted --string=found -- ${JSON.stringify(key)}`)
+    const printed = (await output(`scan --keys-only --quoted -- ${JSON.stringify(key)}`)).trimEnd()
+    expect(JSON.parse(await output(`get --json --quoted -- ${printed}`))).toMatchObject({ key, value: 'found' })
+    expect(await output(`scan --quoted --after=${printed} -- ${printed}`)).toBe('')
+    expect((await client(`put --quoted --owner=${printed} child 1`)).status).toBe(0)
+  },
+)
+
 test('a missing key has its own exit status', async () => {
   expect(await client('get no')).toEqual({ status: 4, stdout: '', stderr: 'the key "no" does not exist\n' })
   expect(await client('get no --json')).toMatchObject({ status: 4, stdout: '{"key":"no","value":null,"revision":0}\n' })
@@ -55,6 +72,9 @@ test('a missing key has its own exit status', async () => {
 
 test.each([
   ['put k', 'needs a value', ''],
+  ['put k v --string=w', 'cannot be used together', ''],
+  ['put k --string=1 --type json', 'cannot be used with', ''],
+  ['get --quoted "k', 'not a valid JSON string', ''],
   ['put k null', 'would delete the key', ''],
   ['put k 99999999999999999999', '64 bits', ''],
   ['put k { --type json', 'not valid JSON', ''],

@@ -18,7 +18,14 @@ import { readPutValue, VALUE_TYPES, type ValueType } from './value-input.ts'
 /** The exit status of `get` for a key that does not exist. */
 const EXIT_MISSING_KEY = 4
 
-interface PutOptions extends SharedOptions {
+const QUOTED = ['--quoted', 'read keys as scan prints them: a key that begins with " is a JSON string'] as const
+
+interface KeyOptions extends SharedOptions {
+  readonly quoted?: true
+}
+
+interface PutOptions extends KeyOptions {
+  readonly string?: string
   readonly type?: ValueType
   readonly ttl?: number
   readonly owner?: string
@@ -27,24 +34,31 @@ interface PutOptions extends SharedOptions {
 /** Registers the `get`, `put` and `scan` commands. */
 export function addEntryCommands(define: Define, streams: Streams): void {
   const description = `prints the value of a key; exits with ${EXIT_MISSING_KEY} if the key does not exist`
-  define('get <key>', description, (given, [key = '']) => get(checkArgument(key, 'the key'), given, streams))
+  define('get <key>', description, (given, [key = '']) =>
+    get(readKeyArgument(key, 'the key', given), given, streams),
+  ).option(...QUOTED)
 
   define<PutOptions>(
     'put <key> [value]',
     'stores a value, from the argument or standard input',
-    (given, [key = '', value]) => put(checkArgument(key, 'the key'), value, given, streams),
+    (given, [key = '', value]) => put(readKeyArgument(key, 'the key', given), value, given, streams),
   )
     .addOption(
       new Option('--type <type>', 'how to read the value; by default, as the first type that fits').choices(
         VALUE_TYPES,
       ),
     )
+    .addOption(
+      new Option('--string <text>', 'store exactly this text; in scripts, write --string="$text"').conflicts('type'),
+    )
+    .option(...QUOTED)
     .option('--ttl <time>', 'delete the key after this time, such as 30s, 12h or 7d', parseTtl)
     .addOption(new Option('--owner <key>', 'delete the key together with this other key').conflicts('ttl'))
 
-  define<ScanOptions>('scan [prefix]', 'lists the entries whose keys start with PREFIX', (given, [prefix = '']) => {
-    checkArgument(prefix, 'the prefix')
-    return withRequests(given, streams, false, (request) => printScan(request, prefix, given, streams).then(() => 0))
+  define<ScanOptions>('scan [prefix]', 'lists the entries whose keys start with PREFIX', (given, [text = '']) => {
+    const prefix = readKeyArgument(text, 'the prefix', given)
+    const options = given.after === undefined ? given : { ...given, after: unquote(given.after, '--after', given) }
+    return withRequests(given, streams, false, (request) => printScan(request, prefix, options, streams).then(() => 0))
   })
     .option('--keys-only', 'omit the values')
     .option('--limit <number>', `list at most this many (default: all, or ${TERMINAL_ROWS} on a terminal)`, (text) =>
@@ -52,6 +66,22 @@ export function addEntryCommands(define: Define, streams: Streams): void {
     )
     .option('--after <key>', 'continue after this key')
     .option('--reverse', 'list the last keys first')
+    .option(...QUOTED)
+}
+
+function readKeyArgument(text: string, from: string, given: KeyOptions): string {
+  // In the output of `scan`, U+FFFD is part of the key rather than a sign of a wrong encoding.
+  return given.quoted ? unquote(text, from, given) : checkArgument(text, from)
+}
+
+/** With `--quoted`, reverses the quoting that `scan` applies to a key. `from` names the key in the error message. */
+function unquote(text: string, from: string, given: KeyOptions): string {
+  if (!given.quoted || !text.startsWith('"')) return text
+  try {
+    return JSON.parse(text) as string
+  } catch {
+    throw new UsageError(`${from} begins with a quote, but is not a valid JSON string.`)
+  }
 }
 
 function get(key: string, given: SharedOptions, streams: Streams): Promise<number> {
@@ -68,8 +98,14 @@ function get(key: string, given: SharedOptions, streams: Streams): Promise<numbe
 }
 
 async function put(key: string, argument: string | undefined, given: PutOptions, streams: Streams): Promise<number> {
-  const value = await readPutValue(argument, given.type, streams.stdin)
-  const ttl = given.ttl ?? given.owner
+  const { string, type, owner } = given
+  if (string !== undefined && argument !== undefined)
+    throw new UsageError('--string and a value cannot be used together.')
+  const value =
+    string === undefined
+      ? await readPutValue(argument, type, streams.stdin)
+      : encodeValue(checkArgument(string, '--string'), 'the value')
+  const ttl = owner === undefined ? given.ttl : unquote(owner, '--owner', given)
   return withRequests(given, streams, true, async (request) => {
     const entry = { key: encodeValue(key, 'the key'), value }
     const answer = await (ttl === undefined
