@@ -34,7 +34,7 @@ if [[ $funcstack[1] == _decree-client ]]; then _decree-client; else compdef _dec
 
   fish: `function __decree_client
   set -l words (commandline -opc)
-  set -l word (commandline -ct)
+  set -l word (commandline -ct | string unescape)
   set -l option (string match -r -- '^--[^=]*=' "$word")
   set -l lines ($words[1] ${COMPLETE} $words[2..] "$word" 2>/dev/null)
   if test "$lines" = ${FILES}
@@ -58,10 +58,24 @@ export function addCompletionCommand(define: Define, { stdout }: Streams): void 
  * optionally followed by a tab and a description.
  */
 export function completeArguments(program: Command, args: readonly string[]): readonly string[] {
-  // Bash passes the `=` of `--name=value` as a separate word.
-  const words = args.filter((word) => word !== '=').flatMap((word) => /^(--[^=]+)=(.*)$/s.exec(word)?.slice(1) ?? word)
+  const words = rejoin(args).flatMap((word) => /^(--[^=]+)=(.*)$/s.exec(word)?.slice(1) ?? word)
   const last = words.pop() ?? ''
   return candidatesAfter(program, words, last.startsWith('-')).filter((line) => line === FILES || line.startsWith(last))
+}
+
+/** Rejoins the words that Bash splits at `:`, `=` and `@`, such as addresses and `--name=value`. */
+function rejoin(parts: readonly string[]): readonly string[] {
+  const isSeparator = (part = '') => /^[:=@]+$/.test(part)
+  const words: string[] = []
+  for (const [index, part] of parts.entries()) {
+    const previous = parts[index - 1] ?? ''
+    // Bash drops the spaces too, so guess that an option is a separate word, as in `--server-ip ::1` or `user: --json`.
+    const continues = isSeparator(part)
+      ? part.startsWith('=') || !previous.startsWith('-')
+      : isSeparator(previous) && !part.startsWith('-')
+    words.push(continues ? (words.pop() ?? '') + part : part)
+  }
+  return words
 }
 
 function candidatesAfter(program: Command, words: readonly string[], wantsOption: boolean): readonly string[] {

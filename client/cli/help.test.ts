@@ -46,6 +46,11 @@ test.each([
   ['status --ca ', [':files']],
   ['check a b', [':files']],
   ['restore file ', []],
+  ['deploy --server-ip 127.0.0.1 : 1 ba', [':files']],
+  ['deploy --server-ip = [ :: 1] : 1,b : 2 ', [':files']],
+  ['deploy --server-ip :: 1 ', [':files']],
+  ['copy postgres : //ann @ db : 5432/app ', [':files']],
+  ['put user : --type = s', ['string']],
   ['get ', []],
 ])('%j completes to %j', async (line, expected) => {
   expect(await completions(...line.split(' '))).toEqual(expected)
