@@ -1,5 +1,5 @@
 // Installs the packages in package-lock.json, so that `npm start` and `npm test` work in a fresh clone.
-import { logProgress, readIfExists, run } from './steps.mjs'
+import { fail, logProgress, readIfExists, run } from './steps.mjs'
 
 /**
  * The build sets this environment variable when it runs `npm install`, to stop the `prepare` script from starting a
@@ -9,6 +9,7 @@ const NESTED_INSTALL = 'DECREE_BUILD_IS_INSTALLING'
 
 /** Runs `npm install`, unless the installed packages already match the lock file. */
 export function installPackages() {
+  if (process.platform === 'win32') fail('Building Decree needs Linux, macOS or WSL; run `npm pack` there.')
   if (isInstalled()) return
   logProgress('installing packages')
   // Override the options inherited from a calling npm, such as `npm pack --dry-run` or `npm install --global`.

@@ -36,6 +36,7 @@ export const DAMAGED_DIRECTORY = 'damaged'
  */
 export function prepareDirectory(path: string): void {
   try {
+    if (process.platform === 'win32') throw new Error('storing data on disk needs Linux, macOS or WSL')
     createDirectories(path, OWNER_ONLY)
     if (!statSync(path).isDirectory()) throw new Error('it is a file')
     accessSync(path, constants.R_OK | constants.W_OK | constants.X_OK)
