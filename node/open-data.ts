@@ -141,7 +141,7 @@ export function logDeletion(directory: string | null, failure: unknown, log: Ser
     return
   }
   const remedy =
-    'until then the node does not vote, and its data is lost if it exits: save it with client backup --survivors'
+    'until then the node does not vote, and its data is lost if it exits: save it with decree-client backup --survivors'
   log.error({}, `the deleted files cannot be rewritten yet: ${reasonOf(failure).replace(/\.$/, '')}; ${remedy}`)
 }
 

@@ -63,7 +63,7 @@ function decideAdd(config: Config, request: Extract<MemberRequest, { type: 'add'
   }
   const occupant = members.find(({ id, address }) => address === member.address && id !== member.id)
   if (occupant !== undefined && occupant !== leaving) {
-    const remedy = `If that node has lost its disk, run \`client member replace ${member.address}\`.`
+    const remedy = `If that node has lost its disk, run \`decree-client member replace ${member.address}\`.`
     return refuse(`${member.address} is already a member, as node ${occupant.id}. ${remedy}`)
   }
   if (replaces !== null && leaving === undefined) return notAMember(config, replaces)
@@ -115,7 +115,7 @@ export function removalText({ members, removed = [] }: Config, id: NodeId): stri
 
 function inProgress(config: Config): MemberAnswer {
   const added = config.change?.add?.address
-  const remedy = added === undefined ? '' : `, or cancel it with \`client member remove ${added}\``
+  const remedy = added === undefined ? '' : `, or cancel it with \`decree-client member remove ${added}\``
   return refuse(`Another change is in progress: ${changeText(config)}. Wait until it is done${remedy}.`)
 }
 

@@ -175,8 +175,8 @@ export function checkNotRestoring({ restore }: Pick<Term, 'restore'>): Failure |
 
 function restoreConflict({ restored, entries, undoing }: Restore): Failure {
   const why = undoing
-    ? 'A restore is being undone. Finish that first with `client restore --undo`.'
-    : `Another backup is being restored: ${restored} of ${entries} entries are restored. Repeat the command that started it, or undo it with \`client restore --undo\`.`
+    ? 'A restore is being undone. Finish that first with `decree-client restore --undo`.'
+    : `Another backup is being restored: ${restored} of ${entries} entries are restored. Repeat the command that started it, or undo it with \`decree-client restore --undo\`.`
   return failed('invalid_argument', why)
 }
 

@@ -169,13 +169,13 @@ describe('client member', () => {
         cluster
           .output(lost)
           .includes(
-            `This node has no data, but ${lost} is already a member of the cluster, as node ${id}. If the data still exists, start the node on it. If it is lost, start the node with --join, or run \`client member replace ${lost}\`.`,
+            `This node has no data, but ${lost} is already a member of the cluster, as node ${id}. If the data still exists, start the node on it. If it is lost, start the node with --join, or run \`decree-client member replace ${lost}\`.`,
           ),
       )
       expect((await member(cluster, 'list')).stdout).toMatch(/down: a new, empty node is running at this address/)
       expect(await member(cluster, 'add', lost)).toMatchObject({
         status: 1,
-        stderr: `error: ${lost} is already a member, as node ${id}. If that node has lost its disk, run \`client member replace ${lost}\`.\n`,
+        stderr: `error: ${lost} is already a member, as node ${id}. If that node has lost its disk, run \`decree-client member replace ${lost}\`.\n`,
       })
       expect(await member(cluster, 'replace', lost)).toMatchObject({
         status: 0,
@@ -278,11 +278,11 @@ describe('client member', () => {
       expect(await member(cluster, 'add', added, '--timeout', '500ms')).toMatchObject({
         status: 1,
         stdout: '',
-        stderr: `error: no progress for 0.5 s: ${progress}. The change is still in progress. Repeat the command to watch it, or cancel it with \`client member remove ${added}\`.\n`,
+        stderr: `error: no progress for 0.5 s: ${progress}. The change is still in progress. Repeat the command to watch it, or cancel it with \`decree-client member remove ${added}\`.\n`,
       })
       expect(await member(cluster, 'add', other)).toMatchObject({
         status: 1,
-        stderr: `error: Another change is in progress: ${added} is being added. Wait until it is done, or cancel it with \`client member remove ${added}\`.\n`,
+        stderr: `error: Another change is in progress: ${added} is being added. Wait until it is done, or cancel it with \`decree-client member remove ${added}\`.\n`,
       })
       const { stdout } = await runClient(['--server-ip', cluster.addresses.join(), 'status'])
       expect(stdout).toContain(`\n${added} is being added (unreachable: connection refused)\n`)

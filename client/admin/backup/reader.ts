@@ -154,7 +154,7 @@ function translateReadError(path: string, error: unknown): DecreeError {
   return unusableBackupError(path, `cannot be read: ${systemReason(error)}`)
 }
 
-const NOT_A_BACKUP = 'is not a backup; specify a file written by `client backup`'
+const NOT_A_BACKUP = 'is not a backup; specify a file written by `decree-client backup`'
 const TRUNCATED = 'is incomplete: the file is truncated; copy it again, or use another backup'
 
 function corruptBackupError(path: string, why: string): DecreeError {

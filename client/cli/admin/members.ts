@@ -69,7 +69,8 @@ function change(given: RemoveCommandOptions, request: RequestedChange, streams: 
       return { text: summary, fields: { why: null, members, tolerates } }
     } catch (error) {
       if (!(error instanceof DecreeError && error.code === 'timeout')) throw error
-      const cancel = request.type === 'remove' ? '' : `, or cancel it with \`client member remove ${request.address}\``
+      const cancel =
+        request.type === 'remove' ? '' : `, or cancel it with \`decree-client member remove ${request.address}\``
       throw new DecreeError('timeout', `${error.message}. Repeat the command to watch it${cancel}.`)
     } finally {
       progress.clear()

@@ -36,7 +36,7 @@ export function statusTable(servers: readonly ServerStatus[], isVerbose = false)
     ...table(hasHashes ? [...columns, 'state'] : columns, rows),
     ...(isVerbose ? [...details.flat(), ...comparisonRemark(servers)] : []),
     ...servers.flatMap((server) => (server.reached ? faultRemarks(server.status) : [])).map(({ text }) => text),
-    ...servers.flatMap(deletedFilesFault).map(({ text }) => `${text}; run client doctor`),
+    ...servers.flatMap(deletedFilesFault).map(({ text }) => `${text}; run decree-client doctor`),
     ...storageRemarks(servers),
     ...servers.flatMap(clockFault).map((fault) => `${fault}; correct the clock`),
     ...timeFault(servers),

@@ -152,7 +152,7 @@ describe('certificates issued by `client cert`', () => {
 
     vi.useFakeTimers({ now: Date.now() + 2 * DAY_MS, toFake: ['Date'] })
     expect(await usageErrorOf('client', 'bob')).toMatch(
-      /^ca\.pem expired on .*; make a new CA with `client cert init` in/,
+      /^ca\.pem expired on .*; make a new CA with `decree-client cert init` in/,
     )
   })
 
@@ -189,16 +189,16 @@ describe('client cert', () => {
     expect(await cert('init')).toEqual([files('ca'), expect.stringContaining('keep ca-key.pem secret')])
     expect(await cert('node', '10.0.0.1')).toEqual([
       files('10.0.0.1'),
-      'use: server … --tls-cert 10.0.0.1.pem --tls-key 10.0.0.1-key.pem --tls-ca ca.pem',
+      'use: decree-server … --tls-cert 10.0.0.1.pem --tls-key 10.0.0.1-key.pem --tls-ca ca.pem',
     ])
     expect(await cert('node', '10.0.0.1', '10.0.0.2')).toEqual([
       files('10.0.0.1'),
       files('10.0.0.2'),
-      'use: server … --tls-cert ADDRESS.pem --tls-key ADDRESS-key.pem --tls-ca ca.pem',
+      'use: decree-server … --tls-cert ADDRESS.pem --tls-key ADDRESS-key.pem --tls-ca ca.pem',
     ])
     expect(await cert('client', 'alice')).toEqual([
       files('alice'),
-      'use: client --ca ca.pem --cert alice.pem --key alice-key.pem',
+      'use: decree-client --ca ca.pem --cert alice.pem --key alice-key.pem',
     ])
     const [line = ''] = await cert('client', 'alice', '--json')
     const expires = new Date(new X509Certificate(read('alice.pem')).validTo).toISOString()
@@ -226,7 +226,7 @@ describe('client cert', () => {
 
   test('never overwrites a CA or an unrelated file', async () => {
     expect(await usageErrorOf('node', '10.0.0.1')).toBe(
-      'there is no ca.pem here; change to the directory of your CA, or make one with `client cert init`.',
+      'there is no ca.pem here; change to the directory of your CA, or make one with `decree-client cert init`.',
     )
     await cert('init')
     await cert('client', 'web')
@@ -257,7 +257,7 @@ describe('client cert', () => {
     expect(await usageErrorOf('client', 'a')).toBe('ca-key.pem is not the key of ca.pem; restore both from one backup.')
     writeFileSync('ca.pem', read('web.pem'))
     expect(await usageErrorOf('client', 'a')).toMatch(
-      /^ca\.pem is not from `client cert init`; sign with the tools of that CA/,
+      /^ca\.pem is not from `decree-client cert init`; sign with the tools of that CA/,
     )
     writeFileSync('ca.pem', ca.slice(0, 100))
     expect(await usageErrorOf('client', 'a')).toBe('ca.pem holds no certificate; restore it from a backup.')

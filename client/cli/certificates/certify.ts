@@ -44,7 +44,7 @@ export async function init(json: boolean): Promise<string> {
     throw new UsageError(`${earlier} exists, and a CA is never replaced; make the new one in another directory.`)
   }
   const written = write(CA_FILES, await createAuthority(Date.now()))
-  const use = '`client cert node ADDRESS` and `client cert client NAME` make certificates with it'
+  const use = '`decree-client cert node ADDRESS` and `decree-client cert client NAME` make certificates with it'
   return formatResult([written], `${use}; keep ${CA_FILES.key} secret`, json)
 }
 
@@ -75,8 +75,8 @@ export async function issue(
   }
   const { certificate, key } = written.length > 1 ? PLACEHOLDER_FILES : (written[0] ?? PLACEHOLDER_FILES)
   const use = isNode
-    ? `server … --tls-cert ${certificate} --tls-key ${key} --tls-ca ${CA_FILES.certificate}`
-    : `client --ca ${CA_FILES.certificate} --cert ${certificate} --key ${key}`
+    ? `decree-server … --tls-cert ${certificate} --tls-key ${key} --tls-ca ${CA_FILES.certificate}`
+    : `decree-client --ca ${CA_FILES.certificate} --cert ${certificate} --key ${key}`
   return formatResult(written, `use: ${use}`, json)
 }
 
@@ -143,12 +143,13 @@ async function readAuthority(nowMs: number): Promise<Authority> {
     throw new UsageError(`${CA_FILES.key} is not the key of ${CA_FILES.certificate}; restore both from one backup.`)
   }
   if (!certificate.ca || key.asymmetricKeyDetails?.namedCurve !== 'prime256v1') {
-    const remedy = 'sign with the tools of that CA, or make a new one with `client cert init` in another directory'
-    throw new UsageError(`${CA_FILES.certificate} is not from \`client cert init\`; ${remedy}.`)
+    const remedy =
+      'sign with the tools of that CA, or make a new one with `decree-client cert init` in another directory'
+    throw new UsageError(`${CA_FILES.certificate} is not from \`decree-client cert init\`; ${remedy}.`)
   }
   const expired = new Date(certificate.validTo)
   if (expired.getTime() <= nowMs) {
-    const remedy = 'make a new CA with `client cert init` in another directory'
+    const remedy = 'make a new CA with `decree-client cert init` in another directory'
     throw new UsageError(`${CA_FILES.certificate} expired on ${expired.toISOString().slice(0, 10)}; ${remedy}.`)
   }
   return authorityOf(certificate, key)
@@ -157,7 +158,7 @@ async function readAuthority(nowMs: number): Promise<Authority> {
 function parse<T>(path: string, kind: string, read: (text: string) => T): T {
   const text = readIfExists(path)
   if (text === undefined) {
-    const remedy = 'change to the directory of your CA, or make one with `client cert init`'
+    const remedy = 'change to the directory of your CA, or make one with `decree-client cert init`'
     throw new UsageError(`there is no ${path} here; ${remedy}.`)
   }
   try {

@@ -29,7 +29,7 @@ export function Modules() {
       {problem !== null && <ProblemMessage error={problem} onRetry={load} />}
       {modules?.length === 0 && (
         <p class="note muted">
-          No modules are deployed. Deploy one with <code>client deploy</code>.
+          No modules are deployed. Deploy one with <code>decree-client deploy</code>.
         </p>
       )}
       {modules?.map((summary) => (

@@ -44,8 +44,8 @@ function Backup() {
       </div>
       {problem !== null && <ProblemMessage error={problem} />}
       <p class="note muted">
-        A consistent snapshot of all entries in one file. Restore it in another cluster with <code>client restore</code>
-        .
+        A consistent snapshot of all entries in one file. Restore it in another cluster with{' '}
+        <code>decree-client restore</code>.
       </p>
     </section>
   )

@@ -34,8 +34,8 @@ function remarksOn({ change, nodes }: ClusterStatus): readonly string[] {
       const others = [...new Set(faults.map(({ other }) => other))]
       return others.map((other) =>
         other === null
-          ? `${address} cannot read part of its data. Run “client doctor” for advice.`
-          : `${address} and ${other} hold different data. Run “client doctor” for advice.`,
+          ? `${address} cannot read part of its data. Run “decree-client doctor” for advice.`
+          : `${address} and ${other} hold different data. Run “decree-client doctor” for advice.`,
       )
     }),
   ]

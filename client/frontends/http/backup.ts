@@ -11,7 +11,7 @@ export function addBackupRoute(app: Api, sessions: SessionPool, { log }: HttpCon
   const schema = {
     operationId: 'backUp',
     summary: 'Download a consistent backup of all entries',
-    description: 'Restore the file with `client restore`, which rejects incomplete downloads.',
+    description: 'Restore the file with `decree-client restore`, which rejects incomplete downloads.',
     querystring: optionalFields(TIMEOUT),
     response: responses({
       200: {
