@@ -175,3 +175,7 @@ describe('a large new shape', () => {
     expect(written(new ProgramCache(2 ** 20).compile(large('one')))).toHaveLength(1)
   })
 })
+
+test('a program with few tokens but a very long name is parsed on another thread', () => {
+  expect(new ProgramCache(2 ** 20).prepare(`${'a'.repeat(60_000)} 1;`)).toMatchObject({ type: 'parse' })
+})

@@ -85,10 +85,10 @@ export class ProgramCache {
       const isNew = this.#shapes.get(shape) === undefined && this.#errors.get(shape) === undefined
       const preparsed = isNew ? PREPARSED.get(shape) : undefined
       if (preparsed !== undefined) return this.#compileScanned(text, scanned, JSON.parse(preparsed))
-      const isShallow = nesting <= INLINE_NESTING_MAX
-      if (!isNew || (isShallow && tokens <= SMALL_TOKENS_MAX)) return this.#compileScanned(text, scanned)
+      const mayInline = isNew && nesting <= INLINE_NESTING_MAX && !LONG_NAME.test(shape)
+      if (!isNew || (mayInline && tokens <= SMALL_TOKENS_MAX)) return this.#compileScanned(text, scanned)
       const budget = INLINE_PARSED_TOKENS_MAX - tokens / COPIED_PER_PARSED_TOKEN
-      const outcome = isShallow && budget > 0 ? parseStatements(shape, budget) : null
+      const outcome = mayInline && budget > 0 ? parseStatements(shape, budget) : null
       return outcome === null ? { type: 'parse', shape } : this.#compileScanned(text, scanned, outcome)
     })
   }
@@ -194,6 +194,8 @@ const INLINE_PARSED_TOKENS_MAX = 150
 const COPIED_PER_PARSED_TOKEN = 32
 /** Programs nested deeper than this are parsed on another thread, because nested brackets make the parser backtrack. */
 const INLINE_NESTING_MAX = 12
+/** Programs with such a name are parsed on another thread, because the parser's time also grows with each character. */
+const LONG_NAME = /\b\w{65}/
 
 /**
  * The fraction of the cache's memory that is reserved for shapes. Program texts get `TEXTS_SHARE`, and cached errors
