@@ -65,3 +65,28 @@ function adviceOnKey(value: Value): string {
  * placeholder is not itself a valid key.
  */
 export const HIDDEN_OWNER = '\0'
+
+/**
+ * A special expiry time that marks a key as being deleted. A key that owns many others, such as a lease, takes several
+ * transactions to delete (see `node/exec/owner-deletion.ts`).
+ *
+ * The mark is part of the entry, so it survives leader changes, snapshots and backups. The value 1 puts marked keys at
+ * the front of the expiry index.
+ */
+export const BEING_DELETED_EXPIRY = 1
+
+/** What decides when an entry is deleted. */
+export type Lifecycle = 'permanent' | 'expiring' | 'beingDeleted' | 'owned' | 'ownerHidden'
+
+/** Decodes an entry's expiry time and owner. Use this function instead of comparing them with their special values. */
+export function lifecycleOf({
+  expiresMs,
+  owner,
+}: {
+  readonly expiresMs?: number | null | undefined
+  readonly owner?: string | null | undefined
+}): Lifecycle {
+  if (expiresMs) return expiresMs === BEING_DELETED_EXPIRY ? 'beingDeleted' : 'expiring'
+  if (owner) return owner === HIDDEN_OWNER ? 'ownerHidden' : 'owned'
+  return 'permanent'
+}

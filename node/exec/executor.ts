@@ -1,6 +1,6 @@
 import { type CacheStats, type ParseOutcome, ProgramCache } from '../../lang/index.ts'
+import { BEING_DELETED_EXPIRY } from '../../lang/keys.ts'
 import { TimeBudget } from '../../proto/util/time-budget.ts'
-import { MARKED_MS } from '../../proto/wire/entries-format.ts'
 import type { ModuleRequest } from '../../proto/wire/modules.ts'
 import type { Caller } from '../access/index.ts'
 import { DamagedRowError, type ReadView, unlessDamaged } from '../store/index.ts'
@@ -415,7 +415,7 @@ export class Executor {
     // Clients cannot renew expiring keys during an outage, so we pause expiry for a grace period after the cluster
     // recovers. Deletions that have already started (`markedOwners`) are not paused.
     const isRenewing = this.#host.servedMs() < this.#options.renewalMs
-    const dueMs = isRenewing ? (term.layers.markedOwners.size > 0 ? MARKED_MS : null) : timeMs
+    const dueMs = isRenewing ? (term.layers.markedOwners.size > 0 ? BEING_DELETED_EXPIRY : null) : timeMs
     unlessDamaged(
       () => term.keyExpiry.findExpired(this.#view, isRestoring ? null : dueMs),
       () => undefined,

@@ -1,5 +1,5 @@
 import { compareKeys, type Guard, type ProgramView, type ScanRange } from '../../lang/index.ts'
-import { MARKED_MS } from '../../proto/wire/entries-format.ts'
+import { BEING_DELETED_EXPIRY, lifecycleOf } from '../../lang/keys.ts'
 import { Gaps, scanLive } from '../shared/gaps.ts'
 import { type Keyed, mergeScans } from '../shared/merge-scans.ts'
 import { FIRST_USER_KEY, isInternalKey, SortedKeys } from '../shared/sorted-keys.ts'
@@ -209,7 +209,7 @@ export class Layers implements ProgramView {
     this.#flight = reproposed === null ? null : Layer.decode(reproposed, slot, view)
     const below = this.#flight ?? view
     this.#building = new Layer(below.revision, below.timeMs)
-    for (const owner of view.expiring(MARKED_MS)) this.#markedOwners.add(owner)
+    for (const owner of view.expiring(BEING_DELETED_EXPIRY)) this.#markedOwners.add(owner)
     for (const [key, entry] of this.#flight?.entries ?? []) this.#trackMark(key, entry)
   }
 
@@ -218,8 +218,8 @@ export class Layers implements ProgramView {
     return this.#markedOwners
   }
 
-  #trackMark(key: string, { expiresMs }: PatchEntry): void {
-    if (expiresMs === MARKED_MS) this.#markedOwners.add(key)
+  #trackMark(key: string, entry: PatchEntry): void {
+    if (lifecycleOf(entry) === 'beingDeleted') this.#markedOwners.add(key)
     else if (this.#markedOwners.size > 0) this.#markedOwners.delete(key)
   }
 

@@ -1,3 +1,4 @@
+import { BEING_DELETED_EXPIRY } from '../../lang/keys.ts'
 // Deleting an owner, such as a lease, also deletes the keys that it owns. With many keys, this takes several
 // transactions. Programs must not see the partial deletion or renew the lease during that time.
 //
@@ -5,7 +6,6 @@
 // marked owner or its keys waits for the deletion to finish, and then runs again.
 
 import type { ProgramView, ViewEntry, Written } from '../../lang/index.ts'
-import { MARKED_MS } from '../../proto/wire/entries-format.ts'
 import { Interrupted } from './heads.ts'
 
 /**
@@ -14,7 +14,12 @@ import { Interrupted } from './heads.ts'
  */
 export function markedForDeletion({ value, version, revision, created }: ViewEntry): Written {
   const createdAt = created ?? (version === 0 ? revision : undefined)
-  return { value, version: version + 1, expiresMs: MARKED_MS, ...(createdAt !== undefined && { created: createdAt }) }
+  return {
+    value,
+    version: version + 1,
+    expiresMs: BEING_DELETED_EXPIRY,
+    ...(createdAt !== undefined && { created: createdAt }),
+  }
 }
 
 /**

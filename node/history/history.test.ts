@@ -1,7 +1,7 @@
 import { describe, expect, test, vi } from 'vitest'
+import { BEING_DELETED_EXPIRY } from '../../lang/keys.ts'
 import type { Encoded } from '../../lang/value.ts'
 import type { RowsQuery } from '../../proto/gen/decree/v1/store.ts'
-import { MARKED_MS } from '../../proto/wire/entries-format.ts'
 import { TestNode } from '../watch/testing/fixture.ts'
 
 type Query = Partial<RowsQuery> & { readonly prefix?: string; readonly revisionMin?: number }
@@ -128,7 +128,7 @@ describe('a read', () => {
     const node = await TestNode.open()
     const owned = { value: 'v', owner: 'owner' }
     node.write({ owner: 'o', k1: owned, k2: owned, other: '1' })
-    node.write({ owner: { value: 'o', expiresMs: MARKED_MS } }, { k1: null })
+    node.write({ owner: { value: 'o', expiresMs: BEING_DELETED_EXPIRY } }, { k1: null })
     const latest = begin(node, { prefix: 'k', limit: 0, count: true })
     expect(read(node, { prefix: 'other' })).toBe('3: other=1')
     expect(latest.result).toBeUndefined()

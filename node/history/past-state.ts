@@ -1,5 +1,5 @@
 import type { ScanRange } from '../../lang/index.ts'
-import { MARKED_MS } from '../../proto/wire/entries-format.ts'
+import { BEING_DELETED_EXPIRY, lifecycleOf } from '../../lang/keys.ts'
 import { type Keyed, mergeScans } from '../shared/merge-scans.ts'
 import { SortedKeys } from '../shared/sorted-keys.ts'
 import type { PatchEntry, ReadView } from '../store/index.ts'
@@ -66,7 +66,7 @@ export class PastState {
    * transactions to delete (see `node/exec/owner-deletion.ts`).
    */
   markedOwners(): ReadonlySet<string> {
-    const candidates = [...this.#view.expiring(MARKED_MS), ...this.#wasMarked.keys()]
+    const candidates = [...this.#view.expiring(BEING_DELETED_EXPIRY), ...this.#wasMarked.keys()]
     return new Set(candidates.filter((owner) => this.#wasMarked.get(owner) !== false))
   }
 
@@ -89,8 +89,9 @@ export class PastState {
   }
 
   #undo({ key, before, after }: Change): void {
-    const wasMarked = before?.expiresMs === MARKED_MS
-    if ((wasMarked || after.expiresMs === MARKED_MS) && !this.#wasMarked.has(key)) this.#wasMarked.set(key, wasMarked)
+    const wasMarked = lifecycleOf(before ?? {}) === 'beingDeleted'
+    if ((wasMarked || lifecycleOf(after) === 'beingDeleted') && !this.#wasMarked.has(key))
+      this.#wasMarked.set(key, wasMarked)
     if (!key.startsWith(this.prefix) || this.#undone.has(key)) return
     this.#undone.set(key, before)
     this.#undoneKeys.add(key)

@@ -1,5 +1,6 @@
 import type { ScanRange } from '../../lang/index.ts'
-import { isModuleKey, MARKED_MS } from '../../proto/wire/entries-format.ts'
+import { BEING_DELETED_EXPIRY, lifecycleOf } from '../../lang/keys.ts'
+import { isModuleKey } from '../../proto/wire/entries-format.ts'
 import { ACCESS_KEY } from '../access/index.ts'
 import type { Marks } from '../core/index.ts'
 import { Gaps, scanLive } from '../shared/gaps.ts'
@@ -69,8 +70,8 @@ export class Entries extends MergedTable<Entry> {
         const entry = this.getIncludingDeleted(key, decodeEntryMetadata)
         if (entry?.slot === UNKNOWN_SLOT) {
           // A damaged key can expire after its repair. But readers must know which owners are being deleted.
-          if (expiresMs === MARKED_MS && this.lost.has(key)) yield key
-          else if (timeMs === MARKED_MS) throw this.damageAt(key)
+          if (lifecycleOf({ expiresMs }) === 'beingDeleted' && this.lost.has(key)) yield key
+          else if (timeMs === BEING_DELETED_EXPIRY) throw this.damageAt(key)
         } else if (entry?.expiresMs === expiresMs) yield key
         else leftOver.push([key, expiresMs])
       }

@@ -1,4 +1,4 @@
-import { MARKED_MS } from '../../proto/wire/entries-format.ts'
+import { BEING_DELETED_EXPIRY } from '../../lang/keys.ts'
 import type { Keyed } from '../shared/merge-scans.ts'
 import { type ComparisonResult, compareRows, isReadable } from './compare-rows.ts'
 import { cursorOf, positionOf } from './cursor.ts'
@@ -57,7 +57,7 @@ export function mergedRows(tables: () => Tables, observe: (observer: MergeObserv
      * several transactions.
      */
     get hasMarkedOwner(): boolean {
-      const [marked] = tables().entries.expiring(MARKED_MS)
+      const [marked] = tables().entries.expiring(BEING_DELETED_EXPIRY)
       return marked !== undefined
     },
     /**

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { MARKED_MS } from '../../proto/wire/entries-format.ts'
+import { BEING_DELETED_EXPIRY } from '../../lang/keys.ts'
 import { LIMITS } from '../shared/limits.ts'
 import { TestClient, TestNode } from './testing/fixture.ts'
 
@@ -17,7 +17,7 @@ test("a batch of all entries stays open while an owner's keys are only partly de
   const node = await TestNode.open()
   const owned = { value: 'x', owner: 'session' }
   node.write({ session: 'x', 'a/1': owned, 'a/2': owned, 'a/3': 'x' })
-  node.write({ session: { value: 'x', expiresMs: MARKED_MS }, 'a/1': null })
+  node.write({ session: { value: 'x', expiresMs: BEING_DELETED_EXPIRY }, 'a/1': null })
   const client = new TestClient(node).watch('a/', 0)
   expect(client.takeBatches()).toEqual(['2 reset more: a/2=x a/3=x'])
   node.write({ session: null, 'a/2': null })

@@ -33,12 +33,3 @@ export function formatFor(entries: Iterable<readonly [key: string, traits: Entry
 export function isKnownFormat(format: number): boolean {
   return format >= 1 && format <= LATEST.entries
 }
-
-/**
- * A special expiry time that marks a key as being deleted. A key that owns many others, such as a lease, takes several
- * transactions to delete (see `node/exec/owner-deletion.ts`).
- *
- * The mark is part of the entry, so it survives leader changes, snapshots and backups. The value 1 puts marked keys at
- * the front of the expiry index.
- */
-export const MARKED_MS = 1

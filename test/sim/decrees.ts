@@ -1,10 +1,11 @@
+import { BEING_DELETED_EXPIRY } from '../../lang/keys.ts'
 import { isOfKind } from '../../node/codec/session-name.ts'
 import type { Request, Response } from '../../node/exec/index.ts'
 import { withScopedSession } from '../../node/exec/own-session.ts'
 import { decodeResult } from '../../node/exec/results.ts'
 import { unlessDamaged } from '../../node/store/errors.ts'
 import { decodePatch, type Patch, type PatchEntry, type ReadView } from '../../node/store/index.ts'
-import { isModuleKey, MARKED_MS } from '../../proto/wire/entries-format.ts'
+import { isModuleKey } from '../../proto/wire/entries-format.ts'
 import { AccessTruth } from './access-truth.ts'
 import { Failure } from './failure.ts'
 import { ModuleTruth } from './module-truth.ts'
@@ -253,8 +254,9 @@ export class Decrees {
       const beforeMs = this.#ownerExpiries.get(key)
       if (expiresMs === undefined) this.#ownerExpiries.delete(key)
       else this.#ownerExpiries.set(key, expiresMs)
-      if (beforeMs === MARKED_MS && value !== null) fail(`slot ${slot} writes ${key}, whose deletion has begun`)
-      if (beforeMs === undefined || expiresMs !== MARKED_MS) continue
+      if (beforeMs === BEING_DELETED_EXPIRY && value !== null)
+        fail(`slot ${slot} writes ${key}, whose deletion has begun`)
+      if (beforeMs === undefined || expiresMs !== BEING_DELETED_EXPIRY) continue
       this.#witness(
         beforeMs <= timeMs ? 'owner expired in several decrees' : 'delete of an owner finished by later decrees',
       )

@@ -1,11 +1,11 @@
 import { isDeepStrictEqual } from 'node:util'
+import { BEING_DELETED_EXPIRY } from '../../lang/keys.ts'
 import { compareKeys } from '../../lang/values.ts'
 import { trustedValue } from '../../node/codec/encoded-value.ts'
 import { encodeFullResult, type Failure as Refusal } from '../../node/codec/result.ts'
 import type { Response } from '../../node/exec/index.ts'
 import type { Page } from '../../node/history/index.ts'
 import { type RowsQuery, Response as WireResponse } from '../../proto/gen/decree/v1/store.ts'
-import { MARKED_MS } from '../../proto/wire/entries-format.ts'
 import type { Random } from '../support/random.ts'
 import { Failure } from './failure.ts'
 import type { Machine } from './machine.ts'
@@ -136,7 +136,7 @@ export class HistoryReader {
     if (!isDeepStrictEqual(found, expected)) fail(`returned ${found.join('; ')} instead of ${expected.join('; ')}`)
     if (page.more !== all.length > query.limit) fail(`returned more: ${page.more}`)
     if (query.count && page.count !== all.length) fail(`counted ${page.count} keys instead of ${all.length}`)
-    const isMarked = (key: string) => state.get(key)?.split(' ')[2] === String(MARKED_MS)
+    const isMarked = (key: string) => state.get(key)?.split(' ')[2] === String(BEING_DELETED_EXPIRY)
     if (page.entries.some(([key, { owner = key }]) => isMarked(owner))) fail('showed a half-deleted owner')
     const changed = watches.next(query.ranges[0]?.prefix ?? '', watches.countUpTo(page.revision))
     if (found.length > 0 && changed !== -1) this.#world.witness.record('read of entries that have changed since')

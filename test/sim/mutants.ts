@@ -690,7 +690,7 @@ export const MUTANTS: readonly Mutant[] = [
   mutant(
     'a new leader forgets a half-deleted owner',
     'node/exec/layers.ts',
-    'for (const owner of view.expiring(MARKED_MS)) this.#markedOwners.add(owner)',
+    'for (const owner of view.expiring(BEING_DELETED_EXPIRY)) this.#markedOwners.add(owner)',
     '',
   ),
   mutant(

@@ -1,6 +1,6 @@
+import { lifecycleOf } from '../../../lang/keys.ts'
 import { compareKeys } from '../../../lang/values.ts'
 import type { PatchEntry } from '../../../proto/gen/decree/v1/record.ts'
-import { MARKED_MS } from '../../../proto/wire/entries-format.ts'
 import type { BackupFile } from './reader.ts'
 
 /**
@@ -62,9 +62,9 @@ export async function* liveEntriesOf(
       // the prefix.
       marked = new Set()
       for await (const found of backup.read()) {
-        for (const { key, expiresMs } of found) if (expiresMs === MARKED_MS) marked.add(key)
+        for (const entry of found) if (lifecycleOf(entry) === 'beingDeleted') marked.add(entry.key)
       }
     }
-    yield page.filter(({ owner, expiresMs }) => expiresMs !== MARKED_MS && marked?.has(owner) !== true)
+    yield page.filter((entry) => lifecycleOf(entry) !== 'beingDeleted' && marked?.has(entry.owner) !== true)
   }
 }

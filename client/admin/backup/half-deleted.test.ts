@@ -2,7 +2,7 @@ import { createWriteStream, mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterAll, beforeAll, expect, test } from 'vitest'
-import { MARKED_MS } from '../../../proto/wire/entries-format.ts'
+import { BEING_DELETED_EXPIRY } from '../../../lang/keys.ts'
 import { openLocal } from '../../local.ts'
 import { runClient } from '../../testing/run-client.ts'
 import { encodeValue } from '../../value.ts'
@@ -19,7 +19,7 @@ beforeAll(async () => {
   const entries = [
     { key: 'k/gone', owner: 's/gone' },
     { key: 'k/live', owner: 's/live' },
-    { key: 's/gone', expiresMs: MARKED_MS },
+    { key: 's/gone', expiresMs: BEING_DELETED_EXPIRY },
     { key: 's/live' },
   ].map((entry) => ({
     value: encodeValue(1, ''),
@@ -50,8 +50,12 @@ test.each([
 
 test('shifting expiry times neither changes nor creates a deletion marker', () => {
   const shifted = (expiresMs: number, ms: number) => shiftExpiry({ expiresMs }, ms).expiresMs
-  expect([shifted(MARKED_MS, 500), shifted(MARKED_MS, -500), shifted(0, 500)]).toEqual([MARKED_MS, MARKED_MS, 0])
-  expect([shifted(100, 500), shifted(100, -500)]).toEqual([600, MARKED_MS + 1])
+  expect([shifted(BEING_DELETED_EXPIRY, 500), shifted(BEING_DELETED_EXPIRY, -500), shifted(0, 500)]).toEqual([
+    BEING_DELETED_EXPIRY,
+    BEING_DELETED_EXPIRY,
+    0,
+  ])
+  expect([shifted(100, 500), shifted(100, -500)]).toEqual([600, BEING_DELETED_EXPIRY + 1])
 })
 
 test.each([

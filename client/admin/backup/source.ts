@@ -1,6 +1,6 @@
 import { status as codes, type ServiceError } from '@grpc/grpc-js'
+import { BEING_DELETED_EXPIRY, lifecycleOf } from '../../../lang/keys.ts'
 import { AdminClient, type BackupPiece, type BackupRequest } from '../../../proto/gen/decree/v1/store.ts'
-import { MARKED_MS } from '../../../proto/wire/entries-format.ts'
 import { DecreeError } from '../../errors.ts'
 import { OWN_CONNECTION_OPTIONS } from '../../limits.ts'
 import { onAbort } from '../../session/cancellation.ts'
@@ -180,7 +180,6 @@ export function shiftChunkTimes(piece: BackupPiece, ms: number): BackupPiece {
 
 /** Returns the entry with its expiry shifted by `ms`. */
 export function shiftExpiry<Entry extends { readonly expiresMs: number }>(entry: Entry, ms: number): Entry {
-  // Do not shift the sentinel values 0 (no expiry) and `MARKED_MS` (deletion in progress).
-  if (entry.expiresMs <= MARKED_MS) return entry
-  return { ...entry, expiresMs: Math.max(MARKED_MS + 1, entry.expiresMs + ms) }
+  if (lifecycleOf(entry) !== 'expiring') return entry
+  return { ...entry, expiresMs: Math.max(BEING_DELETED_EXPIRY + 1, entry.expiresMs + ms) }
 }

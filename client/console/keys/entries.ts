@@ -1,4 +1,4 @@
-import { HIDDEN_OWNER } from '../../../lang/keys.ts'
+import { lifecycleOf } from '../../../lang/keys.ts'
 import { fetchApi, Problem } from '../api/ask.ts'
 import { isSameValue, membersOf } from '../api/json-text.ts'
 import { read, TIMEOUT_MS } from '../api/read.ts'
@@ -91,7 +91,7 @@ export async function writeEntry(
     if (answer?.get('value') === 'true') return { revision: answer.get('revision') ?? '' }
     if (answer !== null) return outcomeOfConflict(key, json)
   }
-  if (expiresMs === null && owner === HIDDEN_OWNER) {
+  if (lifecycleOf({ expiresMs, owner }) === 'ownerHidden') {
     throw new Error(
       'This key belonged to an owner that your access token may not read, so it cannot be attached again.',
     )

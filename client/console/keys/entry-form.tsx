@@ -1,5 +1,5 @@
 import { useMemo, useState } from 'preact/hooks'
-import { HIDDEN_OWNER } from '../../../lang/keys.ts'
+import { lifecycleOf } from '../../../lang/keys.ts'
 import { typeOf } from '../api/json-text.ts'
 import { initialFieldsOf, unsavedFormNames, useForm } from '../forms.ts'
 import { onSubmitted } from '../ui/action.ts'
@@ -115,7 +115,7 @@ export function EntryForm({ entry: latest, isDeleted, reload }: EntryFormProps) 
           label="Expires"
           error={expiresMs === undefined ? 'Enter a duration such as 30m, 12h or 7d, or a future time.' : ''}
           placeholder={
-            entry.owner === null ? 'never' : `with ${entry.owner === HIDDEN_OWNER ? 'its owner' : entry.owner}`
+            entry.owner === null ? 'never' : `with ${lifecycleOf(entry) === 'ownerHidden' ? 'its owner' : entry.owner}`
           }
           readOnly={isBusy}
           value={expiry}

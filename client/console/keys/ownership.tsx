@@ -1,5 +1,5 @@
 import { useEffect, useMemo, useState } from 'preact/hooks'
-import { HIDDEN_OWNER } from '../../../lang/keys.ts'
+import { lifecycleOf } from '../../../lang/keys.ts'
 import { isProblem } from '../api/ask.ts'
 import { readValue } from '../api/read.ts'
 import { Button } from '../ui/button.tsx'
@@ -11,7 +11,7 @@ import { urlWith } from './place.ts'
 const PAGE_KEYS = 20
 
 export function KeyLink({ name }: { readonly name: string }) {
-  if (name === HIDDEN_OWNER) return <span>a key that your access token may not read</span>
+  if (lifecycleOf({ owner: name }) === 'ownerHidden') return <span>a key that your access token may not read</span>
   return (
     <a class="code" href={urlWith({ key: name })}>
       {name}

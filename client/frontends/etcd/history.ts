@@ -1,4 +1,4 @@
-import { HIDDEN_OWNER } from '../../../lang/keys.ts'
+import { lifecycleOf } from '../../../lang/keys.ts'
 import { Lru } from '../../../lang/lru.ts'
 import type { RowsQuery } from '../../../proto/gen/decree/v1/store.ts'
 import { type KeyValue, type RangeRequest, RangeRequest_SortTarget as SortTarget } from '../../../proto/gen/etcd.ts'
@@ -118,7 +118,7 @@ export class History {
       count += page.count
       for (const row of page.entries) {
         entries.push(this.#charge(keyValue(row.key, needsValues ? row : { ...row, value: NO_VALUE })))
-        hasHiddenLeases ||= row.owner === HIDDEN_OWNER
+        hasHiddenLeases ||= lifecycleOf(row) === 'ownerHidden'
       }
       if (canShorten && this.#bytes > this.#bytesMax * LIMITS.pageShare) limit = Math.min(limit, entries.length)
       if (entries.length >= limit && page.entries.length > 0) entries = firstByKey(entries, { ...needed, limit })

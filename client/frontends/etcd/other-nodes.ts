@@ -1,4 +1,4 @@
-import { HIDDEN_OWNER } from '../../../lang/keys.ts'
+import { lifecycleOf } from '../../../lang/keys.ts'
 import { DecreeError } from '../../errors.ts'
 import { type RowsPage, readRows } from '../../history/read.ts'
 import { dialGrpc } from '../../session/grpc.ts'
@@ -27,7 +27,7 @@ export async function readFromOtherNodes(call: EtcdCall, query: Parameters<typeo
     try {
       const page = await sessions.with(token, (pooled) => withNode(address, pooled, read))
       // Other nodes treat us as a library client, and hide the leases that the token cannot read as keys.
-      if (page.entries.every(({ owner }) => owner !== HIDDEN_OWNER)) return page
+      if (page.entries.every((entry) => lifecycleOf(entry) !== 'ownerHidden')) return page
     } catch (error) {
       if (!(error instanceof DecreeError) || signal.aborted) throw error
     }
