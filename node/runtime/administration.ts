@@ -73,7 +73,7 @@ async function transfer(engine: Engine, to: string, log: Log): Promise<HandOffRe
   engine.handOff(member?.id)
   if (!engine.isHandingOver) {
     const which = to === '' ? 'No other member can take over now: each' : `${to} cannot take over now: it`
-    return refuse(`${which} is unreachable, behind the others, or slow. See \`client status\`.`)
+    return refuse(`${which} is unreachable, behind the others, or slow. See \`decree-client status\`.`)
   }
   log.info({ to: to === '' ? undefined : to }, 'handing off leadership at the request of an operator')
   const untilMs = performance.now() + TRANSFER_MS_MAX

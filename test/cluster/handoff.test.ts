@@ -41,7 +41,7 @@ it('client handoff transfers leadership to a given member, or to any member, wit
     await cluster.kill(gone)
     expect(await handOff(gone)).toMatchObject({
       status: 1,
-      stderr: `error: ${gone} cannot take over now: it is unreachable, behind the others, or slow. See \`client status\`.\n`,
+      stderr: `error: ${gone} cannot take over now: it is unreachable, behind the others, or slow. See \`decree-client status\`.\n`,
     })
     expect(await leaders(cluster.addresses)).toEqual([leader])
   }))
