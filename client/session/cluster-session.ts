@@ -17,7 +17,8 @@ export class ClusterSession {
   /** All sessions that this client has opened. */
   readonly ids = new Set<number>()
   #opening: SessionCall | undefined
-  #openedAtMs = 0
+  /** When the session was last known to be in use. */
+  #usedAtMs = 0
   /** Calls waiting for the session to open, in order of arrival. */
   readonly #waiting = new Set<SessionCall>()
 
@@ -41,7 +42,8 @@ export class ClusterSession {
    * a write's first attempt then got no response, the retry could not find out whether that attempt was executed.
    */
   abandonIfOld(timeMs: number, pending: Iterable<SessionCall>): void {
-    if (this.id === 0 || timeMs - this.#openedAtMs < AGE_MS_MAX) return
+    if (this.id === 0 || timeMs - this.#usedAtMs < AGE_MS_MAX) return
+    this.#usedAtMs = timeMs
     for (const { mayWrite, session } of pending) if (mayWrite && session === this.id) return
     this.id = 0
   }
@@ -66,7 +68,7 @@ export class ClusterSession {
 
   /** Records the id of the new session, and returns the calls that were waiting for it, in order. */
   opened(id: number, timeMs: number): readonly SessionCall[] {
-    this.#openedAtMs = timeMs
+    this.#usedAtMs = timeMs
     this.id = id
     this.ids.add(id)
     return this.#takeWaiting()

@@ -67,7 +67,7 @@ export class Window {
         // No other call could use the capacity, as at the end of a burst. Responses are faster with fewer calls in
         // flight, so send as many as can still finish.
         isLate = this.#isLate(call, 1 / this.#flow.limit)
-        if (!isLate && this.#isLate(call, (this.#count + 1) / this.#flow.limit)) return undefined
+        if (!isLate && this.#count > 0 && this.#isLate(call, (this.#count + 1) / this.#flow.limit)) return undefined
       }
       this.#dequeue(call)
       if (isLate) {
