@@ -199,6 +199,8 @@ export class Repair {
     for (const { id } of others) {
       const [offer, unserved] = [this.#offers.get(id), this.#unserved.get(id)]
       const copy = offer?.copies.find((each) => each.at === at)
+      // A round without a response does not count, but does not restart the wait either.
+      if (offer === undefined && since < tick) this.#stuckSince.set(at, since + REQUEST_TICKS)
       if (copy === undefined || offer?.version !== config.version || isCombinable) return false
       if (copy.damaged) continue
       if (unserved === undefined || compareKeys(at, unserved.cursor) <= 0) return false
