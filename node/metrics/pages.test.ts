@@ -78,6 +78,7 @@ describe('servePages', () => {
         ),
       20_000,
     )
+    expect(errors).toEqual([new Error('rejected a connection, because 8 are open')])
     for (const socket of sockets) socket.destroy()
   })
 

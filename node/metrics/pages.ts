@@ -8,6 +8,8 @@ import { describeListenError } from '../../proto/util/listen-error.ts'
  * descriptors left for its data files and peer connections.
  */
 const CONNECTIONS_MAX = 8
+/** The minimum interval between reports of rejected connections. */
+const REPORT_MS = 60_000
 
 /**
  * How long a client may take to send its request, in ms. With the Node.js defaults, idle clients could occupy all
@@ -45,6 +47,12 @@ export async function servePages(address: string, pages: Pages, onError: (error:
       .then((page) => send(response, page))
   })
   server.maxConnections = CONNECTIONS_MAX
+  let reportedAtMs = Number.NEGATIVE_INFINITY
+  server.on('drop', () => {
+    if (performance.now() < reportedAtMs + REPORT_MS) return
+    reportedAtMs = performance.now()
+    onError(new Error(`rejected a connection, because ${CONNECTIONS_MAX} are open`))
+  })
   server.setTimeout(SOCKET_TIMEOUT_MS)
   server.listen(portOf(address), hostOf(address))
   try {

@@ -39,7 +39,7 @@ export const FRONTENDS = {
 type Frontend = (typeof FRONTENDS)['http']
 
 /** Maximum number of connections per frontend. Each Kubernetes API server opens one for each resource type. */
-const CONNECTIONS_MAX = { http: 1_000, etcd: 20_000 }
+const CONNECTIONS_MAX = 20_000
 
 /** The interval in ms at which the node tells the etcd frontend whether a leader is known. */
 const LEADER_REPORT_MS = 100
@@ -174,7 +174,7 @@ export function startFrontends(
   const reporting = etcd === null ? undefined : setInterval(reportLeader, LEADER_REPORT_MS).unref()
   const open = async (name: keyof typeof FRONTENDS, own: Settings['http']): Promise<void> => {
     if (own === null) return
-    const connectionsMax = Math.min(CONNECTIONS_MAX[name], Math.floor(clients / 4))
+    const connectionsMax = Math.min(CONNECTIONS_MAX, Math.floor(clients / 4))
     allConnectionsMax += connectionsMax
     const options = { ...own, servers, tls, connectionsMax, hasHistory, leaderlessMs, version: VERSION }
     const thread = new HttpThread(FRONTENDS[name], options, log)

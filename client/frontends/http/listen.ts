@@ -68,6 +68,7 @@ function forwardConnection(socket: Socket, server: Server): void {
     // limit by one until the socket closes. The limit must not reach 0, which means unlimited.
     if (open >= server.maxConnections || server.maxConnections === 1) {
       socket.destroy()
+      server.emit('drop')
       return
     }
     server.maxConnections -= 1
