@@ -100,6 +100,14 @@ describe('npm run bench', { timeout: 120_000 }, () => {
     expect(out).toMatch(/^Redis is not installed \(Debian: apt-get install redis-server\)\.$/m)
   })
 
+  test('light measures new nodes, and then warm nodes beside etcd', async () => {
+    const args = ['light', ...SHORT, '--seconds', '0.5', '--compare', 'etcd', '--json', '--data-dir', data]
+    const { status, out } = await start(args).ended
+    const measured = (JSON.parse(out) as Report).figures.map(({ contestant }) => contestant)
+    expect(status).toBe(0)
+    expect(measured).toEqual(['decree, first 3 s', 'decree', ...(HAS_ETCD ? ['etcd (light)'] : [])])
+  })
+
   test.each([
     ['etcd', ['etcd (light)']],
     ['etcd,etcd-clients', ['etcd (light)', 'decree by etcd (light)', 'etcd3', 'decree by etcd3']],

@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os'
 import type { Workload } from '../test/harness/callers/workloads.ts'
 import type { Table } from '../test/harness/page.ts'
 import { ratio, type Spread, spreadOf } from '../test/harness/statistics.ts'
-import type { Run, Times } from './measure.ts'
+import type { MeasuredTask, Run, Times } from './measure.ts'
 import {
   type Column,
   type Figures,
@@ -26,7 +26,7 @@ interface Series extends Subject {
  */
 export async function runRounds(
   contestants: readonly Contestant[],
-  { workloads, callers, rounds, ...times }: Plan,
+  { workloads, callers, rounds, pace, ...times }: Plan,
   say: ReportProgress,
 ): Promise<readonly Series[]> {
   const series = new Map<string, Series & { readonly runs: Run[] }>()
@@ -40,7 +40,7 @@ export async function runRounds(
           const key = JSON.stringify(subject)
           const found = series.get(key) ?? { ...subject, runs: [] }
           series.set(key, found)
-          const run = await contestant.run({ workload, callers: count }, times)
+          const run = await contestant.run({ workload, callers: count, ...pace }, times)
           found.runs.push(run)
           say(`round ${round + 1}: ${contestant.name}, ${workload}, ${count} callers: ${summary(run)}`)
         }
@@ -54,6 +54,7 @@ interface Plan extends Times {
   readonly workloads: readonly Workload[]
   readonly callers: readonly number[]
   readonly rounds: number
+  readonly pace?: Pick<MeasuredTask, 'rate' | 'isTimedFromCall'>
 }
 
 function summary({ transactionsPerSecond, p50Ms, p99Ms }: Run): string {

@@ -10,6 +10,7 @@ import { compareCosts, costsOf } from './guard.ts'
 import { idle } from './idle.ts'
 import { benchLanguage } from './lang.ts'
 import { large } from './large.ts'
+import { LIGHT_LOAD, light } from './light.ts'
 import { modules } from './modules.ts'
 import { oneShots } from './one-shots.ts'
 import { type Mode, type Options, parseOptions } from './options.ts'
@@ -33,6 +34,7 @@ const BENCHMARKS: Readonly<Record<Mode, (stage: Stage, options: Options, say: Re
   http: rounds,
   documents: rounds,
   idle,
+  light,
   modules,
 }
 
@@ -121,6 +123,8 @@ function workloadLine(options: Options): string {
       return 'One-shot Execute requests, each of which leaves a record for ten minutes, on 10,000 keys of 1,000 bytes.'
     case 'modules':
       return `Transfers and reads of two of ${keys} accounts, by ${Math.max(...callers)} callers in one process; ${options.rounds} rounds of ${times}`
+    case 'light':
+      return `${LIGHT_LOAD.rate} rmw transactions per second. ${values}; all processes on one machine; ${times} at full speed`
     case 'idle':
       return `Three new nodes with default settings, no keys and no callers; ${times}`
     case 'watch': {

@@ -16,6 +16,7 @@ import { type Cost, readCosts } from './guard.ts'
 
 /**
  * Systems that Decree can be compared with.
+ * - `etcd-go`: etcd with its Go client.
  * - `etcd-clients`: two etcd clients, each run against both etcd and Decree.
  * - `tls`, `tokens`: Decree with that feature enabled.
  * - `slow-disk`: Decree on disks that take longer to sync.
@@ -26,6 +27,7 @@ import { type Cost, readCosts } from './guard.ts'
  */
 const PEERS = [
   'etcd',
+  'etcd-go',
   'redis',
   'postgres',
   'etcd-clients',
@@ -45,7 +47,7 @@ const FLAG_MODES = ['soak', 'overload', 'queue', 'oneShots', 'replace', 'backup'
 export type Mode = 'rounds' | (typeof NAMED_MODES)[number] | (typeof FLAG_MODES)[number]
 
 /** Special benchmarks that the user selects by passing the benchmark's name instead of a workload name. */
-const NAMED_MODES = ['watch', 'http', 'idle', 'documents', 'modules'] as const
+const NAMED_MODES = ['watch', 'http', 'idle', 'light', 'documents', 'modules'] as const
 
 /** The options specified on the command line. */
 interface CommandLineOptions {
@@ -106,6 +108,8 @@ const HTTP = { callers: [1, 64] }
  * node uses very little. The default duration also lets every node take two turns as leader.
  */
 const IDLE = { seconds: 30, compare: ['etcd'] as const }
+/** The warm-up lets every node take three turns as leader. */
+const LIGHT = { callers: [1], keys: 1_000, warmUp: 45, compare: ['etcd', 'etcd-go'] as const }
 const DOCUMENTS = { callers: [64], keys: 500, rows: 50, compare: ['strings', 'etcd'] as const }
 const MODULES = { callers: [64], rounds: 12, warmUp: 3, seconds: 1 }
 /** Per-mode overrides of the defaults. */
@@ -115,6 +119,7 @@ const DEFAULTS_BY_MODE: Partial<Record<Mode, CommandLineOptions>> = {
   watch: WATCH,
   http: HTTP,
   idle: IDLE,
+  light: LIGHT,
   modules: MODULES,
 }
 
@@ -140,7 +145,8 @@ export async function parseOptions(args: readonly string[]): Promise<Options> {
         '`npm run bench -- lang` measures the language alone;\n' +
         '`npm run bench -- watch` measures how quickly changes reach watchers, compared with etcd;\n' +
         '`npm run bench -- documents` reads, writes and updates 500 JSON documents with 64 callers, compared with strings and etcd;\n' +
-        '`npm run bench -- http` reads and writes over HTTP, compared with the library and a no-op HTTP server;\n' +
+        '`npm run bench -- http` reads and writes over HTTP, with and without Idempotency-Key, compared with the library and a no-op HTTP server;\n' +
+        '`npm run bench -- light` measures latency at 50 writes per second, on new and on warm nodes, compared with etcd;\n' +
         '`npm run bench -- modules` compares db.run, generated code and calls by name, and handoffs with 0 and 100 modules;\n' +
         '`npm run bench -- idle` measures idle resource usage for 30 s, compared with etcd, and the first runs of programs on new nodes.',
     )
@@ -163,7 +169,7 @@ export async function parseOptions(args: readonly string[]): Promise<Options> {
     .option('--seconds <seconds>', 'measurement time of each run (default: 10)', number(0.1, 3_600))
     .option(
       '--compare <list>',
-      `also measure other installed systems, or Decree with TLS, access tokens, slow disks or Redis, in alternation; choices: ${PEERS.join(',')}. etcd uses one lightweight client; etcd-clients adds the package etcd3, and both clients on Decree. With documents, strings stores them as JSON text, and reads returns the old document from each update`,
+      `also measure other installed systems, or Decree with TLS, access tokens, slow disks or Redis, in alternation; choices: ${PEERS.join(',')}. etcd uses one lightweight client, and etcd-go the official Go client; etcd-clients adds the package etcd3, and both clients on Decree. With documents, strings stores them as JSON text, and reads returns the old document from each update`,
       listOf(oneOf(PEERS)),
     )
     .option(
@@ -243,6 +249,7 @@ function formatMode(mode: Mode): string {
 function workloadsOf(mode: Mode, names: readonly string[], hasDocuments: boolean): readonly Workload[] {
   if (mode === 'watch') return ['put']
   if (mode === 'idle' || mode === 'modules') return []
+  if (mode === 'light') return ['rmw']
   if (mode === 'http') return ['read', 'put']
   if (mode === 'documents') return DOCUMENT_WORKLOADS
   if (hasDocuments) return names.length === 0 ? DOCUMENT_WORKLOADS : workloadsNamed(names, DOCUMENT_WORKLOADS)
@@ -268,6 +275,7 @@ function findOptionConflict(
   const hasRounds = mode === 'rounds' || mode === 'documents'
   const isBesideEtcd = mode === 'watch' || mode === 'idle'
   if (isBesideEtcd && compare.some((peer) => peer !== 'etcd')) return `${mode} can be compared with etcd only.`
+  if (mode === 'light' && callers.join() !== '1') return '--callers and light cannot be used together.'
   if (mode !== 'watch' && watchers !== undefined) return '--watchers can only be used with watch.'
   if (mode !== 'watch' && watchConnections !== undefined) return '--watch-connections can only be used with watch.'
   if (rows !== undefined && !hasRounds && mode !== 'watch')
@@ -275,7 +283,7 @@ function findOptionConflict(
   if (rows !== undefined && valueBytes !== undefined) return '--value-bytes does not apply to documents.'
   const documentPeer = compare.find((peer) => peer === 'strings' || peer === 'reads')
   if (rows === undefined && documentPeer !== undefined) return `--compare ${documentPeer} requires --rows.`
-  if (!hasRounds && !isBesideEtcd && compare.length > 0) {
+  if (!hasRounds && !isBesideEtcd && mode !== 'light' && compare.length > 0) {
     return `--compare and ${formatMode(mode)} cannot be used together.`
   }
   if (!hasRounds && against !== undefined) return `--against and ${formatMode(mode)} cannot be used together.`

@@ -6,6 +6,7 @@ import { WORKLOADS, type Workload } from '../test/harness/callers/workloads.ts'
 import { type ClusterVariant, DecreeSystem, startGateways } from '../test/harness/systems/decree.ts'
 import { startEmptyHandler } from '../test/harness/systems/empty-handler.ts'
 import { etcdVersion, startEtcd } from '../test/harness/systems/etcd.ts'
+import { buildGoLoad } from '../test/harness/systems/etcd-go.ts'
 import { postgresVersion, startPostgres } from '../test/harness/systems/postgres.ts'
 import { redisVersion, startRedis } from '../test/harness/systems/redis.ts'
 import type { System, WatchableSystem } from '../test/harness/systems/system.ts'
@@ -59,7 +60,7 @@ export interface Contestant<S extends System = System> {
 }
 
 type Entry<S extends System> = Pick<Contestant<S>, 'name' | 'system' | 'workloads' | 'remarks'> &
-  Pick<Setup, 'driver' | 'connections'>
+  Pick<Setup, 'driver' | 'connections' | 'usesGo'>
 
 /** Starts and stops the systems under test and their load generators. */
 export class Stage {
@@ -93,8 +94,8 @@ export class Stage {
   }
 
   /**
-   * Starts the three setups that the HTTP benchmark compares: the HTTP API, the client library on the same cluster, and
-   * a no-op HTTP server as a baseline.
+   * Starts the setups that the HTTP benchmark compares: the HTTP API with and without `Idempotency-Key`, the client
+   * library on the same cluster, and a no-op HTTP server as a baseline.
    */
   async http(): Promise<readonly Contestant[]> {
     const system = await this.system('http')
@@ -108,6 +109,10 @@ export class Stage {
       await this.#startContestant(
         { name: 'http', system, driver, workloads: ['read', 'put'], remarks },
         { prefix: 'http ' },
+      ),
+      await this.#startContestant(
+        { name: 'http + Idempotency-Key', system, driver: 'http-idempotent', workloads: ['put'], remarks: [] },
+        { prefix: 'idempotent ' },
       ),
       await this.#startContestant({
         name: 'library',
@@ -135,8 +140,7 @@ export class Stage {
   async etcd(): Promise<Contestant<WatchableSystem> | null> {
     const system = await this.etcdSystem()
     if (system === null) return null
-    const light =
-      'etcd (light) uses our lightweight gRPC client instead of a Go client, with four connections to the leader.'
+    const light = 'etcd (light) uses our lightweight gRPC client, with four connections to the leader.'
     return this.#startContestant({
       name: 'etcd (light)',
       system,
@@ -160,6 +164,8 @@ export class Stage {
         const light = this.#options.compare.includes('etcd-clients') ? null : await this.etcd()
         return light === null ? [] : [light]
       }
+      case 'etcd-go':
+        return this.#etcdGo()
       case 'etcd-clients':
         return this.#etcdClients()
       case 'redis':
@@ -191,6 +197,20 @@ export class Stage {
         ]
       }
     }
+  }
+
+  async #etcdGo(): Promise<readonly Contestant[]> {
+    if (!(await buildGoLoad())) {
+      this.absent.push("etcd's Go client is not installed (Debian: apt-get install golang-go golang-etcd-server-dev).")
+      return []
+    }
+    const system = await this.etcdSystem()
+    if (system === null) return []
+    const remarks = [`etcd (Go) uses etcd's official client, connected to the leader. ${ETCD_WRITE_NOTE}`]
+    const workloads = ['rmw', 'put', 'read', 'update'] as const
+    return [
+      await this.#startContestant({ name: 'etcd (Go)', system, driver: 'etcd', usesGo: true, workloads, remarks }),
+    ]
   }
 
   async #etcdClients(): Promise<readonly Contestant[]> {
@@ -288,12 +308,13 @@ export class Stage {
   }
 
   async #startContestant<S extends System>(entry: Entry<S>, keys: Partial<KeyOptions> = {}): Promise<Contestant<S>> {
-    const { driver, connections, ...contestant } = entry
+    const { driver, connections, usesGo, ...contestant } = entry
     const { callers: counts, loadProcesses, overload } = this.#options
     const { addresses, access, died } = entry.system
     const setup: Setup = {
       driver,
       connections,
+      usesGo,
       addresses,
       access,
       keys: this.#keys(keys),

@@ -43,6 +43,8 @@ export interface Task {
   readonly callers: number
   /** Total calls per second across all processes. Default: no limit. */
   readonly rate?: number
+  /** Whether latency is measured from the actual start of a call, instead of the start that `rate` schedules. */
+  readonly isTimedFromCall?: boolean
   readonly keepsTimes?: boolean
 }
 
@@ -88,6 +90,7 @@ export class Load {
   readonly #operations = new NumbersLog()
   readonly #times = new NumbersLog()
   #keepsTimes = false
+  #isTimedFromCall = false
   #unknownWrites: number[] = []
   #failures = new Map<string, number>()
   #running: Promise<void> = Promise.resolve()
@@ -127,9 +130,10 @@ export class Load {
   }
 
   /** Starts this process's share of the callers. If a caller throws an error, `look` and `stop` rethrow it. */
-  start({ workload, callers, rate, keepsTimes = false }: Task): void {
+  start({ workload, callers, rate, isTimedFromCall = false, keepsTimes = false }: Task): void {
     this.#isRunning = true
     this.#keepsTimes = keepsTimes
+    this.#isTimedFromCall = isTimedFromCall
     const { index, of } = this.#processIndex
     const own = Array.from({ length: callers }, (_, n) => n).filter((n) => n % of === index)
     const strides = own.map((first) => (this.#driver.ownKeys ? { first, step: callers } : EVERY_KEY))
@@ -204,7 +208,12 @@ export class Load {
   /** Makes one call to the system under test. Resolves with false once the load has been stopped. */
   #call(workload: Workload | CounterWorkload, stride: Stride): Promise<boolean> {
     if (this.#pacer === null) return this.#callDue(workload, stride, performance.now())
-    return this.#pacer.turn().then((dueMs) => this.#isRunning && this.#callDue(workload, stride, dueMs))
+    return this.#pacer
+      .turn()
+      .then(
+        (dueMs) =>
+          this.#isRunning && this.#callDue(workload, stride, this.#isTimedFromCall ? performance.now() : dueMs),
+      )
   }
 
   /**

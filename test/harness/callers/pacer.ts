@@ -1,4 +1,4 @@
-/** How often the pacer checks whether waiting callers are due to run, in ms. */
+/** The minimum time between two checks for waiting callers that are due to run, in ms. */
 const TICK_MS = 1
 
 /**
@@ -10,11 +10,11 @@ export class Pacer {
   readonly #intervalMs: number
   #nextMs = performance.now()
   #waiting: ((dueMs: number) => void)[] = []
-  readonly #timer: NodeJS.Timeout
+  #timer: NodeJS.Timeout
 
   constructor(perSecond: number) {
     this.#intervalMs = 1_000 / perSecond
-    this.#timer = setInterval(() => this.#tick(), TICK_MS)
+    this.#timer = setTimeout(() => this.#tick(), TICK_MS)
   }
 
   /** Waits until the next call is due, and returns the time for which that call was scheduled. */
@@ -24,7 +24,7 @@ export class Pacer {
 
   /** Releases all waiting callers. */
   stop(): void {
-    clearInterval(this.#timer)
+    clearTimeout(this.#timer)
     for (const resolve of this.#waiting.splice(0)) resolve(performance.now())
   }
 
@@ -36,5 +36,6 @@ export class Pacer {
       this.#nextMs += this.#intervalMs
     }
     this.#waiting.splice(0, count)
+    this.#timer = setTimeout(() => this.#tick(), Math.max(TICK_MS, this.#nextMs - nowMs))
   }
 }

@@ -1,3 +1,4 @@
+import { goLoad } from '../systems/etcd-go.ts'
 import type { Driver, DriverOptions } from './driver.ts'
 import { type KeyOptions, Keys } from './keys.ts'
 import { Load, type ProcessIndex } from './load.ts'
@@ -11,6 +12,7 @@ const DRIVERS = {
   'decree-strings': async (options) => (await import('../systems/decree-driver.ts')).openDecree(options, 'strings'),
   'decree-reads': async (options) => (await import('../systems/decree-driver.ts')).openDecree(options, 'reads'),
   'http-keys': async (options) => (await import('../systems/http-keys-driver.ts')).openHttpKeys(options),
+  'http-idempotent': async (options) => (await import('../systems/http-keys-driver.ts')).openHttpKeys(options, true),
   etcd: async (options) => (await import('../systems/etcd-driver.ts')).openEtcd(options),
   etcd3: async (options) => (await import('../systems/etcd3-driver.ts')).openEtcd3(options),
   'etcd-http': async (options) => (await import('../systems/etcd-http-driver.ts')).openEtcdHttp(options),
@@ -24,6 +26,8 @@ const DRIVERS = {
 export interface Setup extends Omit<DriverOptions, 'keys'> {
   readonly driver: keyof typeof DRIVERS
   readonly keys: KeyOptions
+  /** Whether the callers use etcd's Go client. The driver then only fills the keys and reads them back. */
+  readonly usesGo?: boolean | undefined
 }
 
 /** A message from the parent: first the setup, then method calls. */
@@ -50,6 +54,7 @@ async function perform(request: Request): Promise<unknown> {
     const { driver, ...setup } = request.setup
     const keys = new Keys(setup.keys)
     load = new Load(await DRIVERS[driver]({ ...setup, keys }), keys, request.place)
+    if (setup.usesGo === true) Object.assign(load, goLoad({ ...setup, keys }, request.place))
     return null
   }
   const method = load?.[request.method] as ((...args: readonly unknown[]) => unknown) | undefined

@@ -1,3 +1,4 @@
+import { randomUUID } from 'node:crypto'
 import { textOf } from '../callers/documents.ts'
 import { type Answer, type Driver, type DriverOptions, FailedCall } from '../callers/driver.ts'
 import { HttpLine } from './http-line.ts'
@@ -10,8 +11,14 @@ interface Entry {
   readonly outcome?: 'none' | 'unknown'
 }
 
-/** Reads and writes single keys over HTTP on one node, with one connection per caller. */
-export async function openHttpKeys({ addresses: [address = ''], keys }: DriverOptions): Promise<Driver> {
+/**
+ * Reads and writes single keys over HTTP on one node, with one connection per caller. If `isIdempotent` is set, each
+ * write has a new `Idempotency-Key`.
+ */
+export async function openHttpKeys(
+  { addresses: [address = ''], keys }: DriverOptions,
+  isIdempotent = false,
+): Promise<Driver> {
   const idle: HttpLine[] = []
   const freeLine = (): HttpLine => {
     for (let line = idle.pop(); line !== undefined; line = idle.pop()) if (line.isOpen) return line
@@ -19,7 +26,8 @@ export async function openHttpKeys({ addresses: [address = ''], keys }: DriverOp
   }
   const ask = async (method: string, key: number, sent?: string): Promise<Entry> => {
     const line = freeLine()
-    const { status, body } = await line.request(method, `/v1/kv/${encodeURIComponent(keys.nameOf(key))}`, sent)
+    const headers = isIdempotent && method === 'PUT' ? `Idempotency-Key: ${randomUUID()}\r\n` : ''
+    const { status, body } = await line.request(method, `/v1/kv/${encodeURIComponent(keys.nameOf(key))}`, sent, headers)
     idle.push(line)
     const entry = JSON.parse(body) as Entry
     if (status >= 300) throw new FailedCall(String(entry.code), entry.outcome === 'unknown', body)

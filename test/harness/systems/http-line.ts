@@ -37,9 +37,10 @@ export class HttpLine {
     return !this.#socket.destroyed && !this.#socket.readableEnded
   }
 
-  request(method: string, path: string, body = ''): Promise<HttpResponse> {
+  /** Each line of `headers` must end with CRLF. */
+  request(method: string, path: string, body = '', headers = ''): Promise<HttpResponse> {
     const about = body === '' ? '' : `Content-Type: application/json\r\nContent-Length: ${Buffer.byteLength(body)}\r\n`
-    this.#socket.write(`${method} ${path} HTTP/1.1\r\nHost: ${this.#host}\r\n${about}\r\n${body}`)
+    this.#socket.write(`${method} ${path} HTTP/1.1\r\nHost: ${this.#host}\r\n${headers}${about}\r\n${body}`)
     return new Promise((resolve, reject) => {
       this.#waiting = { resolve, reject }
     })
