@@ -122,8 +122,8 @@ export class Core {
   }
 
   /** How many ticks the caller may sleep before the core next has work to do. See `restTicks` in rest.ts. */
-  get restTicks(): number {
-    return restTicks(this.#state, this.#options, this.#rules)
+  restTicks(deferredWrites = 0): number {
+    return restTicks(this.#state, this.#options, this.#rules, deferredWrites)
   }
 
   step(event: Event): Effects {

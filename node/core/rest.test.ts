@@ -26,37 +26,37 @@ function cluster(options: Partial<CoreOptions> = {}) {
 
 function expectNoEffectsWhileAsleep(core: Core): void {
   const fork = core.fork(copyState)
-  for (let tick = 1; tick < core.restTicks; tick += 1) {
+  for (let tick = 1; tick < core.restTicks(); tick += 1) {
     expect(fork.step({ type: 'tick' })).toEqual({ persist: null, send: [], notices: [] })
   }
 }
 
 test('an idle leader sleeps until its next heartbeat, and a follower until that heartbeat is overdue', () => {
   const { leader, follower, pass } = cluster()
-  expect([leader.restTicks, follower.restTicks]).toEqual([5, 7])
+  expect([leader.restTicks(), follower.restTicks()]).toEqual([5, 7])
   pass()
-  expect([leader.restTicks, follower.restTicks]).toEqual([4, 6])
+  expect([leader.restTicks(), follower.restTicks()]).toEqual([4, 6])
 })
 
 test('a leader with a slot in flight does not sleep', () => {
   const { leader } = cluster()
   leader.step({ type: 'propose', body: Uint8Array.of(1), count: 1 })
-  expect(leader.restTicks).toBe(1)
+  expect(leader.restTicks()).toBe(1)
 })
 
 test('a follower that cannot reach its leader does not sleep', () => {
   const { leader, follower } = cluster()
   follower.step({ type: 'unreachable', node: leader.state.id })
-  expect(follower.restTicks).toBe(1)
+  expect(follower.restTicks()).toBe(1)
 })
 
 test('a follower does not sleep while a write is pending', () => {
   const { leader, follower } = cluster()
   const { send } = leader.step({ type: 'propose', body: Uint8Array.of(1), count: 1 })
   const { persist } = follower.step({ type: 'message', message: send.find(({ to }) => to === follower.state.id)! })
-  expect(follower.restTicks).toBe(1)
+  expect(follower.restTicks()).toBe(1)
   follower.step({ type: 'persisted', token: persist!.token })
-  expect(follower.restTicks).toBe(7)
+  expect(follower.restTicks()).toBe(7)
 })
 
 test('no handoff starts on a tick that the host may sleep through', () => {

@@ -9,14 +9,14 @@ const OVERDUE_TICKS = 2
  * Returns the number of ticks until the core next has work to do, at least 1.
  *
  * To save wakeups, the host may sleep for that long. When it wakes, it must deliver the deferred ticks before any other
- * event.
+ * event. `deferredWrites` is the number of write batches that the host has not started to persist.
  */
-export function restTicks(state: Readonly<State>, options: CoreOptions, rules: Rules): number {
+export function restTicks(state: Readonly<State>, options: CoreOptions, rules: Rules, deferredWrites: number): number {
   const { phase, tick } = state
   if (state.sync !== null || state.marks.complete < state.knownChosen) return 1
   // Do not sleep during a write, because a slow disk can stall the whole process. The host would mistake the stall for
   // sleep and deliver the missed ticks instead of dropping them. Healthy peers could then appear to have timed out.
-  if (state.durableToken < state.token) return 1
+  if (state.durableToken + deferredWrites < state.token) return 1
   if (phase.type === 'leading') {
     const heartbeatAt = tick - (tick % options.heartbeatTicks) + options.heartbeatTicks
     if (!isIdle(state, phase, heartbeatAt - options.suspectTicksMax, rules)) return 1

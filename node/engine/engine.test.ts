@@ -116,6 +116,7 @@ test("a merge shares the next vote's sync, unless a message needs it or no vote 
   accept(3)
   expect(sent.at(-1)).toMatchObject({ message: { body: { type: 'voted', slot: 3 } } })
   choose(4)
+  expect(engine.restTicks).toBeGreaterThan(1)
   for (let tick = 0; tick < DEFERRED_TICKS_MAX; tick += 1) engine.tick()
   expect([disk.syncs, engine.core!.state.durableComplete]).toEqual([6, 4])
 })

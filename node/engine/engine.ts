@@ -277,10 +277,12 @@ export class Engine {
    */
   get restTicks(): number {
     let ticks =
-      this.#core === null || this.#isStepping || this.watches.size > 0 || this.isDamaged ? 1 : this.#core.restTicks
+      this.#core === null || this.#isStepping || this.watches.size > 0 || this.isDamaged
+        ? 1
+        : this.#core.restTicks(this.#flushAtTick === null ? 0 : 1)
     // Guard the call, because `isQuiet` reads the store and can throw if the store is damaged.
     if (ticks > 1) this.#guarded(() => (ticks = this.#executor.isQuiet ? ticks : 1))
-    return Math.min(REST_TICKS_MAX, ticks)
+    return Math.min(REST_TICKS_MAX, ticks, Math.max(1, (this.#flushAtTick ?? Number.POSITIVE_INFINITY) - this.#ticks))
   }
 
   /** Advances the engine by one tick, which represents `TICK_MS` milliseconds. */
