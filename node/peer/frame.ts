@@ -1,5 +1,6 @@
 import { PeerFrame, type PeerHello } from '../../proto/gen/decree/v1/peer.ts'
 import { encodedBy, encodeToSharedBuffer } from '../../proto/wire/encode.ts'
+import { WireReader } from '../../proto/wire/reader.ts'
 import { ProtocolError } from '../codec/protocol-error.ts'
 import type { MessageBody } from '../core/index.ts'
 import { LIMITS } from '../shared/limits.ts'
@@ -83,7 +84,7 @@ export function decodeFrame(frame: Uint8Array): {
   readonly messages: readonly PeerMessage[]
 } {
   try {
-    const { hello, messages } = PeerFrame.decode(frame)
+    const { hello, messages } = PeerFrame.decode(new WireReader(frame))
     return { hello, messages: messages.map(decodePeerMessage) }
   } catch (error) {
     if (error instanceof ProtocolError) throw error
