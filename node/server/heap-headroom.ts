@@ -1,11 +1,16 @@
 import { constants, type NodeGCPerformanceDetail, PerformanceObserver } from 'node:perf_hooks'
 import { getHeapSpaceStatistics, setFlagsFromString } from 'node:v8'
+import { ownMemoryBytes } from '../runtime/process-memory.ts'
 
 /** The range of the headroom, which is roughly how much garbage may accumulate between two full collections. */
 const HEADROOM_BYTES_MIN = 8 * 1024 * 1024
 const HEADROOM_BYTES_MAX = 64 * 1024 * 1024
 /** The headroom is adjusted so that full collections are about this far apart. */
 const INTERVAL_MS = 4_000
+/** A larger heap keeps V8's default behavior. */
+const HEAP_BYTES_MAX = 128 * 1024 * 1024
+/** A process that uses less memory than this does not trade CPU time for memory. */
+const SAVING_BYTES_MIN = 192 * 1024 * 1024
 
 /**
  * Adapts the growth of the heap between full garbage collections to the load. The setting affects the whole process,
@@ -26,6 +31,8 @@ export function keepHeapHeadroom(): void {
       const oldSpaces = getHeapSpaceStatistics().filter(({ space_name }) => !space_name.startsWith('new_'))
       const heapBytes = oldSpaces.reduce((sum, { space_used_size }) => sum + space_used_size, 0)
       setFlagsFromString(`--heap-growing-percent=${growingPercent(heapBytes, headroomBytes)}`)
+      const isSaving = savesMemory(heapBytes, headroomBytes, ownMemoryBytes())
+      setFlagsFromString(isSaving ? '--optimize-for-size' : '--no-optimize-for-size')
     }
   }).observe({ entryTypes: ['gc'] })
 }
@@ -35,7 +42,15 @@ export function nextHeadroom(bytes: number, elapsedMs: number): number {
   return Math.max(HEADROOM_BYTES_MIN, Math.min(HEADROOM_BYTES_MAX, 2 * bytes, (bytes * INTERVAL_MS) / elapsedMs))
 }
 
+/**
+ * Whether V8 should shrink the young generation and compact the old one. By default, it commits more than twice the
+ * live heap. A node that needs much headroom is too busy for the additional collections.
+ */
+export function savesMemory(heapBytes: number, headroomBytes: number, processBytes: number): boolean {
+  return processBytes >= SAVING_BYTES_MIN && heapBytes <= HEAP_BYTES_MAX && headroomBytes < HEADROOM_BYTES_MAX / 2
+}
+
 /** Returns the value for V8's `--heap-growing-percent` flag. For large heaps it is 0, which selects V8's default. */
 export function growingPercent(heapBytes: number, headroomBytes: number): number {
-  return heapBytes > 2 * HEADROOM_BYTES_MAX ? 0 : Math.min(400, Math.round((100 * headroomBytes) / heapBytes))
+  return heapBytes > HEAP_BYTES_MAX ? 0 : Math.min(400, Math.round((100 * headroomBytes) / heapBytes))
 }
