@@ -31,9 +31,7 @@ const DEFAULTS = { revision: 0, limit: 0, reverse: false, keysOnly: false, count
  * server keeps no history. With `needsHistory: false`, every server returns one page of the current state.
  */
 export function readRows(session: Pick<Connection, 'execute'>, query: Query, options?: CallOptions): Promise<RowsPage> {
-  const { needsHistory = true } = query
-  const released = needsHistory && queryAsProgram({ ...DEFAULTS, ...query })
-  return requestRows((operation) => session.execute(released || operation, false, options), query, !needsHistory)
+  return requestRows((operation) => session.execute(operation, false, options), { needsHistory: true, ...query })
 }
 
 /** Sends a query. If `asksOldHistory` is false, the caller handles the rejection by a node up to 0.2.0. */

@@ -45,7 +45,7 @@ export interface ProgramCall {
   readonly text: string
   readonly parameters: ReadonlyMap<string, Value>
   /** If true, the result omits the values that the program read. Default: false. */
-  readonly omitsReads?: boolean
+  readonly omitsReads?: boolean | undefined
 }
 
 /** A request to run a stored program. */

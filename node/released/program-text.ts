@@ -13,8 +13,7 @@ export function kindOfText(
   const mode = text.startsWith(READ_ONLY_PREFIX) ? 'readonly' : text.startsWith(WRITE_PREFIX) ? 'write' : 'undeclared'
   const name = calledName(text.slice(PREFIXES[mode].length))
   if (name !== undefined) return { type: 'call', name, module: name.slice(0, name.indexOf('.')), parameters, mode }
-  const program = { type: 'program', text: upgradeEtcdProgram(text), parameters } as const
-  return omitsReads ? { type: 'program', text: program.text, parameters, omitsReads } : program
+  return { type: 'program', text: upgradeEtcdProgram(text), parameters, omitsReads: omitsReads || undefined }
 }
 
 export function textOfKind(kind: ProgramCall | NamedCall): string {

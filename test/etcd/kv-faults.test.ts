@@ -35,8 +35,10 @@ function callWith(
   intercept: (program: Program, execute: Execute) => Promise<ProgramResult>,
   hasLeader = true,
 ): EtcdCall {
-  const execute = (program: Program, mayWrite: boolean) =>
-    intercept(program, (changed) => node.session.execute(changed, mayWrite))
+  const execute = (sent: Program | { $case: 'rows'; value: Program['rows'] }, mayWrite: boolean) =>
+    intercept('$case' in sent ? { text: '', parameters: [], rows: sent.value } : sent, (changed) =>
+      node.session.execute(changed, mayWrite),
+    )
   const use = (act: (pooled: object) => unknown) => act({ session: { execute } })
   const sessions = {
     admission: { status: async () => ({ members: [] }) },
