@@ -71,7 +71,8 @@ const EMPTY_PROGRAM = { type: 'program', text: '', parameters: new Map() } as co
 /** Submits a client's request to the node. `passOn` is true if the client asked for forwarding to the leader. */
 export function submitTo(handler: ApiHandler, request: Request, respond: Respond, passOn = false): void {
   const { kind } = request
-  if (kind.type !== 'rows' || (handler.history === undefined && !needsHistory(kind.query)))
+  // Prefer the executor, because the history makes reads wait while this node is catching up.
+  if (kind.type !== 'rows' || !(needsHistory(kind.query) || (kind.query.local && handler.history !== undefined)))
     return submitOrForward(handler, request, respond, passOn)
   const confirm = (confirmed: Respond): void =>
     submitOrForward(handler, { ...request, kind: EMPTY_PROGRAM }, confirmed, passOn)

@@ -4,6 +4,7 @@ import { WireReader } from '../../proto/wire/reader.ts'
 import { callerWith, type Holder, UNRESTRICTED_HOLDER } from '../access/index.ts'
 import { failed, type Request, type Respond } from '../exec/requests.ts'
 import { TestNode } from '../watch/testing/fixture.ts'
+import { type ApiHandler, submitTo } from './handler.ts'
 import { readBody } from './requests.ts'
 import { serveRows } from './rows.ts'
 
@@ -72,4 +73,13 @@ test.each([
     ...fields,
   }).finish()
   expect(() => readBody('idempotent', new WireReader(bytes), bytes.length)).toThrow(message)
+})
+
+test('a read of the current state does not wait for the history', async () => {
+  const { history } = await TestNode.open()
+  history.window.close()
+  const submit = vi.fn()
+  const request: Request = { ...REQUEST, kind: { type: 'rows', query: { ...QUERY, ranges: [] } } }
+  submitTo({ history, submit } as unknown as ApiHandler, request, vi.fn())
+  expect(submit.mock.calls[0]?.[0]).toBe(request)
 })

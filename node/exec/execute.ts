@@ -138,9 +138,9 @@ function write(
   const { session, number } = request
   if (tryAnswerFromRecord(term, session, number, respond, context)) return true
   if (respondIfRejected(checkNotRestoring(term), term, respond)) return true
-  const claim = request.claim && claimId(term, request, request.claim, context)
-  if (claim === 'batch full') return false
-  if (claim === 'reused') return respondIfRejected(ID_REUSED, term, respond)
+  const { claim } = request
+  const claimed = claim && claimStatus(term, request, claim)
+  if (claimed === 'reused') return respondIfRejected(ID_REUSED, term, respond)
   const ran = runWork(term, work, call, guard, context)
   if (call.type === 'call' || program?.usesExpiry) {
     const refusal = checkEntryFeatures(ran.writes.values(), term.layers.view, context.memberBelow)
@@ -153,31 +153,24 @@ function write(
   ) {
     return rejectStorageFull(term, request, context.shortage, respond, context)
   }
+  if (claim && claimed === 'new' && !recordClaim(term, request, claim, context)) return false
   return record(term, request, number, withDeletionMarks(ran, term.layers, context.options), respond, context)
 }
 
-/** Records the fingerprint of the first request with an id, and compares the fingerprints of later requests with it. */
-function claimId(
-  term: Term,
-  request: Request,
-  claim: Claim,
-  context: ExecutionContext,
-): 'held' | 'reused' | 'batch full' {
-  const session = sessionOfClaim(claim, request.caller)
-  const known = lookUp(term.layers, session, 1)
-  if (known.type === 'recorded') {
-    const first = decodeResult(known.result)
-    return first.type === 'committed' && first.value === claim.fingerprint ? 'held' : 'reused'
-  }
+/** Compares a request's fingerprint with that of the first request with the same id. */
+function claimStatus({ layers }: Term, { caller }: Request, claim: Claim): 'new' | 'held' | 'reused' {
+  const known = lookUp(layers, sessionOfClaim(claim, caller), 1)
+  if (known.type !== 'recorded') return 'new'
+  const first = decodeResult(known.result)
+  return first.type === 'committed' && first.value === claim.fingerprint ? 'held' : 'reused'
+}
+
+/** Records the fingerprint of the first request with an id. Returns false if the batch is full. */
+function recordClaim(term: Term, request: Request, claim: Claim, context: ExecutionContext): boolean {
   const { revision } = term.layers
-  const ran = runWithoutWrites({
-    type: 'committed',
-    revision,
-    reads: new Map(),
-    value: claim.fingerprint,
-    complete: true,
-  })
-  return record(term, { ...request, session }, 1, ran, () => {}, context) ? 'held' : 'batch full'
+  const result: Result = { type: 'committed', revision, reads: new Map(), value: claim.fingerprint, complete: true }
+  const session = sessionOfClaim(claim, request.caller)
+  return record(term, { ...request, session }, 1, runWithoutWrites(result), () => {}, context)
 }
 
 /**

@@ -25,8 +25,11 @@ export function readRows(layers: Layers, query: RowsQuery, guard: Guard | undefi
   try {
     if (page.read(Number.POSITIVE_INFINITY) === 'half deleted') throw new OwnerBeingDeleted()
   } catch (error) {
-    if (error instanceof DamagedRowError && error.isLost) return lostRowFailure(error, guard === undefined)
-    throw error
+    if (!(error instanceof DamagedRowError)) throw error
+    // A damaged row after the end of the page concerns only the next page.
+    if (page.isFull) page.more = true
+    else if (error.isLost) return lostRowFailure(error, guard === undefined)
+    else throw error
   }
   return pageResult(page, layers.revision, guard)
 }

@@ -73,14 +73,15 @@ export class PageReader<State extends ReadableState = PastState> implements Page
     let rows = 0
     for (let range = this.#ranges.pop(); range !== undefined; range = this.#ranges.pop()) {
       const [prefix, from, to = '', isReverse = false] = range
-      const wasFull = this.#isFull
+      const wasFull = this.isFull
       for (const [key, entry] of this.state.scan(range, wasFull && marked.size === 0)) {
-        if (entry !== undefined && marked.has(entry.owner ?? key)) return 'half deleted'
+        const isNeeded = !wasFull || this.#query.count
+        if (isNeeded && entry !== undefined && marked.has(entry.owner ?? key)) return 'half deleted'
         rows += entry === undefined ? 1 : this.#add(key, entry)
         if (this.more && !this.#query.count) return 'done'
         // Interrupt the scan after `rowsMax` rows, or when the page fills up. Once the page is full, we only need to
         // count keys, so we switch to a cheaper scan that skips the values.
-        if (rows < rowsMax && this.#isFull === wasFull) continue
+        if (rows < rowsMax && this.isFull === wasFull) continue
         this.#ranges.push(isReverse ? [prefix, from, key, true] : [prefix, successorKey(key), to])
         break
       }
@@ -89,7 +90,7 @@ export class PageReader<State extends ReadableState = PastState> implements Page
     return 'done'
   }
 
-  get #isFull(): boolean {
+  get isFull(): boolean {
     return this.entries.length >= this.#query.limit || this.bytes >= PAGE_BYTES
   }
 
@@ -97,7 +98,7 @@ export class PageReader<State extends ReadableState = PastState> implements Page
   #add(key: string, entry: PatchEntry): number {
     const { count, keysOnly } = this.#query
     if (count) this.count += 1
-    if (this.#isFull) {
+    if (this.isFull) {
       this.more = true
       return 1
     }

@@ -48,3 +48,17 @@ test.each([
   expect(await send(second, 'another')).toEqual([ID_REUSED])
   expect(leader.view.get('n')?.value).toBe(1n)
 })
+
+test('a request that is rejected because storage is full records no claim', async () => {
+  const leader = await createTestLeader()
+  onTestFinished(() => leader.close())
+  leader.executor.shortage = 'the disk is full'
+  const claim = { id: 'id', fingerprint: 'one' }
+  const kind = kindOfText('put "a" 1;', new Map())
+  const responses: Response[] = []
+  const request = { session: claimedSession(claim), number: 1, acked: 0, deadlineMs: 1_000, kind, claim }
+  leader.executor.submit(request, (response) => responses.push(response), 0)
+  await leader.decree()
+  expect(responses).toMatchObject([{ code: 'overloaded' }])
+  expect(leader.view.held.sessions).toBe(0)
+})

@@ -81,7 +81,7 @@ export class HistoryReader {
     })
   }
 
-  /** Reads through the executor, as a node without a history does. Followers redirect or forward the request. */
+  /** Reads through the executor, as an ordinary scan does. Followers redirect or forward the request. */
   #readOnLeader(query: RowsQuery): void {
     const { machines, truth, schedule, caller, witness } = this.#world
     const machine = this.#random.pick(machines)
@@ -104,7 +104,7 @@ export class HistoryReader {
         ({ key, value, owner, ...rest }) =>
           [key, { ...rest, value: value ? trustedValue(value) : null, owner: owner || key }] as const,
       )
-      this.#check(machine, query, response.revision, { ...rows, entries, bytes: 0 })
+      this.#check(machine, query, response.revision, { ...rows, entries, bytes: 0 }, true)
       if (entries.length > 0) witness.record('range read by the executor')
     }
     machine.submit(
@@ -121,7 +121,7 @@ export class HistoryReader {
       throw new Failure('history', `a read failed: ${message}`)
   }
 
-  #check({ name }: Machine, query: RowsQuery, revisionMin: number, page: Page): void {
+  #check({ name }: Machine, query: RowsQuery, revisionMin: number, page: Page, mayGuess = false): void {
     const { watches } = this.#world.truth
     const fail = (what: string): never => {
       throw new Failure('history', `${name} at revision ${page.revision} ${what}; asked for ${JSON.stringify(query)}`)
@@ -134,7 +134,9 @@ export class HistoryReader {
     const found = page.entries.map(([key, entry]) => [key, textOf(entry)])
     const expected = all.slice(0, query.limit)
     if (!isDeepStrictEqual(found, expected)) fail(`returned ${found.join('; ')} instead of ${expected.join('; ')}`)
-    if (page.more !== all.length > query.limit) fail(`returned more: ${page.more}`)
+    // The executor does not wait for a damaged row after a full page, although the row could be a tombstone.
+    const isGuess = mayGuess && page.more && found.length === query.limit
+    if (!isGuess && page.more !== all.length > query.limit) fail(`returned more: ${page.more}`)
     if (query.count && page.count !== all.length) fail(`counted ${page.count} keys instead of ${all.length}`)
     const isMarked = (key: string) => state.get(key)?.split(' ')[2] === String(BEING_DELETED_EXPIRY)
     if (page.entries.some(([key, { owner = key }]) => isMarked(owner))) fail('showed a half-deleted owner')

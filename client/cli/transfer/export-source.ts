@@ -4,8 +4,8 @@ import { liveEntriesOf } from '../../admin/backup/entries.ts'
 import { openBackup } from '../../admin/backup/reader.ts'
 import { withConnection } from '../../admin/diagnosis.ts'
 import { DecreeError } from '../../errors.ts'
-import { scanPages } from '../../history/entries.ts'
-import { createRequester, type Request } from '../../program/requests.ts'
+import { requestOf, scanPages } from '../../history/entries.ts'
+import type { Request } from '../../program/requests.ts'
 import type { FoundEntry } from '../../program/scan.ts'
 import { snapshotEntries } from '../../watch/moment.ts'
 import type { Connect } from '../connect-with-progress.ts'
@@ -33,8 +33,7 @@ export type WithSource = <T>(prefix: string, act: (source: ExportSource) => Prom
 export function fromCluster(connect: Connect, timeoutMs: number | undefined): WithSource {
   return async (prefix, act) =>
     withConnection(await connect(false), async (session) => {
-      const ask = createRequester(session)
-      const request: Request = (program) => ask(program, { timeoutMs })
+      const request = requestOf(session, { timeoutMs })
       const found = await snapshotEntries(session, request, prefix).catch((error: unknown) => {
         if (error instanceof DecreeError && PAGING_FALLBACK_CODES.has(error.code)) return error
         throw error
