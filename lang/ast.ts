@@ -18,41 +18,81 @@ export interface ProgramNode extends Node {
   readonly body: Block
 }
 
-/** A module: the `module name;` header followed by program declarations. */
+/** A module: the `module name;` header followed by declarations of types and programs. */
 export interface ModuleNode extends Node {
   readonly type: 'module'
   readonly name: string
-  readonly programs: readonly Declaration[]
+  readonly types: readonly TypeDeclaration[]
+  readonly programs: readonly DeclarationNode[]
+}
+
+/** A named type, `type name = definition;`. */
+export interface TypeDeclaration extends Node {
+  readonly name: string
+  readonly definition: TypeNode
+  /** The token index of the semicolon. */
+  readonly end: number
 }
 
 /**
  * A program declaration, `export program name(parameters): result { body }`. `result` is null if no result type is
  * declared.
  */
-export interface Declaration extends Node {
+export interface DeclarationNode extends Node {
   readonly name: string
   readonly isExported: boolean
-  readonly parameters: readonly Field[]
-  readonly result: Type | null
+  readonly parameters: readonly FieldNode[]
+  readonly result: TypeNode | null
   readonly body: Block
   /** The token index of the closing brace. */
   readonly end: number
 }
 
-/** A parameter of a program, or a field of a record. */
+/** A parameter of a program, or a field of a record. If a field's name is `quoted`, then `name` is empty. */
+export interface FieldNode extends Node {
+  readonly name: string
+  readonly quoted?: Literal
+  readonly type: TypeNode
+}
+
+/**
+ * A type annotation. `[T]` is a list, `{[string]: T}` is a map with arbitrary keys, `{field: T}` is a record, `T?` is
+ * an optional value, and `"a" | "b"` is a union of strings.
+ */
+export type TypeNode =
+  | BuiltInType
+  | { readonly kind: 'list' | 'map' | 'optional'; readonly of: TypeNode }
+  | { readonly kind: 'record'; readonly fields: readonly FieldNode[] }
+  | { readonly kind: 'union'; readonly members: readonly Literal[] }
+  | { readonly kind: 'named'; readonly name: string; readonly at: number }
+
+interface BuiltInType {
+  readonly kind: 'string' | 'int' | 'float' | 'bool' | 'bytes' | 'any'
+}
+
+/**
+ * The meaning of a `TypeNode`. A named type is its definition with a `name`, and all its uses share one object. A
+ * traversal must stop at names or remember its results, because the expanded type can be exponentially large.
+ */
+export type Type = { readonly name?: string } & (
+  | BuiltInType
+  | { readonly kind: 'list' | 'map' | 'optional'; readonly of: Type }
+  | { readonly kind: 'record'; readonly fields: readonly Field[] }
+  | { readonly kind: 'union'; readonly values: readonly string[] }
+)
+
 export interface Field extends Node {
   readonly name: string
   readonly type: Type
 }
 
-/**
- * A type annotation. `[T]` is a list, `{[string]: T}` is a map with arbitrary keys, `{field: T}` is a record, and `T?`
- * is an optional value.
- */
-export type Type =
-  | { readonly kind: 'string' | 'int' | 'float' | 'bool' | 'bytes' | 'any' }
-  | { readonly kind: 'list' | 'map' | 'optional'; readonly of: Type }
-  | { readonly kind: 'record'; readonly fields: readonly Field[] }
+/** A program declaration whose types have been resolved (see `ResolvedModule`). */
+export interface Declaration extends Omit<DeclarationNode, 'parameters' | 'result'> {
+  readonly parameters: readonly Field[]
+  readonly result: Type | null
+  /** The variables that have a declared type. The type applies throughout the program. */
+  readonly variables: ReadonlyMap<string, Type>
+}
 
 export type Block = readonly Statement[]
 
@@ -97,6 +137,8 @@ export interface Delete extends Node {
 export interface Assignment extends Node {
   readonly type: 'assignment'
   readonly name: string
+  /** The type in `name: type = value`. */
+  readonly declared?: TypeNode
   readonly steps: readonly Step[]
   readonly operator: '=' | '+=' | '-='
   readonly value: Expression

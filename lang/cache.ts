@@ -154,7 +154,8 @@ export class ProgramCache {
    */
   #bind(text: string, known: CachedShape, { literals }: Scanned): Program {
     const program = new BoundProgram(text, known.key, known.shape, literals)
-    if (known.lastText === text || program.name !== undefined)
+    if (known.shape.withLiterals !== undefined) this.#texts.add(text, program, moduleProgramBytes(program))
+    else if (known.lastText === text || program.name !== undefined)
       this.#texts.add(text, program, TEXT_BYTES + text.length * TEXT_BYTES_PER_UNIT)
     else if (text.length <= 2 * known.key.length + LAST_TEXT_UNITS) known.lastText = text
     return program

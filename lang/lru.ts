@@ -72,3 +72,12 @@ interface Item<V> {
   readonly value: V
   readonly bytes: number
 }
+
+/** Caches the result of `compute` for as long as its argument is reachable. */
+export function memoize<Key extends object, Result>(compute: (key: Key) => Result): (key: Key) => Result {
+  const results = new WeakMap<Key, Result>()
+  return (key) => {
+    if (!results.has(key)) results.set(key, compute(key))
+    return results.get(key) as Result
+  }
+}

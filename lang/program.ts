@@ -82,7 +82,8 @@ export class BoundProgram implements Program {
   /**
    * Binds the literals from `text` to the compiled code. Throws a TokenError if a literal is invalid where it is used.
    */
-  constructor(text: string, shapeKey: string, compiled: Shape, literals: readonly Value[]) {
+  constructor(text: string, shapeKey: string, shape: Shape, literals: readonly Value[]) {
+    const compiled = shape.withLiterals?.(literals) ?? shape
     const { facts } = compiled
     bind(facts, literals)
     this.name = compiled.entry?.name

@@ -1,7 +1,9 @@
 import type { Assignment, Expression } from '../ast.ts'
 import { BuiltinCall } from '../builtins/call.ts'
 import { withPart } from '../builtins/collections.ts'
+import { abbreviate } from '../diagnostics/abbreviate.ts'
 import { TokenError } from '../errors.ts'
+import { conform, conformPart, type Expectation } from '../module/conform.ts'
 import { joinLists } from '../runtime/arithmetic.ts'
 import type { Frame } from '../runtime/frame.ts'
 import { opened, type Value } from '../value.ts'
@@ -13,16 +15,24 @@ import { compileExpression, slotOf } from './expressions.ts'
 import { isInPlaceCall } from './in-place.ts'
 import { checkNullConcatenation, OPERATIONS } from './operators.ts'
 
-/** Compiles an assignment. The caller is responsible for charging the fixed cost of executing a statement. */
+/**
+ * Compiles an assignment. The caller is responsible for charging the fixed cost of executing a statement.
+ *
+ * If the variable has a declared type, an update checks only the part that it changes. Otherwise, building a list in a
+ * loop would take quadratic time.
+ */
 export function compileAssignment(assignment: Assignment, scope: Scope): (frame: Frame) => void {
   const { name, steps, operator, value, at } = assignment
   const slot = slotOf(name, scope)
   const compile = (part: Expression): Evaluate => compileExpression(part, scope)
+  const type = scope.declaration?.variables.get(name)
+  const declared: Expectation | undefined = type && { type, subject: abbreviate(name), at, undeclared: 'keep' }
+  const checked = (whole: Value, frame: Frame): Value => (declared ? conform(whole, declared, frame.spend) : whole)
   const isInPlace = isInPlaceCall(assignment) && !scope.routines?.has(assignment.value.name)
-  const evaluate = isInPlace ? compileInPlaceCall(assignment, slot, compile) : compile(value)
+  const evaluate = isInPlace ? compileInPlaceCall(assignment, slot, compile, declared) : compile(value)
   if (operator === '=' && steps.length === 0) {
     return (frame) => {
-      frame.variables[slot] = evaluate(frame)
+      frame.variables[slot] = isInPlace ? evaluate(frame) : checked(evaluate(frame), frame)
     }
   }
   const apply = operator === '=' ? null : OPERATIONS[operator === '+=' ? '+' : '-']
@@ -41,10 +51,14 @@ export function compileAssignment(assignment: Assignment, scope: Scope): (frame:
       const old = frame.variables[slot] ?? null
       const list = opened(old)
       const more = isList(list) ? opened(right) : null
-      if (operator !== '+=' || !isList(list) || !isList(more)) frame.variables[slot] = changed(old, right, frame)
+      if (operator !== '+=' || !isList(list) || !isList(more))
+        frame.variables[slot] = checked(changed(old, right, frame), frame)
       else {
         frame.step(at)
-        assignOwned(frame, slot, joinLists(list, more, at, frame.spend, isOwned(frame, slot)))
+        const added = declared
+          ? more.map((item, index) => conformPart(item, [list.length + index], declared, frame.spend))
+          : more
+        assignOwned(frame, slot, joinLists(list, added, at, frame.spend, isOwned(frame, slot)))
       }
     }
   }
@@ -66,12 +80,21 @@ export function compileAssignment(assignment: Assignment, scope: Scope): (frame:
           : elementOf(holder, key, at, frame.spend)
     }
     let built = changed(old, right, frame)
+    // A container that is created implicitly may lack required fields, so it belongs to the changed part.
+    const changedDepth = declared && (holders.includes(EMPTY_MAP) ? holders.indexOf(EMPTY_MAP) : path.length)
     for (const { key, at } of path.toReversed()) {
+      if (declared && holders.length === changedDepth)
+        built = conformPart(
+          built,
+          path.slice(0, changedDepth).map((step) => step.key),
+          declared,
+          frame.spend,
+        )
       const holder = holders.pop() ?? null
       const mayChange = holders.length === 0 && isOwned(frame, slot)
       built = withPart(holder, key, built, new BuiltinCall('this assignment', frame, at), mayChange)
     }
-    assignOwned(frame, slot, built)
+    assignOwned(frame, slot, changedDepth === 0 ? checked(built, frame) : built)
   }
 }
 

@@ -18,7 +18,7 @@ export function compileRoutineCall({ args, at }: CallExpression, routine: Routin
       type: parameter.type,
       subject: `in the call of ${name}, the argument ${abbreviate(parameter.name)}`,
       at: args[index]?.at ?? at,
-      isExact: false,
+      undeclared: 'keep',
     }),
   )
   const cost = costs.call + Math.floor(routine.slots / costs.variablesPerUnit)
@@ -49,6 +49,6 @@ function checkArgument(value: Value, expectation: Expectation, frame: Frame): Va
 /** Wraps a return expression in a check of the declared result type, if any. Errors point to the token `at`. */
 export function compileResult(value: Evaluate, { result }: Declaration, at: number): Evaluate {
   if (result === null) return value
-  const expectation = { type: result, subject: 'the result', at, isExact: false }
+  const expectation: Expectation = { type: result, subject: 'the result', at, undeclared: 'keep' }
   return (frame) => conform(value(frame), expectation, frame.spend)
 }

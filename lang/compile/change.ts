@@ -1,7 +1,9 @@
 import { builtins } from '../builtins/index.ts'
 import { costs } from '../limits.ts'
+import { conformPart, type Expectation } from '../module/conform.ts'
 import type { Frame } from '../runtime/frame.ts'
-import type { Value } from '../value.ts'
+import { opened, type Value } from '../value.ts'
+import { isList } from '../values.ts'
 import type { Compile, Evaluate } from './evaluate.ts'
 import type { InPlaceCall } from './in-place.ts'
 
@@ -10,6 +12,7 @@ export function compileInPlaceCall(
   { value: { name, args, at } }: InPlaceCall,
   slot: number,
   compile: Compile,
+  declared: Expectation | undefined,
 ): Evaluate {
   const builtin = builtins.get(name)
   if (builtin?.change === undefined) throw new Error(`${name} has no in-place variant`)
@@ -21,6 +24,11 @@ export function compileInPlaceCall(
     // Check ownership only after evaluating the other arguments. They may create a second reference to the value, as in
     // `x = f(x, x)`.
     values[0] = frame.variables[slot] ?? null
+    if (declared !== undefined) {
+      // The new part is the last argument of both `set(x, k, v)` and `append(x, v)`.
+      const [part = null, old] = [values.pop(), opened(values[0])]
+      values.push(conformPart(part, [values[1] ?? (isList(old) ? old.length : 0)], declared, frame.spend))
+    }
     const mayChange = isOwned(frame, slot)
     frame.step(at, mayChange ? costs.step : costs.call)
     return assignOwned(frame, slot, mayChange ? change(values, frame, at) : builtin.call(values, frame, at))

@@ -182,6 +182,8 @@ class Checker {
         this.#facts.deletesRanges = !this.#facts.isStrict
         return this.#expression(statement.key)
       case 'assignment':
+        if (statement.declared !== undefined && this.#module === undefined)
+          throw new TokenError('syntax_error', 'a variable can have a type only in a module', statement.at)
         this.#declareVariable(statement.name)
         if (isInPlaceUpdate(statement)) this.#facts.changed.add(statement.name)
         this.#steps(statement.steps)

@@ -25,7 +25,8 @@ export function failureOf(match: MatchResult): { readonly offset: number; readon
  * Formats the expected tokens for an error message, summarizing groups of tokens with names such as `an expression`.
  */
 export function describeExpected(expected: ReadonlySet<string>): string {
-  if (expected.has('"program"')) return expected.has('"export"') ? 'a program declaration' : '"program"'
+  if (expected.has('"program"'))
+    return expected.has('"export"') ? 'a program declaration or a type declaration' : '"program"'
   const left = new Set(expected)
   const names: string[] = []
   groups ??= GROUPS.map(([name, rule, text]) => {
@@ -78,4 +79,4 @@ const SPACES = ['a space', 'a comment', '" "', '"\\t"', '"\\n"', '"\\r"', '"\\u0
  * Tokens that the grammar allows but does not require, e.g. `limit` after a scan. We mention them in an error message
  * only if nothing else was expected.
  */
-const OPTIONAL = new Set([END, ...'( ? for ttl from to after reverse limit'.split(' ').map((token) => `"${token}"`)])
+const OPTIONAL = new Set([END, ...'( ? | for ttl from to after reverse limit'.split(' ').map((token) => `"${token}"`)])

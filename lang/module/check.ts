@@ -1,8 +1,8 @@
-import type { Declaration, Field, ModuleNode, Type } from '../ast.ts'
+import type { Declaration } from '../ast.ts'
 import { check, type Facts } from '../compile/check.ts'
-import { abbreviate } from '../diagnostics/abbreviate.ts'
 import { exceeded, TokenError } from '../errors.ts'
 import { limits } from '../limits.ts'
+import { checkDistinct, checkName, type ResolvedModule } from './resolve.ts'
 
 /** A program that is declared in a module and has passed all static checks. */
 export interface CheckedProgram {
@@ -21,7 +21,7 @@ export interface CheckedProgram {
  * Checks a module's programs and the calls between them. Returns the programs in source order. Throws a TokenError if
  * the module is invalid.
  */
-export function checkModule(module: ModuleNode): readonly CheckedProgram[] {
+export function checkModule(module: ResolvedModule): readonly CheckedProgram[] {
   checkName(module)
   checkDistinct(module.programs, 'program')
   const programs = new Map(module.programs.map((declaration) => [declaration.name, declaration]))
@@ -30,7 +30,7 @@ export function checkModule(module: ModuleNode): readonly CheckedProgram[] {
   const visit = (declaration: Declaration, callers: readonly string[]): CheckedProgram => {
     const known = checked.get(declaration)
     if (known !== undefined) return known
-    checkSignature(declaration)
+    checkProgramName(declaration)
     const facts = check(declaration, { declaration, programs })
     const chain = [...callers, declaration.name]
     const callees = new Map<string, CheckedProgram>()
@@ -58,7 +58,7 @@ export function checkModule(module: ModuleNode): readonly CheckedProgram[] {
 }
 
 /** Returns the exported programs. Throws a TokenError if there are too many. */
-export function checkExports(module: ModuleNode, programs: readonly CheckedProgram[]): readonly CheckedProgram[] {
+export function checkExports(module: ResolvedModule, programs: readonly CheckedProgram[]): readonly CheckedProgram[] {
   const exported = programs.filter(({ declaration }) => declaration.isExported)
   const { length } = exported
   if (length > limits.exportsMax) throw exceeded('exportsMax', `exporting ${length} programs`, length, module.at)
@@ -91,9 +91,7 @@ export function transactionFacts(entry: CheckedProgram): Facts {
   }
 }
 
-type Named = Pick<Field, 'name' | 'at'>
-
-function checkSignature(declaration: Declaration): void {
+function checkProgramName(declaration: Declaration): void {
   checkName(declaration)
   if (declaration.name === 'expires') {
     throw new TokenError(
@@ -102,30 +100,6 @@ function checkSignature(declaration: Declaration): void {
       declaration.at,
     )
   }
-  checkFields(declaration.parameters, 'parameter')
-  if (declaration.result !== null) checkType(declaration.result)
-}
-
-function checkFields(fields: readonly Field[], kind: string): void {
-  checkDistinct(fields, kind)
-  for (const { type } of fields) checkType(type)
-}
-
-function checkType(type: Type): void {
-  if (type.kind === 'record') checkFields(type.fields, 'field')
-  else if ('of' in type) checkType(type.of)
-}
-
-function checkDistinct(items: readonly Named[], kind: string): void {
-  const seen = new Set<string>()
-  for (const { name, at } of items) {
-    if (seen.has(name)) throw new TokenError('syntax_error', `the ${kind} ${abbreviate(name)} is declared twice`, at)
-    seen.add(name)
-  }
-}
-
-function checkName({ name: { length }, at }: Named): void {
-  if (length > limits.nameLengthMax) throw exceeded('nameLengthMax', `a name of ${length} characters`, length, at)
 }
 
 function checkDepth(depth: number, at: number): void {

@@ -4,9 +4,10 @@ import { abbreviate } from '../diagnostics/abbreviate.ts'
 import { suggestion } from '../diagnostics/suggestion.ts'
 import { TokenError } from '../errors.ts'
 import { costs } from '../limits.ts'
+import { memoize } from '../lru.ts'
 import { Encoded, opened, type Value } from '../value.ts'
 import { isList, isMap, type Spend, typeName } from '../values.ts'
-import { formatType } from './signature.ts'
+import { formatDefinition, formatType, isWord } from './signature.ts'
 
 /** The type that a value is expected to have, with the context needed to report a mismatch. */
 export interface Expectation {
@@ -16,8 +17,8 @@ export interface Expectation {
   /** The parameter's name, if the value is an argument from the client. */
   readonly parameter?: string
   readonly at: number
-  /** Whether to reject records that have undeclared fields. */
-  readonly isExact: boolean
+  /** What to do with a record's undeclared fields. `drop` applies inside named types, and keeps them elsewhere. */
+  readonly undeclared: 'keep' | 'reject' | 'drop'
 }
 
 /**
@@ -31,22 +32,51 @@ export function conform(value: Value, expectation: Expectation, spend: Spend): V
   return new TypeCheck(expectation, spend).value(value, type)
 }
 
+/** Like `conform`, for the part of a value that the list indexes and map keys in `path` lead to. */
+export function conformPart(part: Value, path: readonly Value[], expectation: Expectation, spend: Spend): Value {
+  spend(costs.step)
+  const steps = path.map((step) => (typeof step === 'string' ? step : typeof step === 'object' ? 0 : Number(step)))
+  return new TypeCheck(expectation, spend, steps).value(part, steps.reduce(partType, expectation.type))
+}
+
+/** The type of a list's element, a map's value or a record's field. An undeclared field has the type `any`. */
+export function partType(declared: Type, step: number | string): Type {
+  const type = required(declared)
+  if (type.kind === 'record') return typesOf(type.fields).get(String(step)) ?? ANY
+  return 'of' in type ? type.of : ANY
+}
+
+/** Returns `T` for `T?`. */
+export function required(type: Type): Type {
+  return type.kind === 'optional' ? type.of : type
+}
+
 class TypeCheck {
   readonly #expectation: Expectation
   readonly #meter: Meter
   /** The list indexes and map keys that lead from the top-level value to the element being checked. */
-  readonly #path: (number | string)[] = []
+  readonly #path: (number | string)[]
+  #isInNamedType = false
 
-  constructor(expectation: Expectation, spend: Spend) {
+  constructor(expectation: Expectation, spend: Spend, path: (number | string)[] = []) {
+    this.#path = path
     this.#expectation = expectation
     this.#meter = new Meter(spend)
   }
 
   value(value: Value, declared: Type): Value {
     this.#meter.add(weights.visit)
-    const type = declared.kind === 'optional' ? declared.of : declared
+    const type = required(declared)
+    this.#isInNamedType ||= (declared.name ?? type.name) !== undefined
     if (type.kind === 'any' || (value === null && declared.kind === 'optional')) return value
     if (type.kind === 'float' && typeof value === 'bigint') return Number(value)
+    if (type.kind === 'union' && typeof value === 'string') {
+      this.#meter.add(value.length)
+      if (valuesOf(type.values).has(value)) return value
+      throw this.#error(
+        `must be ${abbreviate(formatDefinition(type), TYPE_LENGTH_MAX)}, not ${JSON.stringify(abbreviate(value))}`,
+      )
+    }
     if (typeName(value) !== (type.kind === 'record' ? 'map' : type.kind)) {
       throw this.#error(`must be ${abbreviate(formatType(declared), TYPE_LENGTH_MAX)}, not ${typeName(value)}`)
     }
@@ -59,7 +89,7 @@ class TypeCheck {
   }
 
   // `#list`, `#map` and `#record` check the elements of a container. They return a copy of the container if an int
-  // inside it was converted to a float, or undefined if nothing changed.
+  // inside it was converted to a float or a field was dropped, and undefined if nothing changed.
 
   #list(list: readonly Value[], type: Type): Value | undefined {
     let copy: Value[] | undefined
@@ -72,7 +102,7 @@ class TypeCheck {
     return copy
   }
 
-  #map(map: ReadonlyMap<string, Value>, typeOf: (key: string) => Type): Value | undefined {
+  #map(map: ReadonlyMap<string, Value>, typeOf: (key: string) => Type): Map<string, Value> | undefined {
     this.#meter.add(entriesWeight(map.size))
     let copy: Map<string, Value> | undefined
     for (const [key, item] of map) {
@@ -86,20 +116,24 @@ class TypeCheck {
   }
 
   #record(map: ReadonlyMap<string, Value>, fields: readonly Field[]): Value | undefined {
-    const types = fieldTypes.get(fields) ?? new Map(fields.map(({ name, type }) => [name, type]))
-    fieldTypes.set(fields, types)
+    const types = typesOf(fields)
+    const { undeclared } = this.#expectation
     const copy = this.#map(map, (key) => {
       const type = types.get(key)
-      if (type !== undefined || !this.#expectation.isExact) return type ?? ANY
+      if (type !== undefined || undeclared !== 'reject') return type ?? ANY
       throw this.#error(`has the unknown field ${JSON.stringify(abbreviate(key))}${suggestion(key, types.keys())}`)
     })
     for (const { name, type } of fields) if (!map.has(name)) this.#part(name, null, type)
-    return copy
+    if (undeclared !== 'drop' || !this.#isInNamedType) return copy
+    const declared = [...(copy ?? map)].filter(([key]) => types.has(key))
+    return declared.length === map.size ? copy : new Map(declared)
   }
 
   #part(step: number | string, value: Value, type: Type): Value {
     this.#path.push(step)
+    const wasInNamedType = this.#isInNamedType
     const checked = this.value(value, type)
+    this.#isInNamedType = wasInNamedType
     this.#path.pop()
     return checked
   }
@@ -111,13 +145,13 @@ class TypeCheck {
   }
 }
 
-function formatStep(step: number | string): string {
+export function formatStep(step: number | string): string {
   if (typeof step === 'number') return `[${step}]`
-  return /^[A-Za-z_]\w*$/.test(step) ? `.${abbreviate(step)}` : `[${JSON.stringify(abbreviate(step))}]`
+  return isWord(step) ? `.${abbreviate(step)}` : `[${JSON.stringify(abbreviate(step))}]`
 }
 
-/** For each record type, caches a map from field name to field type. */
-const fieldTypes = new WeakMap<readonly Field[], ReadonlyMap<string, Type>>()
+const typesOf = memoize((fields: readonly Field[]) => new Map(fields.map(({ name, type }) => [name, type])))
+const valuesOf = memoize((values: readonly string[]) => new Set(values))
 
 const ANY: Type = { kind: 'any' }
 /** The maximum length of a formatted type in an error message. Longer types are truncated. */

@@ -1,4 +1,4 @@
-import type { Declaration, ModuleNode } from '../ast.ts'
+import type { Declaration, Type } from '../ast.ts'
 import { ABORTED, compileResult } from '../compile/calls.ts'
 import type { Facts } from '../compile/check.ts'
 import { compileBlock, END } from '../compile/compile.ts'
@@ -12,6 +12,7 @@ import type { Spend } from '../values.ts'
 import { type CheckedProgram, checkModule, transactionFacts } from './check.ts'
 import { conform, type Expectation } from './conform.ts'
 import { predictKeys } from './predict-keys.ts'
+import type { ResolvedModule } from './resolve.ts'
 import { formatType } from './signature.ts'
 
 type Arguments = ReadonlyMap<string, Value>
@@ -27,9 +28,11 @@ export class EntryPoint {
   readonly #program: CheckedProgram
   readonly #helpers: readonly Declaration[]
   readonly #routine: Routine
+  /** Set if the result contains a named type, whose undeclared fields the caller must not receive. */
+  readonly #result: Expectation | null
   readonly #parameters: readonly (Expectation & { readonly name: string })[]
 
-  constructor(module: ModuleNode) {
+  constructor(module: ResolvedModule) {
     const exported = checkModule(module).filter(({ declaration }) => declaration.isExported)
     const [program, second] = exported
     if (program === undefined || second !== undefined) {
@@ -42,11 +45,13 @@ export class EntryPoint {
     this.#program = program
     this.#helpers = module.programs.filter(({ isExported }) => !isExported)
     this.#routine = compileRoutine(program, new Map())
+    const { result: type, at } = program.declaration
+    this.#result = type !== null && mentionsName(type) ? { type, subject: 'the result', at, undeclared: 'drop' } : null
     this.#parameters = program.declaration.parameters.map((field) => ({
       ...field,
       subject: `the argument ${abbreviate(field.name)}`,
       parameter: field.name,
-      isExact: true,
+      undeclared: 'reject',
     }))
   }
 
@@ -75,7 +80,8 @@ export class EntryPoint {
   readonly perform = (frame: Frame): void => {
     try {
       const value = this.#routine.run(frame, this.checkTypes(frame.parameters, frame.spend))
-      frame.end(value, false, this.#program.declaration.at)
+      const result = this.#result === null ? value : conform(value, this.#result, frame.spend)
+      frame.end(result, false, this.#program.declaration.at)
     } catch (error) {
       if (error !== ABORTED) throw error
     }
@@ -118,4 +124,11 @@ function compileRoutine({ declaration, facts, callees }: CheckedProgram, routine
   const routine = { declaration, run, slots: facts.variables.size + facts.localCount }
   routines.set(declaration.name, routine)
   return routine
+}
+
+function mentionsName(type: Type): boolean {
+  if (type.name !== undefined) return true
+  return 'of' in type
+    ? mentionsName(type.of)
+    : 'fields' in type && type.fields.some((field) => mentionsName(field.type))
 }

@@ -8,6 +8,7 @@ import { parseShape, treeOf } from '../parse/parse.ts'
 import { scan } from '../parse/scan.ts'
 import { flatten } from '../walk.ts'
 import { type CheckedProgram, checkExports, checkModule, withCallees } from './check.ts'
+import { ResolvedModule } from './resolve.ts'
 import type { Signature } from './signature.ts'
 import { ModuleSource, type TokenRange } from './source.ts'
 
@@ -18,6 +19,12 @@ export interface Module {
   readonly doc: string
   /** Warnings about probable mistakes, in source order. */
   readonly notes: readonly Note[]
+  /** The type checker's findings, in source order. They prevent a deployment only if `usesTypeSyntax` is set. */
+  readonly findings: readonly Note[]
+  /** See `ResolvedModule.usesTypeSyntax`. */
+  readonly usesTypeSyntax: boolean
+  /** The named types. Each comes after the types that it refers to. */
+  readonly types: readonly { readonly name: string; readonly doc: string; readonly type: Type }[]
   readonly programs: readonly ExportedProgram[]
 }
 
@@ -28,7 +35,7 @@ export interface ExportedProgram extends Signature {
   /** Whether the program or any of its callees contains a write. */
   readonly canWrite: boolean
   /**
-   * The module's source, stripped down to this program and its helpers. Each remaining token has the same line and
+   * The module's source, stripped down to this program, its helpers and their types. Each remaining token has the same line and
    * column as in the original source.
    */
   readonly text: string
@@ -44,9 +51,10 @@ export function compileModule(text: string): Module {
     const { shape, literals } = scan(text, source)
     const tree = treeOf(parseShape({ type: 'parse', shape }))
     if (tree.type !== 'module') throw new TokenError('syntax_error', 'a module must begin with "module NAME;"', 0)
-    const programs = checkModule(tree)
+    const module = new ResolvedModule(tree, literals)
+    const programs = checkModule(module)
     for (const { facts } of programs) bind(facts, literals)
-    const exported = checkExports(tree, programs)
+    const exported = checkExports(module, programs)
     return {
       name: tree.name,
       doc: source.docBefore(tree.at),
@@ -55,17 +63,25 @@ export function compileModule(text: string): Module {
         programs.flatMap(({ facts }) => facts.lints),
         literals,
       ),
-      programs: exported.map((program) => extract(program, source)),
+      findings: [],
+      usesTypeSyntax: module.usesTypeSyntax,
+      types: Array.from(module.types, ([{ name, at }, type]) => ({ name, doc: source.docBefore(at), type })),
+      programs: exported.map((program) => extract(program, module, source)),
     }
   })
 }
 
-function extract(entry: CheckedProgram, source: ModuleSource): ExportedProgram {
+function extract(entry: CheckedProgram, module: ResolvedModule, source: ModuleSource): ExportedProgram {
   const { name, parameters, at } = entry.declaration
   const needed = withCallees(entry)
-  const ranges = [HEADER, ...needed.map((program) => rangeOf(program.declaration, program === entry))]
+  const types = module.typesUsedBy(needed.map(({ declaration }) => declaration))
+  const ranges = [
+    HEADER,
+    ...types.map(({ at, end }): TokenRange => [at, end]),
+    ...needed.map((program) => rangeOf(program.declaration, program === entry)),
+  ].sort(([a], [b]) => a - b)
   const tokens = ranges.reduce((sum, [first, last]) => sum + last - first + 1, 0)
-  const what = `${name} with the programs that it calls`
+  const what = `${name} with the programs that it calls${types.length > 0 ? ' and their types' : ''}`
   if (tokens > limits.programTokensMax) throw exceeded('programTokensMax', `${what}, ${tokens} tokens,`, tokens, at)
   const text = source.keepOnly(ranges)
   const bytes = Buffer.byteLength(text)

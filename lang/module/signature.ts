@@ -16,6 +16,11 @@ export function formatSignature({ name, parameters, result }: Signature): string
 
 /** Formats a type as it is written in a module. */
 export function formatType(type: Type): string {
+  return type.name ?? formatDefinition(type)
+}
+
+/** Like `formatType`, but spells out the outermost type even if it has a name. */
+export function formatDefinition(type: Type): string {
   switch (type.kind) {
     case 'list':
       return `[${formatType(type.of)}]`
@@ -25,11 +30,18 @@ export function formatType(type: Type): string {
       return `${formatType(type.of)}?`
     case 'record':
       return `{${formatFields(type.fields)}}`
+    case 'union':
+      return type.values.map((value) => JSON.stringify(value)).join(' | ')
     default:
       return type.kind
   }
 }
 
 function formatFields(fields: readonly Field[]): string {
-  return fields.map(({ name, type }) => `${name}: ${formatType(type)}`).join(', ')
+  return fields.map(({ name, type }) => `${isWord(name) ? name : JSON.stringify(name)}: ${formatType(type)}`).join(', ')
+}
+
+/** Whether a field's name can be written without quotes. */
+export function isWord(name: string): boolean {
+  return /^[A-Za-z_]\w*$/.test(name)
 }

@@ -6,9 +6,9 @@ import type {
   Break,
   Choice,
   Comparison,
-  Declaration,
+  DeclarationNode,
   Expression,
-  Field,
+  FieldNode,
   Get,
   Literal,
   Logic,
@@ -18,7 +18,8 @@ import type {
   Step,
   Term,
   Tree,
-  Type,
+  TypeDeclaration,
+  TypeNode,
   Unary,
 } from '../ast.ts'
 import { grammar as baseGrammar } from './grammar.ts'
@@ -55,9 +56,10 @@ const semantics = baseGrammar.createSemantics()
 /** The result of a grammar rule's action: a tree node or a list of nodes. */
 type Built =
   | Tree
-  | Declaration
-  | Field
-  | Type
+  | DeclarationNode
+  | TypeDeclaration
+  | FieldNode
+  | TypeNode
   | Statement
   | Branch
   | Expression
@@ -71,8 +73,14 @@ semantics.addOperation<Built>('tree', {
   Program: (statements, _end) => Object.freeze({ type: 'program', body: statements.tree(), at: 0 }),
   Block: (_open, statements, _close) => statements.tree(),
 
-  Module: (_word, name, _stop, programs, _end) =>
-    Object.freeze({ type: 'module', name: name.sourceString, programs: programs.tree(), at: 0 }),
+  Module: (_word, name, _stop, { children }, _end) => {
+    const all = (rule: string) =>
+      Object.freeze(children.filter((node) => node.ctorName === rule).map((node) => node.tree()))
+    const [types, programs] = [all('TypeDeclaration'), all('Declaration')]
+    return Object.freeze({ type: 'module', name: name.sourceString, types, programs, at: 0 })
+  },
+  TypeDeclaration: (word, name, _sign, type, end) =>
+    Object.freeze({ name: name.sourceString, definition: type.tree(), at: tokenOf(word), end: tokenOf(end) }),
   Declaration: (exported, word, name, _open, parameters, _close, result, _begin, body, end) =>
     Object.freeze({
       name: name.sourceString,
@@ -86,9 +94,15 @@ semantics.addOperation<Built>('tree', {
   Result: (_colon, type) => type.tree(),
   Fields_some: (fields, _comma) => fields.asIteration().tree(),
   Fields_none: (_nothing) => Object.freeze([]),
-  Field: (name, _colon, type) => Object.freeze({ name: name.sourceString, type: type.tree(), at: tokenOf(name) }),
+  Field: (name, _colon, type) => {
+    const label: Expression = name.tree()
+    const named = label.type === 'literal' ? { name: '', quoted: label } : { name: name.sourceString }
+    return Object.freeze({ ...named, type: type.tree(), at: label.at })
+  },
   Type: (type, sign) => (sign.numChildren === 0 ? type.tree() : Object.freeze({ kind: 'optional', of: type.tree() })),
-  RequiredType_word: (word) => Object.freeze({ kind: word.sourceString }) as Type,
+  RequiredType_word: (word) => Object.freeze({ kind: word.sourceString }) as TypeNode,
+  RequiredType_named: (name) => Object.freeze({ kind: 'named', name: name.sourceString, at: tokenOf(name) }),
+  RequiredType_union: (members) => Object.freeze({ kind: 'union', members: members.asIteration().tree() }),
   RequiredType_list: (_open, type, _close) => Object.freeze({ kind: 'list', of: type.tree() }),
   RequiredType_map: (_begin, _open, _key, _close, _colon, type, _end) =>
     Object.freeze({ kind: 'map', of: type.tree() }),
@@ -113,6 +127,16 @@ semantics.addOperation<Built>('tree', {
       name: name.sourceString,
       steps: steps.tree(),
       operator: sign.sourceString as Assignment['operator'],
+      value: value.tree(),
+      at: tokenOf(name),
+    }),
+  Statement_declare: (name, _colon, type, _sign, value, _end) =>
+    Object.freeze({
+      type: 'assignment',
+      name: name.sourceString,
+      declared: type.tree(),
+      steps: Object.freeze([]),
+      operator: '=',
       value: value.tree(),
       at: tokenOf(name),
     }),

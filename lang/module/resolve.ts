@@ -1,0 +1,197 @@
+import type {
+  Declaration,
+  DeclarationNode,
+  Field,
+  FieldNode,
+  Literal,
+  ModuleNode,
+  Type,
+  TypeDeclaration,
+  TypeNode,
+} from '../ast.ts'
+import { abbreviate } from '../diagnostics/abbreviate.ts'
+import { suggestion } from '../diagnostics/suggestion.ts'
+import { exceeded, TokenError } from '../errors.ts'
+import { limits } from '../limits.ts'
+import type { Value } from '../value.ts'
+import { flatten } from '../walk.ts'
+import { formatType } from './signature.ts'
+
+const BUILT_IN_TYPES = ['string', 'int', 'float', 'bool', 'bytes', 'any']
+
+/** A module in which names and literals in types have been replaced by their meanings. */
+export class ResolvedModule {
+  readonly name: string
+  readonly at: number
+  /** The named types. Each comes after the types that it refers to. */
+  readonly types = new Map<TypeDeclaration, Type>()
+  readonly programs: readonly Declaration[]
+  /** Whether a type contains a string literal, so that the compiled code depends on that literal's value. */
+  hasLiterals = false
+  readonly #literals: readonly Value[] | undefined
+  readonly #declared: ReadonlyMap<string, TypeDeclaration>
+  /** The named types that each program or type mentions, by the token index of its declaration. */
+  readonly #mentions = new Map<number, Set<TypeDeclaration>>()
+  /** The declarations that are being resolved, outermost first. */
+  readonly #open: (TypeDeclaration | DeclarationNode)[] = []
+  readonly #depths = new Map<Type, number>()
+
+  /** Throws a TokenError if a type is invalid. Without `literals`, omits the checks that depend on their values. */
+  constructor({ name, at, types, programs }: ModuleNode, literals?: readonly Value[]) {
+    this.name = name
+    this.at = at
+    this.#literals = literals
+    checkDistinct(types, 'type')
+    this.#declared = new Map(types.map((type) => [type.name, type]))
+    for (const type of types) this.#named(type, 0)
+    this.programs = programs.map((program) => this.#program(program))
+  }
+
+  /** Whether the module uses named types, string unions, quoted field names or typed variables, which 0.2.0 rejects. */
+  get usesTypeSyntax(): boolean {
+    return this.hasLiterals || this.types.size > 0 || this.programs.some(({ variables }) => variables.size > 0)
+  }
+
+  /** Returns the named types that the programs need, directly or through other types. */
+  typesUsedBy(programs: readonly Declaration[]): readonly TypeDeclaration[] {
+    const found = new Set(programs.flatMap(({ at }) => [...(this.#mentions.get(at) ?? [])]))
+    for (const { at } of found) for (const type of this.#mentions.get(at) ?? []) found.add(type)
+    return [...found]
+  }
+
+  #program(node: DeclarationNode): Declaration {
+    this.#open.push(node)
+    const parameters = this.#fields(node.parameters, 'parameter', 0)
+    const result = node.result && this.#type(node.result, 0)
+    const variables = this.#variables(node)
+    this.#open.pop()
+    return { ...node, parameters, result, variables }
+  }
+
+  #variables({ body, parameters }: DeclarationNode): Declaration['variables'] {
+    const nodes = flatten(body)
+    const loopNames = nodes.flatMap((node) => (node.type === 'for' ? node.names : []))
+    const taken = new Set([...parameters.map(({ name }) => name), ...loopNames])
+    const variables = new Map<string, Type>()
+    for (const node of nodes) {
+      if (node.type !== 'assignment' || node.declared === undefined) continue
+      const { name, at } = node
+      if (taken.has(name))
+        throw syntaxError(
+          `${abbreviate(name)} is a parameter or a loop variable; declare the type on a new variable`,
+          at,
+        )
+      const [type, earlier] = [this.#type(node.declared, 0), variables.get(name)]
+      const isComparable = this.#literals !== undefined || !this.hasLiterals
+      if (earlier !== undefined && isComparable && formatType(earlier) !== formatType(type))
+        throw syntaxError(`${abbreviate(name)} already has the type ${abbreviate(formatType(earlier))}`, at)
+      variables.set(name, type)
+    }
+    return variables
+  }
+
+  #named(declaration: TypeDeclaration, depth: number): Type {
+    const known = this.types.get(declaration)
+    if (known !== undefined) return known
+    const { name, at } = declaration
+    checkName(declaration)
+    if (BUILT_IN_TYPES.includes(name)) throw syntaxError(`${name} is a built-in type`, at)
+    if (this.#open.includes(declaration)) {
+      const cycle = [...this.#open.slice(this.#open.indexOf(declaration)), declaration]
+      throw syntaxError(`types cannot be recursive: ${cycle.map((type) => type.name).join(' -> ')}`, at)
+    }
+    this.#open.push(declaration)
+    const definition = this.#type(declaration.definition, depth + 1)
+    const type = this.#around({ ...definition, name }, [definition])
+    this.#open.pop()
+    this.types.set(declaration, type)
+    return type
+  }
+
+  /** `depth` counts the brackets and names around `node`. */
+  #type(node: TypeNode, depth: number): Type {
+    switch (node.kind) {
+      case 'named':
+        return this.#reference(node, depth)
+      case 'union': {
+        const members = node.members.map((literal) => ({ name: this.#text(literal), at: literal.at }))
+        checkDistinct(members, 'string')
+        return { kind: 'union', values: members.map(({ name }) => name) }
+      }
+      case 'record': {
+        const fields = this.#fields(node.fields, 'field', depth + 1)
+        return this.#around(
+          { kind: 'record', fields },
+          fields.map(({ type }) => type),
+        )
+      }
+      case 'optional': {
+        const of = this.#type(node.of, depth)
+        return of.kind === 'optional' ? of : this.#around({ kind: 'optional', of }, [of], 0)
+      }
+      case 'list':
+      case 'map': {
+        const of = this.#type(node.of, depth + 1)
+        return this.#around({ kind: node.kind, of }, [of])
+      }
+      default:
+        return node
+    }
+  }
+
+  #reference({ name, at }: Named, depth: number): Type {
+    const declaration = this.#declared.get(name)
+    if (declaration === undefined) {
+      const near = suggestion(name, [...this.#declared.keys(), ...BUILT_IN_TYPES])
+      throw syntaxError(
+        `there is no type ${abbreviate(name)}${near || `; the built-in types are ${BUILT_IN_TYPES.join(', ')}`}`,
+        at,
+      )
+    }
+    const user = this.#open.at(-1)?.at ?? 0
+    this.#mentions.set(user, (this.#mentions.get(user) ?? new Set<TypeDeclaration>()).add(declaration))
+    checkDepth(depth, at)
+    const type = this.#named(declaration, depth)
+    checkDepth(depth + (this.#depths.get(type) ?? 0), at)
+    return type
+  }
+
+  /** Records that `type` is nested `levels` deeper than its deepest part, and returns it. */
+  #around(type: Type, parts: readonly Type[], levels = 1): Type {
+    this.#depths.set(type, levels + Math.max(0, ...parts.map((part) => this.#depths.get(part) ?? 0)))
+    return type
+  }
+
+  #fields(nodes: readonly FieldNode[], kind: string, depth: number): readonly Field[] {
+    const named = nodes.map((node) => (node.quoted === undefined ? node : { ...node, name: this.#text(node.quoted) }))
+    checkDistinct(named, kind)
+    return named.map(({ name, type, at }) => ({ name, type: this.#type(type, depth), at }))
+  }
+
+  #text({ slot }: Literal): string {
+    this.hasLiterals = true
+    return String(this.#literals?.[slot] ?? slot)
+  }
+}
+
+type Named = Pick<Field, 'name' | 'at'>
+
+export function checkDistinct(items: readonly Named[], kind: string): void {
+  const seen = new Set<string>()
+  for (const { name, at } of items) {
+    if (seen.has(name)) throw syntaxError(`the ${kind} ${abbreviate(name)} is declared twice`, at)
+    seen.add(name)
+  }
+}
+
+export function checkName({ name: { length }, at }: Named): void {
+  if (length > limits.nameLengthMax) throw exceeded('nameLengthMax', `a name of ${length} characters`, length, at)
+}
+
+function checkDepth(depth: number, at: number): void {
+  if (depth > limits.nestingMax) throw exceeded('nestingMax', `a type nested ${depth} levels deep`, depth, at)
+}
+
+function syntaxError(sentence: string, at: number): TokenError {
+  return new TokenError('syntax_error', sentence, at)
+}
