@@ -24,6 +24,11 @@ export interface Builtin {
   readonly name: string
   /** The human-readable signature, such as `slice(x, from, to?)`. */
   readonly signature: string
+  /**
+   * The types of the arguments and the result, such as `string|bytes, [number] -> int`. The last argument's type also
+   * applies to further arguments. The result `*` depends on the arguments (see `lang/types/builtins.ts`).
+   */
+  readonly types: string
   /** A short description of the result. */
   readonly summary: string
   /** The minimum and maximum number of arguments. */

@@ -172,12 +172,13 @@ export class BuiltinCall {
  * `run` implements the function. `change` is an optional second implementation that avoids a copy by modifying the
  * first argument in place (see `Builtin.change`).
  */
-export function define(signature: string, summary: string, run: Run, change?: Run): Builtin {
+export function define(signature: string, types: string, summary: string, run: Run, change?: Run): Builtin {
   const [name = '', ...parameters] = signature.match(/[^(), ]+/g) ?? []
   const least = parameters.filter((parameter) => !parameter.endsWith('?')).length
   return {
     name,
     signature,
+    types,
     summary,
     arity: parameters.includes('...') ? [Math.min(1, least - 1), Number.POSITIVE_INFINITY] : [least, parameters.length],
     call: (args, context, at) => run(args, new BuiltinCall(signature, context, at)),

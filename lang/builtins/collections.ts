@@ -7,6 +7,7 @@ import { collisionWeight, entriesWeight, weights } from './weights.ts'
 
 const append = define(
   'append(list, x)',
+  'list, any -> *',
   'the list with x appended',
   ([list = null, x = null], call) => {
     const elements = call.list(list, 'list')
@@ -23,6 +24,7 @@ const append = define(
 
 const set = define(
   'set(x, k, v)',
+  'list|map, any, any -> *',
   'the map x with v under the key k, or the list x with v at the index k',
   ([x = null, k = null, v = null], call) => withPart(x, k, v, call),
   ([x = null, k = null, v = null], call) => withPart(x, k, v, call, true),
@@ -39,23 +41,28 @@ export function withPart(x: Value, k: Value, v: Value, call: BuiltinCall, mayCha
   throw call.wrongType('x', 'a map or list', x, '{}')
 }
 
-const unset = define('unset(map, k)', 'the map without the key k', ([map = null, k = null], call) => {
-  const entries = call.map(map, 'map')
-  const key = call.mapKey(k, 'k')
-  if (!entries.has(key)) return entries
-  call.buildEntries(entries.size, entries)
-  const rest = new Map(entries)
-  rest.delete(key)
-  return rest
-})
+const unset = define(
+  'unset(map, k)',
+  'map, string -> *',
+  'the map without the key k',
+  ([map = null, k = null], call) => {
+    const entries = call.map(map, 'map')
+    const key = call.mapKey(k, 'k')
+    if (!entries.has(key)) return entries
+    call.buildEntries(entries.size, entries)
+    const rest = new Map(entries)
+    rest.delete(key)
+    return rest
+  },
+)
 
-const keys = define('keys(map)', 'the keys of the map, in order', ([map = null], call) => {
+const keys = define('keys(map)', 'map -> *', 'the keys of the map, in order', ([map = null], call) => {
   const entries = call.map(map, 'map')
   call.buildElements(entries.size, weights.taken)
   return [...entries.keys()]
 })
 
-const values = define('values(map)', 'the values of the map, in key order', ([map = null], call) => {
+const values = define('values(map)', 'map -> *', 'the values of the map, in key order', ([map = null], call) => {
   const entries = call.map(map, 'map')
   call.buildElements(entries.size, weights.taken)
   return [...entries.values()]
@@ -64,6 +71,7 @@ const values = define('values(map)', 'the values of the map, in key order', ([ma
 /** `remove` uses the same equality test as `contains`, so `contains(remove(list, x), x)` is always false. */
 const remove = define(
   'remove(list, x)',
+  'list, any -> *',
   'the list without the elements equal to x',
   ([list = null, x = null], call) => {
     if (typeName(list) === 'map') throw call.typeError('list must be a list, not map; write unset(map, k)')
@@ -75,6 +83,7 @@ const remove = define(
 
 const merge = define(
   'merge(a, b)',
+  'map, map -> *',
   'a map with the entries of both; b takes precedence for duplicate keys',
   ([a = null, b = null], call) => {
     const [first, second] = [call.map(a, 'a'), call.map(b, 'b')]

@@ -4,9 +4,14 @@ import { typeName } from '../values.ts'
 import { type BuiltinCall, define } from './call.ts'
 import { formatFloat } from './number-text.ts'
 
-const str = define('str(x)', 'the text of a string, number, bool or UTF-8 bytes', ([x = null], call) => toText(x, call))
+const str = define(
+  'str(x)',
+  'string|number|bool|bytes -> string',
+  'the text of a string, number, bool or UTF-8 bytes',
+  ([x = null], call) => toText(x, call),
+)
 
-const type = define('type(x)', 'the name of the type of x, such as "int"', ([x = null]) => typeName(x))
+const type = define('type(x)', 'any -> *', 'the name of the type of x, such as "int"', ([x = null]) => typeName(x))
 
 /** The string conversion used by `str` and by templates. */
 export function toText(x: Value, call: BuiltinCall): string {
@@ -23,7 +28,7 @@ export function toText(x: Value, call: BuiltinCall): string {
   }
 }
 
-const bytes = define('bytes(s)', 's as UTF-8', ([s = null], call) => {
+const bytes = define('bytes(s)', 'string -> bytes', 's as UTF-8', ([s = null], call) => {
   const text = call.string(s, 's')
   call.weigh(text.length)
   call.build(Buffer.byteLength(text))

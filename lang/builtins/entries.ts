@@ -3,12 +3,14 @@ import { define } from './call.ts'
 
 const entry = define(
   'entry(key)',
+  'string -> any',
   'the value, version, revision, created, expires and owner of a key, as a map; null if there is none',
   ([key = null], call) => call.entry(key),
 )
 
 const owned = define(
   'owned(key, after?, limit?)',
+  'string, string|null, int|null -> [string]',
   'a list of the keys that a key owns, or the first ones after another key',
   ([key = null, after = null, limit = null], call) => {
     if (after === null && limit === null) return call.owned(key)

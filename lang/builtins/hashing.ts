@@ -4,12 +4,17 @@ import { isList, isMap } from '../values.ts'
 import { type BuiltinCall, define } from './call.ts'
 import { weights } from './weights.ts'
 
-const sha256 = define('sha256(x)', 'the SHA-256 hash of a string or bytes, in hexadecimal', ([x = null], call) => {
-  if (typeof x === 'string' || x instanceof Uint8Array) return digest(x, call)
-  throw call.wrongType('x', 'a string or bytes', x)
-})
+const sha256 = define(
+  'sha256(x)',
+  'string|bytes -> string',
+  'the SHA-256 hash of a string or bytes, in hexadecimal',
+  ([x = null], call) => {
+    if (typeof x === 'string' || x instanceof Uint8Array) return digest(x, call)
+    throw call.wrongType('x', 'a string or bytes', x)
+  },
+)
 
-const unique = define('unique(list)', 'the list without repeated elements', ([list = null], call) => {
+const unique = define('unique(list)', 'list -> *', 'the list without repeated elements', ([list = null], call) => {
   const seen = new Set<string>()
   return call.list(list, 'list').filter((element) => {
     const { size } = seen

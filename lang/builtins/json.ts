@@ -9,13 +9,15 @@ import { parseFloatDigits, parseIntDigits } from './number-text.ts'
 import { inKeyOrder } from './order.ts'
 import { entriesWeight, type Meter } from './weights.ts'
 
-const json = define('json(text)', 'the value of a JSON text', ([given = null], call) => {
+const json = define('json(text)', 'string -> any', 'the value of a JSON text', ([given = null], call) => {
   const text = call.string(given, 'text')
   call.weigh(text.length * 2)
   return readJson(text, new ValueBuilder(text, call))
 })
 
-const text = define('text(value)', 'a value as JSON text', ([value = null], call) => writeJson(value, call))
+const text = define('text(value)', 'any -> string', 'a value as JSON text', ([value = null], call) =>
+  writeJson(value, call),
+)
 
 export const jsonText = [json, text]
 

@@ -5,10 +5,18 @@ import { typeName } from '../values.ts'
 import { type BuiltinCall, define } from './call.ts'
 import { weights } from './weights.ts'
 
-const key = define('key(part, ...)', 'a key made of strings and numbers, as in the library', build)
+const key = define(
+  'key(part, ...)',
+  'string|number -> string',
+  'a key made of strings and numbers, as in the library',
+  build,
+)
 
-const keyPrefix = define('keyPrefix(...)', 'the prefix of all keys that continue these parts', (parts, call) =>
-  parts.length === 0 ? '' : build([...parts, ''], call),
+const keyPrefix = define(
+  'keyPrefix(...)',
+  'string|number -> string',
+  'the prefix of all keys that continue these parts',
+  (parts, call) => (parts.length === 0 ? '' : build([...parts, ''], call)),
 )
 
 export const keyFunctions = [key, keyPrefix]

@@ -6,24 +6,36 @@ import { readFloat, readNumber, toInt } from './number-text.ts'
 import { comparatorFor } from './order.ts'
 import { weights } from './weights.ts'
 
-const int = define('int(x)', 'a float or numeric string as an int, truncated toward zero', ([x = null], call) => {
-  const number = numberOf(x, call)
-  return typeof number === 'bigint' ? number : floatToInt(Math.trunc(number), call)
-})
-
-const float = define('float(x)', 'an int or numeric string as the nearest float', ([x = null], call) =>
-  // Always parse strings as floats. A string such as "99999999999999999999" would overflow if parsed as an int.
-  Number(typeof x === 'string' ? parseNumber(x, readFloat, 'float', call) : numberOf(x, call)),
+const int = define(
+  'int(x)',
+  'number|string -> int',
+  'a float or numeric string as an int, truncated toward zero',
+  ([x = null], call) => {
+    const number = numberOf(x, call)
+    return typeof number === 'bigint' ? number : floatToInt(Math.trunc(number), call)
+  },
 )
 
-const floor = define('floor(x)', 'the greatest int that is not above x', ([x = null], call) =>
+const float = define(
+  'float(x)',
+  'number|string -> float',
+  'an int or numeric string as the nearest float',
+  ([x = null], call) =>
+    // Always parse strings as floats. A string such as "99999999999999999999" would overflow if parsed as an int.
+    Number(typeof x === 'string' ? parseNumber(x, readFloat, 'float', call) : numberOf(x, call)),
+)
+
+const floor = define('floor(x)', 'number -> int', 'the greatest int that is not above x', ([x = null], call) =>
   rounded(x, Math.floor, call),
 )
 
-const ceil = define('ceil(x)', 'the least int that is not below x', ([x = null], call) => rounded(x, Math.ceil, call))
+const ceil = define('ceil(x)', 'number -> int', 'the least int that is not below x', ([x = null], call) =>
+  rounded(x, Math.ceil, call),
+)
 
 const round = define(
   'round(x, digits?)',
+  'number, int -> *',
   'the nearest int, or the nearest number with this many decimal places; halves round away from zero',
   ([x = null, digits], call) => {
     if (digits === undefined) return rounded(x, nearest, call)
@@ -36,32 +48,42 @@ const round = define(
   },
 )
 
-const abs = define('abs(x)', 'the absolute value of x', ([x = null], call) => {
+const abs = define('abs(x)', 'number -> *', 'the absolute value of x', ([x = null], call) => {
   const number = call.number(x, 'x')
   if (typeof number === 'number') return Math.abs(number)
   return checkIntRange(number < 0n ? -number : number, call)
 })
 
-const min = define('min(a, b, ...)', 'the smallest of the arguments, or of one list', (args, call) =>
+const min = define('min(a, b, ...)', 'any -> *', 'the smallest of the arguments, or of one list', (args, call) =>
   extreme(args, -1, call),
 )
 
-const max = define('max(a, b, ...)', 'the largest of the arguments, or of one list', (args, call) =>
+const max = define('max(a, b, ...)', 'any -> *', 'the largest of the arguments, or of one list', (args, call) =>
   extreme(args, 1, call),
 )
 
-const sum = define('sum(list)', 'the sum of a list of numbers; 0 for an empty one', ([list = null], call) => {
-  const total = totalOf(call.list(list, 'list'), call)
-  return typeof total === 'bigint' ? checkIntRange(total, call) : total
-})
+const sum = define(
+  'sum(list)',
+  '[number|null] -> *',
+  'the sum of a list of numbers; 0 for an empty one',
+  ([list = null], call) => {
+    const total = totalOf(call.list(list, 'list'), call)
+    return typeof total === 'bigint' ? checkIntRange(total, call) : total
+  },
+)
 
 /** `avg` rejects null elements, because it is unclear whether they should count as 0 or be skipped. */
-const avg = define('avg(list)', 'the mean of a list of numbers, always a float', ([list = null], call) => {
-  const numbers = call.list(list, 'list')
-  if (numbers.length === 0) throw call.invalid('the list must not be empty')
-  if (numbers.includes(null)) throw call.wrongType('the elements', 'numbers', null, '0')
-  return Number(totalOf(numbers, call)) / numbers.length
-})
+const avg = define(
+  'avg(list)',
+  '[number] -> float',
+  'the mean of a list of numbers, always a float',
+  ([list = null], call) => {
+    const numbers = call.list(list, 'list')
+    if (numbers.length === 0) throw call.invalid('the list must not be empty')
+    if (numbers.includes(null)) throw call.wrongType('the elements', 'numbers', null, '0')
+    return Number(totalOf(numbers, call)) / numbers.length
+  },
+)
 
 export const numbers = [int, float, floor, ceil, round, abs, min, max, sum, avg]
 

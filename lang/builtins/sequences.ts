@@ -5,26 +5,33 @@ import { characterCount, unitFromEnd, unitFromStart } from './characters.ts'
 import { Search } from './search.ts'
 import { weights } from './weights.ts'
 
-const len = define('len(x)', 'how many characters, bytes, elements or entries x has', ([given = null], call) => {
-  const x = opened(given)
-  if (typeof x === 'string') {
-    call.weigh(x.length)
-    return BigInt(characterCount(x))
-  }
-  if (x instanceof Uint8Array) return BigInt(x.byteLength)
-  if (isList(x)) return BigInt(x.length)
-  if (isMap(x)) return BigInt(x.size)
-  throw call.wrongType('x', 'a string, bytes, list or map', x, '[]')
-})
+const len = define(
+  'len(x)',
+  'string|bytes|list|map -> int',
+  'how many characters, bytes, elements or entries x has',
+  ([given = null], call) => {
+    const x = opened(given)
+    if (typeof x === 'string') {
+      call.weigh(x.length)
+      return BigInt(characterCount(x))
+    }
+    if (x instanceof Uint8Array) return BigInt(x.byteLength)
+    if (isList(x)) return BigInt(x.length)
+    if (isMap(x)) return BigInt(x.size)
+    throw call.wrongType('x', 'a string, bytes, list or map', x, '[]')
+  },
+)
 
 const contains = define(
   'contains(x, y)',
+  'string|list|map, any -> *',
   'whether the string x contains y, the list x has an element equal to y, or the map x has the key y',
   ([x = null, y = null], call) => isContained(x, y, call),
 )
 
 const slice = define(
   'slice(x, from, to?)',
+  'string|bytes|list, int -> *',
   'the part of a string, bytes or list between two indexes, excluding the second; negative indexes count from the end',
   ([given = null, from = null, to], call) => {
     const x = opened(given)
@@ -49,6 +56,7 @@ const slice = define(
 
 const range = define(
   'range(from?, to)',
+  'int -> [int]',
   'the ints from a start, which defaults to 0, up to but excluding an end',
   ([first = null, second], call) => {
     const [from, to] =

@@ -8,6 +8,7 @@ import { weights } from './weights.ts'
 /** The `sort` builtin. Equal elements keep their original order. */
 const sort = define(
   'sort(list, k?)',
+  'list, string|int -> *',
   'the list in ascending order; with k, sorted by that field of each element, or of each value of a scan',
   ([list = null, k], call) => {
     const given = call.list(list, 'list')
@@ -16,7 +17,7 @@ const sort = define(
   },
 )
 
-const reverse = define('reverse(list)', 'the list in reverse order', ([list = null], call) => {
+const reverse = define('reverse(list)', 'list -> *', 'the list in reverse order', ([list = null], call) => {
   const given = call.list(list, 'list')
   call.buildElements(given.length, weights.element)
   return given.toReversed()

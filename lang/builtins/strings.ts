@@ -9,16 +9,16 @@ import { weights } from './weights.ts'
  * Case conversion follows Unicode's default rules, regardless of the machine's locale. It may change the string's
  * length.
  */
-const upper = define('upper(s)', 's in upper case', ([s = null], call) =>
+const upper = define('upper(s)', 'string -> string', 's in upper case', ([s = null], call) =>
   convertCase(call.string(s, 's'), (text) => text.toUpperCase(), call),
 )
 
-const lower = define('lower(s)', 's in lower case', ([s = null], call) =>
+const lower = define('lower(s)', 'string -> string', 's in lower case', ([s = null], call) =>
   convertCase(call.string(s, 's'), (text) => text.toLowerCase(), call),
 )
 
 /** Like JavaScript's `trim`, this removes Unicode white space, line breaks and U+FEFF. */
-const trim = define('trim(s)', 's without white space at both ends', ([s = null], call) => {
+const trim = define('trim(s)', 'string -> string', 's without white space at both ends', ([s = null], call) => {
   const text = call.string(s, 's')
   call.weigh(text.length)
   return text.trim()
@@ -26,6 +26,7 @@ const trim = define('trim(s)', 's without white space at both ends', ([s = null]
 
 const split = define(
   'split(s, sep)',
+  'string -> [string]',
   'the parts of s between occurrences of sep, or its characters if sep is empty',
   ([s = null, sep = null], call) => {
     const text = call.string(s, 's')
@@ -34,34 +35,44 @@ const split = define(
   },
 )
 
-const join = define('join(list, sep)', 'the strings of a list, joined with sep', ([list = null, sep = null], call) => {
-  const strings = call.list(list, 'list')
-  const separator = call.string(sep, 'sep')
-  return strings.length === 0 ? '' : joinStrings(strings, separator, call)
-})
+const join = define(
+  'join(list, sep)',
+  '[string], string -> string',
+  'the strings of a list, joined with sep',
+  ([list = null, sep = null], call) => {
+    const strings = call.list(list, 'list')
+    const separator = call.string(sep, 'sep')
+    return strings.length === 0 ? '' : joinStrings(strings, separator, call)
+  },
+)
 
-const starts = define('starts(s, a)', 'whether s starts with a', ([s = null, a = null], call) => {
+const starts = define('starts(s, a)', 'string -> bool', 'whether s starts with a', ([s = null, a = null], call) => {
   const [text, beginning] = [call.string(s, 's'), call.string(a, 'a')]
   call.weigh(beginning.length)
   return text.startsWith(beginning)
 })
 
-const ends = define('ends(s, a)', 'whether s ends with a', ([s = null, a = null], call) => {
+const ends = define('ends(s, a)', 'string -> bool', 'whether s ends with a', ([s = null, a = null], call) => {
   const [text, end] = [call.string(s, 's'), call.string(a, 'a')]
   call.weigh(end.length)
   return text.endsWith(end)
 })
 
-const replace = define('replace(s, a, b)', 's with every a replaced by b', ([s = null, a = null, b = null], call) => {
-  const [text, old, replacement] = [call.string(s, 's'), call.string(a, 'a'), call.string(b, 'b')]
-  if (old === '') throw call.invalid('a must not be empty')
-  const parts = splitAtSeparator(text, old, Number.POSITIVE_INFINITY, call)
-  if (parts.length === 1) return text
-  call.weigh(text.length + old.length + replacement.length)
-  const growth = Buffer.byteLength(replacement) - Buffer.byteLength(old)
-  call.build(Buffer.byteLength(text) + (parts.length - 1) * growth)
-  return parts.join(replacement)
-})
+const replace = define(
+  'replace(s, a, b)',
+  'string -> string',
+  's with every a replaced by b',
+  ([s = null, a = null, b = null], call) => {
+    const [text, old, replacement] = [call.string(s, 's'), call.string(a, 'a'), call.string(b, 'b')]
+    if (old === '') throw call.invalid('a must not be empty')
+    const parts = splitAtSeparator(text, old, Number.POSITIVE_INFINITY, call)
+    if (parts.length === 1) return text
+    call.weigh(text.length + old.length + replacement.length)
+    const growth = Buffer.byteLength(replacement) - Buffer.byteLength(old)
+    call.build(Buffer.byteLength(text) + (parts.length - 1) * growth)
+    return parts.join(replacement)
+  },
+)
 
 export const strings = [upper, lower, trim, split, join, starts, ends, replace]
 

@@ -6,7 +6,7 @@ import { weights } from './weights.ts'
  * Returns the time at which the program started running, according to the leader's clock. Repeated `now()` calls in one
  * run therefore return the same value.
  */
-const now = define('now()', 'milliseconds since 1970, the same throughout a transaction', (_, { context }) =>
+const now = define('now()', '-> int', 'milliseconds since 1970, the same throughout a transaction', (_, { context }) =>
   BigInt(Math.trunc(context.nowMs)),
 )
 
@@ -14,15 +14,21 @@ const now = define('now()', 'milliseconds since 1970, the same throughout a tran
  * Formats a time as in `2026-12-31T23:59:59Z`. Fractional seconds are omitted. All results have the same length, so
  * they sort chronologically.
  */
-const date = define('date(ms)', 'the UTC date and time of a time in milliseconds', ([given = null], call) => {
-  const ms = call.int(given, 'ms')
-  call.weigh(weights.date)
-  if (ms < FIRST_MS || ms > LAST_MS) throw call.invalid(`${ms} is not in the years 0 to 9999`)
-  return `${new Date(Number(ms)).toISOString().slice(0, 'YYYY-MM-DDThh:mm:ss'.length)}Z`
-})
+const date = define(
+  'date(ms)',
+  'int -> string',
+  'the UTC date and time of a time in milliseconds',
+  ([given = null], call) => {
+    const ms = call.int(given, 'ms')
+    call.weigh(weights.date)
+    if (ms < FIRST_MS || ms > LAST_MS) throw call.invalid(`${ms} is not in the years 0 to 9999`)
+    return `${new Date(Number(ms)).toISOString().slice(0, 'YYYY-MM-DDThh:mm:ss'.length)}Z`
+  },
+)
 
 const time = define(
   'time(text)',
+  'string -> int',
   'the milliseconds since 1970 of a date, or of a date and time with Z or an offset',
   ([given = null], call) => {
     const text = call.string(given, 'text')
@@ -45,7 +51,7 @@ const time = define(
   },
 )
 
-const uuid = define('uuid()', 'a new random identifier, as text', (_, { context }) => context.uuid())
+const uuid = define('uuid()', '-> string', 'a new random identifier, as text', (_, { context }) => context.uuid())
 
 export const timeAndIds = [now, date, time, uuid]
 

@@ -6,6 +6,7 @@ import { exceeded, TokenError } from '../errors.ts'
 import { limits } from '../limits.ts'
 import { parseShape, treeOf } from '../parse/parse.ts'
 import { scan } from '../parse/scan.ts'
+import { checkTypes } from '../types/check.ts'
 import { flatten } from '../walk.ts'
 import { type CheckedProgram, checkExports, checkModule, withCallees } from './check.ts'
 import { ResolvedModule } from './resolve.ts'
@@ -63,7 +64,7 @@ export function compileModule(text: string): Module {
         programs.flatMap(({ facts }) => facts.lints),
         literals,
       ),
-      findings: [],
+      findings: source.locate(checkTypes(programs, literals)),
       usesTypeSyntax: module.usesTypeSyntax,
       types: Array.from(module.types, ([{ name, at }, type]) => ({ name, doc: source.docBefore(at), type })),
       programs: exported.map((program) => extract(program, module, source)),

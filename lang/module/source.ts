@@ -1,5 +1,7 @@
+import type { Note } from '../diagnostics/notes.ts'
 import type { ScanListener } from '../parse/scan.ts'
-import { codePoints } from '../source.ts'
+import { codePoints, positionAt } from '../source.ts'
+import type { Finding } from '../types/check.ts'
 
 /** An inclusive range of token indexes. */
 export type TokenRange = readonly [first: number, last: number]
@@ -30,6 +32,18 @@ export class ModuleSource implements ScanListener {
   /** Returns the doc comment directly before a token, or an empty string if there is none. */
   docBefore(token: number): string {
     return this.#docs[token]?.join('\n') ?? ''
+  }
+
+  /** Adds a line and column to each finding. The findings must be in source order. */
+  locate(findings: readonly Finding[]): readonly Note[] {
+    let [offset, position] = [0, { line: 1, column: 1 }]
+    return findings.map(({ at, sentence }) => {
+      const start = this.#tokens[at]?.start ?? offset
+      const { line, column } = positionAt(this.#text.slice(offset, start), start - offset)
+      position = { line: position.line + line - 1, column: line === 1 ? position.column + column - 1 : column }
+      offset = start
+      return { message: `${sentence} (line ${position.line}, column ${position.column})`, position }
+    })
   }
 
   /**

@@ -1,0 +1,275 @@
+import type { Assignment, Block, Declaration, EndStatement, For, If, Put, Statement } from '../ast.ts'
+import { abbreviate } from '../diagnostics/abbreviate.ts'
+import { exceeded } from '../errors.ts'
+import { limits } from '../limits.ts'
+import { memoize } from '../lru.ts'
+import type { CheckedProgram } from '../module/check.ts'
+import { isKeep } from '../runtime/ttl.ts'
+import type { Value } from '../value.ts'
+import { flatten } from '../walk.ts'
+import { Expressions, type Summary } from './expressions.ts'
+import {
+  ANY,
+  BOOL,
+  caseOf,
+  fromDeclared,
+  type Inferred,
+  mapOf,
+  NEVER,
+  NOT_NULL,
+  NULL,
+  nameOf,
+  without,
+} from './inferred.ts'
+import { Operations } from './operations.ts'
+import { Relations, TOO_COMPLEX } from './relations.ts'
+import { type Changes, NO_CHANGES, Scope } from './scope.ts'
+
+/** A probable mistake at the token `at`. */
+export interface Finding {
+  readonly at: number
+  readonly sentence: string
+}
+
+/** Finds the type mistakes in a module's programs, in source order. See "The type checker" in docs/internals/language.md. */
+export function checkTypes(programs: readonly CheckedProgram[], literals: readonly Value[]): readonly Finding[] {
+  const relations = new Relations()
+  const findings: Finding[] = []
+  const summaryOf = memoize((program: CheckedProgram): Summary => {
+    const operations = new Operations(relations)
+    const callees = new Map(Array.from(program.callees, ([name, callee]) => [name, summaryOf(callee)]))
+    const expressions = new Expressions(program.declaration, callees, literals, operations)
+    const summary = new ProgramCheck(program, expressions, operations).run()
+    for (const [at, sentence] of operations.findings) findings.push({ at, sentence })
+    return summary
+  })
+  for (const program of programs) {
+    try {
+      summaryOf(program)
+    } catch (thrown) {
+      if (thrown !== TOO_COMPLEX) throw thrown
+      const { at } = program.declaration
+      findings.push({
+        at,
+        sentence: exceeded('typeStepsMax', 'checking the types up to this program', limits.typeStepsMax + 1, at)
+          .message,
+      })
+      break
+    }
+  }
+  return findings.sort((a, b) => a.at - b.at)
+}
+
+/** After this many passes over a program, the variables in a loop whose types still change get the type `any`. */
+const EXACT_PASSES_MAX = 6
+const EMPTY_MAP = mapOf(new Map(), NEVER)
+
+/** The paths that leave one iteration of a loop. */
+interface Iteration extends Record<'break' | 'continue', Changes[]> {
+  readonly start: Scope
+}
+
+/** Checks one program's statements. The check is repeated until the types at the start of every loop are stable. */
+class ProgramCheck {
+  readonly #program: CheckedProgram
+  readonly #declaration: Declaration
+  readonly #expressions: Expressions
+  readonly #operations: Operations
+  readonly #relations: Relations
+  /** For each loop, what earlier iterations may have changed. */
+  readonly #carried = memoize((_loop: For) => new Map<string, Inferred>())
+  readonly #iterations: Iteration[] = []
+  #passes = 0
+  #isStable = false
+  /** The types of the parameters when the program returns. */
+  #returned: readonly Inferred[] | null = null
+
+  constructor(program: CheckedProgram, expressions: Expressions, operations: Operations) {
+    this.#program = program
+    this.#declaration = program.declaration
+    this.#expressions = expressions
+    this.#operations = operations
+    this.#relations = operations.relations
+  }
+
+  run(): Summary {
+    const declaration = this.#declaration
+    const { parameters, body, end } = declaration
+    for (; !this.#isStable; this.#passes += 1) {
+      this.#isStable = true
+      this.#operations.findings.clear()
+      const scope = new Scope(this.#relations)
+      for (const { name, type } of parameters) scope.set(name, fromDeclared(type))
+      this.#block([...body, { type: 'return', value: null, at: end }], scope)
+    }
+    const nodes = flatten(body)
+    const assignments = nodes.filter((node) => node.type === 'assignment')
+    this.#reportUnread(assignments)
+    const assigned = new Set(
+      nodes.flatMap((node) => (node.type === 'for' ? node.names : node.type === 'assignment' ? [node.name] : [])),
+    )
+    // A helper that takes `any` and can abort may be a guard against null.
+    const ofAny = nodes.some(({ type }) => type === 'abort') ? NOT_NULL : ANY
+    const guarantees = this.#returned?.map((type, index) =>
+      assigned.has(parameters[index]?.name ?? '') ? ANY : type === ANY ? ofAny : type,
+    )
+    return { declaration, guarantees: guarantees ?? null }
+  }
+
+  #reportUnread(assignments: readonly Assignment[]): void {
+    const { reads } = this.#expressions
+    // A declaration verifies its value, so it is useful by itself.
+    const skipped = new Set([...reads, ...this.#declaration.variables.keys()])
+    for (const { name, at } of assignments) {
+      if (skipped.has(name) || name.startsWith('_')) continue
+      skipped.add(name)
+      this.#operations.report(
+        at,
+        `${abbreviate(name)} is assigned, but never read${this.#relations.suggest(name, reads)}`,
+      )
+    }
+  }
+
+  #block(block: Block, scope: Scope): Scope {
+    for (const statement of block) this.#statement(statement, scope)
+    return scope
+  }
+
+  #statement(node: Statement, scope: Scope): void {
+    const expressions = this.#expressions
+    switch (node.type) {
+      case 'getStatement':
+      case 'callStatement':
+        return void expressions.infer(node.type === 'getStatement' ? node.get : node.call, scope)
+      case 'put':
+        return this.#put(node, scope)
+      case 'delete': {
+        if (node.key.type === 'scan') return void expressions.scan(node.key, scope, true)
+        const { hazard } = caseOf(expressions.expect(node.key, ['string'], 'a key', scope), 'string') ?? {}
+        if (hazard !== undefined)
+          this.#operations.report(hazard, 'this bound may be null, and then does not limit which keys are deleted')
+        return
+      }
+      case 'assignment':
+        return this.#assign(node, scope)
+      case 'if':
+        return this.#if(node, scope)
+      case 'for':
+        return this.#for(node, scope)
+      case 'break':
+      case 'continue': {
+        const iteration = this.#iterations.at(-1)
+        iteration?.[node.type].push(scope.since(iteration.start))
+        return void scope.apply(null)
+      }
+      case 'return':
+      case 'abort':
+        return this.#end(node, scope)
+      default:
+        return node satisfies never
+    }
+  }
+
+  #put({ key, value, ttl }: Put, scope: Scope): void {
+    this.#expressions.expect(key, ['string'], 'a key', scope)
+    if (caseOf(this.#expressions.infer(value, scope), 'null'))
+      this.#operations.report(value.at, 'this value may be null, which cannot be stored; use delete to remove a key')
+    if (ttl === null || (isKeep(ttl) && !this.#program.facts.variables.has('keep'))) return
+    if (isKeep(ttl))
+      this.#operations.report(
+        ttl.at,
+        'keep is a variable here, so ttl keep uses its value instead of keeping the expiry; rename the variable',
+      )
+    this.#expressions.expect(ttl, ['int', 'string', 'null'], 'a ttl', scope)
+  }
+
+  #end({ type, value, at }: EndStatement, scope: Scope): void {
+    const { result, parameters, end } = this.#declaration
+    if (value !== null) this.#expressions.infer(value, scope)
+    if (type === 'return' && result !== null) {
+      if (value !== null) this.#expressions.checkFit(value, result, 'the result')
+      else if (scope.isReachable && this.#relations.misfit(NULL, result) !== undefined)
+        this.#operations.report(
+          at,
+          `${at === end ? 'the program can end here without a return' : 'this returns nothing'}, but the result must be ${nameOf(result)}`,
+        )
+    }
+    if (type === 'return' && scope.isReachable)
+      this.#returned = parameters.map(({ name }, index) =>
+        this.#relations.join(this.#returned?.[index] ?? NEVER, scope.get(name)),
+      )
+    scope.apply(null)
+  }
+
+  #assign(node: Assignment, scope: Scope): void {
+    const { name, steps, operator, value, at } = node
+    const [expressions, operations, relations] = [this.#expressions, this.#operations, this.#relations]
+    const keys = steps.map((step) => expressions.keyOf(step, scope))
+    const right = expressions.infer(value, scope)
+    const holders: Inferred[] = []
+    let [old, place] = [
+      scope.isReachable ? scope.get(name) : NEVER,
+      expressions.facts.placeOf({ type: 'variable', name, at }),
+    ]
+    for (const [index, step] of steps.entries()) {
+      // An assignment creates a missing map.
+      const holder = caseOf(old, 'null') && !caseOf(old, 'list') ? relations.join(without(old, 'null'), EMPTY_MAP) : old
+      holders.push(holder)
+      const isReplaced = operator === '=' && index === steps.length - 1
+      old = isReplaced ? NEVER : operations.element(holder, keys[index] ?? ANY, step.at)
+      place = expressions.facts.inside(place, step)
+      if (place !== undefined) old = relations.restrict(old, scope.get(place.key))
+    }
+    const part = operator === '=' ? right : operations.arithmetic(operator.charAt(0), old, right, at)
+    const whole = steps.reduceRight(
+      (built, step, index) => operations.withElement(holders[index] ?? ANY, keys[index] ?? ANY, built, step.at),
+      part,
+    )
+    scope.set(name, this.#asDeclared(node, whole))
+    expressions.facts.assigned(name, steps, part, scope)
+    if (right === BOOL && whole === right) expressions.facts.assignedCondition(name, value, scope)
+  }
+
+  /** Checks a variable's new value against its declared type, if any. Returns the variable's new type. */
+  #asDeclared({ name, steps, operator, value, at }: Assignment, whole: Inferred): Inferred {
+    const declared = this.#declaration.variables.get(name)
+    if (declared === undefined) return whole
+    const problem = this.#relations.misfit(whole, declared)
+    if (operator === '=' && steps.length === 0) this.#expressions.checkFit(value, declared, abbreviate(name))
+    else if (problem !== undefined) this.#operations.report(at, abbreviate(name) + problem)
+    const type = fromDeclared(declared)
+    if (problem === undefined && whole !== ANY) return this.#relations.restrict(type, whole)
+    const hasDefault =
+      value.type === 'logic' && value.operands.at(-1)?.type !== 'constant' && value.operands.at(-1)?.type !== 'get'
+    return hasDefault || steps.length > 0 || operator !== '=' ? without(type, 'null') : type
+  }
+
+  #if({ branches, otherwise }: If, scope: Scope): void {
+    const rest = scope.branch()
+    const ends = branches.map(({ condition, body }) => {
+      const [ifTrue, ifFalse] = this.#expressions.condition(condition, rest)
+      const end = this.#block(body, rest.branch(ifTrue)).since(scope)
+      rest.apply(ifFalse)
+      return end
+    })
+    scope.apply(scope.either([...ends, this.#block(otherwise, rest).since(scope)]))
+  }
+
+  #for(loop: For, scope: Scope): void {
+    const source = this.#expressions.infer(loop.each, scope)
+    const carried = this.#carried(loop)
+    const iteration: Iteration = { start: scope.apply(scope.either([NO_CHANGES, carried])), break: [], continue: [] }
+    const body = scope.branch()
+    this.#expressions.enterLoop(loop, source, body)
+    this.#iterations.push(iteration)
+    this.#block([...loop.body, { type: 'continue', at: loop.at }], body)
+    this.#iterations.pop()
+    const changes = [...(scope.either(iteration.continue) ?? [])]
+    const joined = changes.map(([key, type]) => [key, this.#relations.join(carried.get(key) ?? NEVER, type)] as const)
+    if (joined.some(([key, type]) => type !== carried.get(key))) {
+      this.#isStable = false
+      for (const [key, type] of joined) carried.set(key, this.#passes < EXACT_PASSES_MAX ? type : ANY)
+    }
+    scope.apply(scope.either([NO_CHANGES, carried, ...iteration.break]))
+  }
+}

@@ -1,0 +1,438 @@
+import type {
+  CallExpression,
+  Comparison,
+  Comprehension,
+  Conditional,
+  Declaration,
+  Expression,
+  For,
+  Logic,
+  MapNode,
+  Path,
+  Scan,
+  Step,
+  Type,
+} from '../ast.ts'
+import { builtins } from '../builtins/index.ts'
+import { abbreviate } from '../diagnostics/abbreviate.ts'
+import { partType, required } from '../module/conform.ts'
+import type { Value } from '../value.ts'
+import { typeName } from '../values.ts'
+import { callBuiltin } from './builtins.ts'
+import { Facts } from './facts.ts'
+import {
+  ANY,
+  BOOL,
+  caseOf,
+  describe,
+  fromDeclared,
+  INT,
+  type Inferred,
+  listOf,
+  mapOf,
+  NEVER,
+  NOT_NULL,
+  NULL,
+  onlyString,
+  STRING,
+  without,
+} from './inferred.ts'
+import type { Operations } from './operations.ts'
+import type { Relations } from './relations.ts'
+import { type Changes, NO_CHANGES, type Scope } from './scope.ts'
+
+/** What a caller can rely on. */
+export interface Summary {
+  readonly declaration: Declaration
+  /** What is known about each argument once the program has returned, or null if the program always aborts. */
+  readonly guarantees: readonly Inferred[] | null
+}
+
+/** What is known if a condition is true, and if it is false. */
+type Outcomes = readonly [ifTrue: Changes, ifFalse: Changes]
+
+/** The elements of a longer list literal are not tracked individually. */
+const ITEMS_MAX = 16
+const [TRUE = NEVER, FALSE = NEVER] = ['true', 'false'].map(
+  (value): Inferred => [{ kind: 'bool', values: new Set([value]) }],
+)
+
+/** Infers the types of one program's expressions, and what its conditions imply. */
+export class Expressions {
+  readonly facts: Facts
+  /** The variables that the program reads. */
+  readonly reads = new Set<string>()
+  readonly #operations: Operations
+  readonly #relations: Relations
+  readonly #literals: readonly Value[]
+  readonly #callees: ReadonlyMap<string, Summary>
+  readonly #declared: ReadonlyMap<string, Type>
+  /** The latest type of each expression. */
+  readonly #types = new Map<Expression, Inferred>()
+  #isInStoredCondition = false
+
+  constructor(
+    { parameters, variables }: Declaration,
+    callees: ReadonlyMap<string, Summary>,
+    literals: readonly Value[],
+    operations: Operations,
+  ) {
+    this.#operations = operations
+    this.#relations = operations.relations
+    this.#literals = literals
+    this.#callees = callees
+    this.#declared = new Map([...parameters.map(({ name, type }) => [name, type] as const), ...variables])
+    this.facts = new Facts(this.#relations, literals)
+  }
+
+  infer(node: Expression, scope: Scope): Inferred {
+    this.#relations.spend(1)
+    const type = this.#infer(node, scope)
+    this.#types.set(node, type)
+    return type
+  }
+
+  /** Infers a type, and reports it unless it has one of the `kinds`. */
+  expect(node: Expression, kinds: Parameters<Operations['expect']>[1], subject: string, scope: Scope): Inferred {
+    return this.#operations.expect(this.infer(node, scope), kinds, subject, node.at)
+  }
+
+  /** Reports an expression that does not fit a declared type. The expression's type must have been inferred. */
+  checkFit(node: Expression, declared: Type, subject: string): void {
+    const type = this.#types.get(node) ?? ANY
+    // In `get k ?? 0`, the first operand would hide a mistake in the second.
+    const fallback = node.type === 'logic' && node.operator === '??' ? node.operands.at(-1) : undefined
+    if (type === ANY && fallback !== undefined) this.checkFit(fallback, declared, subject)
+    const record = required(declared)
+    const reported = this.#operations.findings.size
+    if (node.type === 'map' && record.kind === 'record' && record.name !== undefined)
+      for (const { key, at } of node.entries)
+        this.#operations.element(fromDeclared(record), this.#types.get(key) ?? ANY, at)
+    const problem = reported === this.#operations.findings.size ? this.#relations.misfit(type, declared) : undefined
+    if (problem !== undefined) this.#operations.report(node.at, subject + problem)
+  }
+
+  #infer(node: Expression, scope: Scope): Inferred {
+    switch (node.type) {
+      case 'constant':
+      case 'literal':
+        return typeOfConstant(node.type === 'constant' ? node.value : (this.#literals[node.slot] ?? null))
+      case 'variable':
+        this.reads.add(node.name)
+        return scope.isReachable ? scope.get(node.name) : NEVER
+      case 'parameter':
+        return ANY
+      case 'template':
+        for (const value of node.values)
+          this.expect(value, ['string', 'int', 'float', 'bool', 'bytes'], 'a value in a template', scope)
+        return STRING
+      case 'list': {
+        const items = node.items.map((item) => this.infer(item, scope))
+        return listOf(this.#relations.joinAll(items), items.length <= ITEMS_MAX ? items : undefined)
+      }
+      case 'comprehension': {
+        const inner = scope.branch()
+        this.enterLoop(node, this.infer(node.each, scope), inner)
+        if (node.condition !== null) inner.apply(this.condition(node.condition, inner)[0])
+        return listOf(this.infer(node.item, inner))
+      }
+      case 'map':
+        return this.#map(node, scope)
+      case 'get':
+      case 'exists':
+      case 'version':
+      case 'revision':
+      case 'expires':
+        this.expect(node.key, ['string'], 'a key', scope)
+        return node.type === 'exists' ? BOOL : node.type === 'revision' ? INT : ANY
+      case 'scan':
+        return this.scan(node, scope, false)
+      case 'call':
+        return this.#call(node, scope)
+      case 'conditional':
+        return this.#conditional(node, scope)
+      case 'unary':
+      case 'logic':
+      case 'comparison':
+        if (node.operator === '-') return this.expect(node.operand, ['int', 'float'], 'the operand of -', scope)
+        if (node.operator === '??') return this.#coalesce(node, scope)
+        this.condition(node, scope)
+        return BOOL
+      case 'sum':
+      case 'product': {
+        let type = this.infer(node.first, scope)
+        for (const { operator, operand, at } of node.terms)
+          type = this.#operations.arithmetic(operator, type, this.infer(operand, scope), at)
+        return type
+      }
+      case 'path':
+        return this.#path(node, scope)
+    }
+  }
+
+  #map({ entries }: MapNode, scope: Scope): Inferred {
+    const fields = new Map<string, Inferred>()
+    const others: Inferred[] = []
+    for (const { key, value } of entries) {
+      const name = onlyString(this.expect(key, ['string'], 'a key of a map', scope))
+      if (name === undefined) others.push(this.infer(value, scope))
+      else fields.set(name, this.infer(value, scope))
+    }
+    return mapOf(fields, this.#relations.joinAll(others))
+  }
+
+  scan({ prefix, from, to, after, limit }: Scan, scope: Scope, isDeleted: boolean): Inferred {
+    this.expect(prefix, ['string'], 'the prefix of a scan', scope)
+    let hazard: number | undefined
+    for (const bound of [from, to, after].filter((part) => part !== null)) {
+      const type = this.expect(bound, isDeleted ? ['string'] : ['string', 'null'], 'a bound of a scan', scope)
+      // It is normal for `after` to be null on the first page.
+      if (bound !== after && caseOf(type, 'null') !== undefined) hazard = bound.at
+    }
+    if (limit !== null) this.expect(limit, ['int'], 'the limit of a scan', scope)
+    return listOf(listOf(ANY, [[{ kind: 'string', hazard }], ANY]))
+  }
+
+  #call(node: CallExpression, scope: Scope): Inferred {
+    const [callee, builtin] = [this.#callees.get(node.name), builtins.get(node.name)]
+    if (callee === undefined) {
+      const args = node.args.map((arg) => this.infer(arg, scope))
+      return builtin
+        ? callBuiltin(builtin, { ...node, position: this.position(node.args[1]) }, args, this.#operations)
+        : ANY
+    }
+    const { declaration, guarantees } = callee
+    const learned = node.args.map((arg, index): Changes => {
+      const parameter = declaration.parameters[index]
+      const guarantee = guarantees?.[index] ?? ANY
+      const subject = `in the call of ${node.name}, the argument ${abbreviate(parameter?.name ?? '')}`
+      if (parameter?.type.kind === 'bool') {
+        const { values } = caseOf(guarantee, 'bool') ?? {}
+        const outcomes = this.condition(arg, scope, subject)
+        return values?.size === 1 ? outcomes[values.has('true') ? 0 : 1] : NO_CHANGES
+      }
+      const type = this.infer(arg, scope)
+      if (parameter !== undefined) this.checkFit(arg, parameter.type, subject)
+      const isGuarded = caseOf(type, 'null') && guarantee !== ANY && !caseOf(guarantee, 'null')
+      return isGuarded ? (this.#assume(arg, NOT_NULL, scope) ?? NO_CHANGES) : NO_CHANGES
+    })
+    for (const changes of guarantees === null ? [null] : learned) scope.apply(changes)
+    return guarantees === null ? NEVER : declaration.result === null ? ANY : fromDeclared(declaration.result)
+  }
+
+  #conditional({ choices, otherwise }: Conditional, scope: Scope): Inferred {
+    const rest = scope.branch()
+    const types = choices.map(({ condition, value }) => {
+      const [ifTrue, ifFalse] = this.condition(condition, rest)
+      const type = this.#inferIfReachable(value, rest.branch(ifTrue))
+      rest.apply(ifFalse)
+      return type
+    })
+    return this.#relations.joinAll([...types, this.#inferIfReachable(otherwise, rest)])
+  }
+
+  #inferIfReachable(node: Expression, scope: Scope): Inferred {
+    const type = this.infer(node, scope)
+    return scope.isReachable ? type : NEVER
+  }
+
+  #coalesce({ operands }: Logic, scope: Scope): Inferred {
+    const types = operands.map((operand) => this.infer(operand, scope.branch()))
+    const all = this.#relations.joinAll(types)
+    return types.every((type) => caseOf(type, 'null')) ? all : without(all, 'null')
+  }
+
+  #path({ target, steps }: Path, scope: Scope): Inferred {
+    let [type, place, skipped] = [this.infer(target, scope), this.facts.placeOf(target), NEVER]
+    for (const step of steps) {
+      if (step.isOptional && caseOf(type, 'null')) [type, skipped] = [without(type, 'null'), NULL]
+      type = this.#operations.element(
+        type,
+        this.keyOf(step, scope),
+        step.at,
+        step.type === 'index' ? this.position(step.index) : undefined,
+      )
+      place = this.facts.inside(place, step)
+      if (place !== undefined) type = this.#relations.restrict(type, scope.get(place.key))
+    }
+    return this.#relations.join(type, skipped)
+  }
+
+  keyOf(step: Step, scope: Scope): Inferred {
+    return step.type === 'member' ? typeOfConstant(step.name) : this.infer(step.index, scope)
+  }
+
+  /** The value of an int literal. */
+  position(node: Expression | undefined): number | undefined {
+    const value = node?.type === 'literal' ? this.#literals[node.slot] : undefined
+    return typeof value === 'bigint' ? Number(value) : undefined
+  }
+
+  /** Assigns a loop's variables. `source` is the type of the value that the loop iterates over. */
+  enterLoop({ names, each }: For | Comprehension, source: Inferred, scope: Scope): void {
+    const types = this.#operations.loopVariables(source, names.length, each.at)
+    let map = each
+    while (this.#argumentOf(map, 'sort', 'reverse', 'slice', 'keys') !== undefined)
+      map = (map as CallExpression).args[0] ?? map
+    for (const [index, name] of names.entries()) {
+      scope.set(name, types[index] ?? ANY)
+      this.facts.assigned(name, [], ANY, scope)
+    }
+    if (this.facts.placeOf(map)?.path[0] !== names[0])
+      this.#assumeKey({ type: 'variable', name: names[0], at: each.at }, map, scope)
+  }
+
+  /** The first argument, if `node` calls one of these built-in functions. */
+  #argumentOf(node: Expression, ...names: readonly string[]): Expression | undefined {
+    return node.type === 'call' && names.includes(node.name) && !this.#callees.has(node.name) ? node.args[0] : undefined
+  }
+
+  /** Checks a condition, and returns what it implies. */
+  condition(node: Expression, scope: Scope, subject = 'a condition'): Outcomes {
+    if (node.type === 'unary' && node.operator === '!')
+      return swapped(this.condition(node.operand, scope, 'the operand of !'))
+    if (node.type === 'logic' && node.operator !== '??') return this.#logic(node, scope)
+    if (node.type === 'comparison') return this.#comparison(node, scope)
+    const type = this.expect(node, ['bool'], subject, scope)
+    const [container, element] = node.type === 'call' && this.#argumentOf(node, 'contains') ? node.args : []
+    if (container !== undefined && element !== undefined) return this.#membership(element, container, scope)
+    if (type.length === 0) return [NO_CHANGES, NO_CHANGES]
+    const stored =
+      node.type === 'variable' && !this.#isInStoredCondition ? this.facts.conditionIn(node.name, scope) : undefined
+    if (stored === undefined) return [this.#assume(node, TRUE, scope), this.#assume(node, FALSE, scope)]
+    this.#isInStoredCondition = true
+    const outcomes = this.condition(stored, scope)
+    this.#isInStoredCondition = false
+    return outcomes
+  }
+
+  #logic({ operator, operands }: Logic, scope: Scope): Outcomes {
+    const ordered = (outcomes: Outcomes) => (operator === '&&' ? outcomes : swapped(outcomes))
+    const rest = scope.branch()
+    const exits = operands.map((operand) => {
+      const [ifContinued, ifDecided] = ordered(this.condition(operand, rest, `an operand of ${operator}`))
+      const exit = rest.branch(ifDecided).since(scope)
+      rest.apply(ifContinued)
+      return exit
+    })
+    return ordered([rest.since(scope), scope.either(exits)])
+  }
+
+  #comparison({ operator, left, right, at }: Comparison, scope: Scope): Outcomes {
+    const [a, b] = [this.infer(left, scope), this.infer(right, scope)]
+    if (operator === 'in') {
+      this.#operations.contained(a, b, at)
+      return this.#membership(left, right, scope)
+    }
+    if (operator !== '==' && operator !== '!=') {
+      for (const type of [a, b, this.#relations.join(a, b)])
+        this.#operations.ordered(type, `an operand of ${operator}`, at)
+      return [NO_CHANGES, NO_CHANGES]
+    }
+    this.#operations.comparable(a, b, at)
+    const [node, type, other] = left.type === 'literal' || left.type === 'constant' ? [right, b, a] : [left, a, b]
+    if ([left, right].some((side) => side.type === 'constant' && side.value === null) && this.#isNeverNull(node, type))
+      this.#operations.report(at, `${describe(type)} never equals null${NULL_TESTS.get(node.type) ?? ''}`)
+    const outcomes: Outcomes = this.#operations.findings.has(at)
+      ? [NO_CHANGES, NO_CHANGES]
+      : this.#equality(node, type, other, scope)
+    return operator === '==' ? outcomes : swapped(outcomes)
+  }
+
+  /** Whether a test for null is a mistake. A test that only repeats an earlier one is not. */
+  #isNeverNull(node: Expression, type: Inferred): boolean {
+    if (type === ANY || type.length === 0 || caseOf(type, 'null')) return false
+    const [name, ...steps] = this.facts.placeOf(node)?.path ?? []
+    if (name === undefined) return node.type === 'call' || NULL_TESTS.has(node.type)
+    let declared = this.#declared.get(name)
+    for (const step of steps) declared = declared?.kind === 'record' ? partType(declared, step.slice(1)) : undefined
+    return declared !== undefined && declared.kind !== 'optional' && declared.kind !== 'any'
+  }
+
+  #equality(node: Expression, type: Inferred, other: Inferred, scope: Scope): Outcomes {
+    if (other === ANY || other.length === 0) return [NO_CHANGES, NO_CHANGES]
+    const text = onlyString(other)
+    const tested = text === undefined ? undefined : this.#argumentOf(node, 'type')
+    const kind = tested === undefined ? (without(other, 'null').length === 0 ? 'null' : undefined) : text
+    if (kind === 'int' || kind === 'float') {
+      // A value that is declared as a float may still be an int.
+      return [
+        this.#assume(tested ?? node, [...INT, { kind }], scope),
+        kind === 'int' ? this.#assume(tested ?? node, without([...NOT_NULL, ...NULL], kind), scope) : NO_CHANGES,
+      ]
+    }
+    if (kind !== undefined) {
+      const those = (isSame: boolean) =>
+        this.#assume(
+          tested ?? node,
+          [...NOT_NULL, ...NULL].filter((one) => (one.kind === kind) === isSame),
+          scope,
+        )
+      return [those(true), those(false)]
+    }
+    const ifEqual = this.#assume(node, caseOf(other, 'float') ? this.#relations.join(other, INT) : other, scope)
+    return [
+      ifEqual,
+      text === undefined ? NO_CHANGES : this.#assume(node, this.#relations.exclude(type, new Set([text])), scope),
+    ]
+  }
+
+  #membership(element: Expression, container: Expression, scope: Scope): Outcomes {
+    const [type = ANY, [list, other] = ANY] = [this.#types.get(element), this.#types.get(container)]
+    if (list?.kind !== 'list' || other !== undefined) {
+      const inner = scope.branch()
+      this.#assumeKey(element, container, inner)
+      return [inner.since(scope), NO_CHANGES]
+    }
+    const listed = new Set(list.items?.flatMap((item) => onlyString(item) ?? []))
+    return [
+      this.#equality(element, type, list.of ?? ANY, scope)[0],
+      this.#assume(element, this.#relations.exclude(type, listed), scope),
+    ]
+  }
+
+  /** Records that a map has a key. */
+  #assumeKey(key: Expression, container: Expression, scope: Scope): void {
+    const [map, other] = this.#types.get(container) ?? ANY
+    if (map?.kind !== 'map' || other !== undefined || caseOf(this.#relations.parts(map), 'null') || map.declared) return
+    this.facts.narrow(
+      this.facts.inside(this.facts.placeOf(container), { type: 'index', index: key, at: key.at }),
+      NOT_NULL,
+      scope,
+    )
+  }
+
+  /** Returns what follows if an expression has one of the kinds and strings in `allowed`. */
+  #assume(node: Expression, allowed: Inferred, scope: Scope): Changes {
+    const type = this.#types.get(node) ?? ANY
+    if (allowed === ANY || type.length === 0) return NO_CHANGES
+    if (this.#relations.restrict(type, allowed).length === 0) return null
+    const inner = scope.branch()
+    this.facts.narrow(this.facts.placeOf(node), allowed, inner)
+    if (node.type === 'path' && !caseOf(allowed, 'null')) {
+      // If `a?.b` is not null, neither is `a`.
+      let place = this.facts.placeOf(node.target)
+      for (const step of node.steps) {
+        if (step.isOptional) this.facts.narrow(place, NOT_NULL, inner)
+        place = this.facts.inside(place, step)
+      }
+    }
+    return inner.since(scope)
+  }
+}
+
+const NULL_TESTS: ReadonlyMap<Expression['type'], string> = new Map([
+  ['variable', '; add ? to its type if the value may be absent'],
+  ['exists', '; write !exists key'],
+  ['revision', '; an absent key has the revision 0'],
+  ['scan', '; write len(scan prefix) == 0'],
+])
+
+function typeOfConstant(value: Value): Inferred {
+  if (typeof value === 'string') return [{ kind: 'string', values: new Set([value]) }]
+  return typeof value === 'boolean' ? BOOL : typeof value === 'bigint' ? INT : [{ kind: typeName(value) }]
+}
+
+function swapped([ifTrue, ifFalse]: Outcomes): Outcomes {
+  return [ifFalse, ifTrue]
+}

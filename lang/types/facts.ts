@@ -1,0 +1,115 @@
+import type { Expression, Step } from '../ast.ts'
+import { memoize } from '../lru.ts'
+import type { Value } from '../value.ts'
+import { flatten } from '../walk.ts'
+import { ANY, BOOL, type Inferred, NOT_NULL } from './inferred.ts'
+import type { Relations } from './relations.ts'
+import type { Scope } from './scope.ts'
+
+/** A variable, or a part of one such as `stock[item.sku]`. */
+export interface Place {
+  /** Identifies the place in a `Scope`. */
+  readonly key: string
+  /** The variable's name, followed by each step. A step with a constant key begins with a dot. */
+  readonly path: readonly string[]
+  /** The variables in the indexes. */
+  readonly inputs: readonly string[]
+}
+
+/** Longer paths are not narrowed. */
+const PATH_LENGTH_MAX = 8
+
+/**
+ * Keeps facts about the parts of variables valid. A fact lists the kinds and strings that a part can have, for example
+ * after `if user.email != null`. An assignment that may affect the part weakens the fact.
+ */
+export class Facts {
+  readonly #relations: Relations
+  readonly #literals: readonly Value[]
+  /** The places with facts that mention each variable. */
+  readonly #dependents = new Map<string, Map<string, Place>>()
+  /** The conditions that were assigned to variables, as in `isNew = user == null`. */
+  readonly #conditions = new Map<string, Expression>()
+  readonly #describe = memoize((index: Expression) => {
+    const nodes = flatten([index])
+    this.#relations.spend(4 * nodes.length)
+    const text = JSON.stringify(index, (name, value) =>
+      name === 'at' ? undefined : name === 'slot' ? String(this.#literals[value]) : value,
+    )
+    return { text, inputs: nodes.flatMap((node) => (node.type === 'variable' ? [node.name] : [])) }
+  })
+
+  constructor(relations: Relations, literals: readonly Value[]) {
+    this.#relations = relations
+    this.#literals = literals
+  }
+
+  variable(name: string): Place {
+    return { key: name, path: [name], inputs: [] }
+  }
+
+  placeOf(node: Expression): Place | undefined {
+    if (node.type === 'variable') return this.variable(node.name)
+    return node.type === 'path' ? node.steps.reduce(this.inside, this.placeOf(node.target)) : undefined
+  }
+
+  readonly inside = (place: Place | undefined, step: Step): Place | undefined => {
+    if (place === undefined || place.path.length === PATH_LENGTH_MAX) return undefined
+    const constant =
+      step.type === 'member' ? step.name : step.index.type === 'literal' ? this.#literals[step.index.slot] : undefined
+    const { text, inputs } =
+      step.type === 'index' && constant === undefined
+        ? this.#describe(step.index)
+        : { text: `.${constant}`, inputs: [] }
+    const path = [...place.path, text]
+    return { key: JSON.stringify(path), path, inputs: [...place.inputs, ...inputs] }
+  }
+
+  /** Records that a place can only have the kinds and strings in `allowed`. */
+  narrow(place: Place | undefined, allowed: Inferred, scope: Scope): void {
+    if (place === undefined || allowed === ANY) return
+    const { key, path, inputs } = place
+    const known = scope.get(key)
+    scope.set(key, path.length > 1 && known === ANY ? allowed : this.#relations.restrict(known, allowed))
+    for (const name of path.length > 1 ? [...path.slice(0, 1), ...inputs] : [])
+      this.#dependents.set(name, (this.#dependents.get(name) ?? new Map()).set(key, place))
+  }
+
+  /** Updates the facts after `value` was assigned to a variable, or to the part that `steps` lead to. */
+  assigned(name: string, steps: readonly Step[], value: Inferred, scope: Scope): void {
+    const variable: Place | undefined = this.variable(name)
+    const target = steps.reduce(this.inside, variable) ?? variable
+    for (const { key, path, inputs } of this.#dependents.get(name)?.values() ?? []) {
+      this.#relations.spend(1)
+      const isApart = path.some(
+        (step, index) => step[0] === '.' && target.path[index]?.[0] === '.' && target.path[index] !== step,
+      )
+      if (scope.get(key) === ANY || (isApart && !inputs.includes(name))) continue
+      const isForgotten = inputs.includes(name) || key === target.key || path.length > target.path.length
+      scope.set(
+        key,
+        isForgotten ? ANY : this.#relations.join(scope.get(key), path.length < target.path.length ? NOT_NULL : value),
+      )
+    }
+    let place: Place | undefined = variable
+    for (const step of steps) {
+      place = this.inside(place, step)
+      // A value of type `any` gets the benefit of the doubt.
+      if (!place?.inputs.includes(name))
+        this.narrow(place, step === steps.at(-1) && value !== ANY ? value : NOT_NULL, scope)
+    }
+  }
+
+  /** Remembers that a variable holds the result of a condition, until any of their variables changes. */
+  assignedCondition(name: string, condition: Expression, scope: Scope): void {
+    const { inputs } = this.#describe(condition)
+    if (inputs.includes(name)) return
+    this.#conditions.set(name, condition)
+    this.narrow({ key: `[${condition.at}]`, path: [name, ''], inputs }, BOOL, scope)
+  }
+
+  conditionIn(name: string, scope: Scope): Expression | undefined {
+    const condition = this.#conditions.get(name)
+    return condition && scope.get(`[${condition.at}]`) !== ANY ? condition : undefined
+  }
+}

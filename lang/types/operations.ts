@@ -1,0 +1,214 @@
+import { abbreviate } from '../diagnostics/abbreviate.ts'
+import { partType } from '../module/conform.ts'
+import {
+  ANY,
+  type Case,
+  caseOf,
+  describe,
+  FLOAT,
+  fromDeclared,
+  type Inferred,
+  type Kind,
+  listOf,
+  mapOf,
+  NEVER,
+  NULL,
+  nameOf,
+  onlyString,
+  STRING,
+  without,
+} from './inferred.ts'
+import { INT_DIVISION, mustBe, NULL_ADVICE, quote, type Relations } from './relations.ts'
+
+const NUMBERS: readonly Kind[] = ['int', 'float']
+const ORDERED: readonly Kind[] = [...NUMBERS, 'string', 'bytes']
+/** A map with more fields is treated as a map with arbitrary keys when it is changed. */
+const COPIED_FIELDS_MAX = 256
+
+/** The rules for operators, indexes and loops, which mirror their run-time checks. Collects the findings. */
+export class Operations {
+  /** The first finding at each token. */
+  readonly findings = new Map<number, string>()
+  readonly relations: Relations
+
+  constructor(relations: Relations) {
+    this.relations = relations
+  }
+
+  /** Records a finding. Returns `NEVER`, so that one mistake does not cause further findings. */
+  report(at: number, sentence: string): Inferred {
+    if (!this.findings.has(at)) this.findings.set(at, sentence)
+    return NEVER
+  }
+
+  /** Reports a value that may have none of the `kinds`. Returns the cases that do. */
+  expect(type: Inferred, kinds: readonly Kind[], subject: string, at: number): Inferred {
+    const wrong = type === ANY ? undefined : type.find(({ kind }) => !kinds.includes(kind))
+    if (wrong === undefined) return type
+    this.report(at, subject + mustBe(kinds.filter((kind) => kind !== 'null').join(' or '), wrong, type))
+    return type.filter(({ kind }) => kinds.includes(kind))
+  }
+
+  arithmetic(operator: string, left: Inferred, right: Inferred, at: number): Inferred {
+    const kinds: readonly Kind[] = operator === '+' ? [...ORDERED, 'list', 'null'] : NUMBERS
+    const [a, b] = [left, right].map((type) => this.expect(type, kinds, `an operand of ${operator}`, at)) as [
+      Inferred,
+      Inferred,
+    ]
+    if (a !== ANY && b !== ANY)
+      return this.relations.mapCases(a, (one) =>
+        this.relations.mapCases(b, (other) => this.#apply(operator, one, other, at)),
+      )
+    const known = a === ANY ? b : a
+    if (caseOf(known, 'string') === undefined) return ANY
+    return caseOf(known, 'null') === undefined ? STRING : this.report(at, `cannot add string and null${NULL_ADVICE}`)
+  }
+
+  #apply(operator: string, a: Case, b: Case, at: number): Inferred {
+    const hazard = a.hazard ?? b.hazard
+    if (a.kind === 'int' && b.kind === 'int') return [{ kind: 'int', hazard: operator === '/' ? at : hazard }]
+    if (NUMBERS.includes(a.kind) && NUMBERS.includes(b.kind)) {
+      if (hazard !== undefined) this.report(at, `an operand of ${operator} ${INT_DIVISION}`)
+      return FLOAT
+    }
+    if (a.kind === b.kind)
+      return [
+        a.kind === 'list'
+          ? { kind: 'list', of: this.relations.join(a.of ?? NEVER, b.of ?? NEVER), hazard }
+          : { kind: a.kind },
+      ]
+    const other = a.kind === 'null' ? b : b.kind === 'null' ? a : undefined
+    if (other?.kind === 'list') return [{ ...other, hazard: b.kind === 'null' ? at : hazard }]
+    if (other !== undefined && NUMBERS.includes(other.kind)) return [other]
+    const advice =
+      other !== undefined
+        ? NULL_ADVICE
+        : a.kind === 'list'
+          ? '; write [x] to add one element'
+          : '; write str(x) to join'
+    return this.report(at, `cannot add ${describe([a])} and ${describe([b])}${advice}`)
+  }
+
+  /** Checks that all values of a type can be ordered among each other. */
+  ordered(type: Inferred, subject: string, at: number): Inferred {
+    const valid = this.expect(type, ORDERED, subject, at)
+    const isMixed = valid.length > 1 && valid.some(({ kind }) => !NUMBERS.includes(kind))
+    return isMixed ? this.report(at, `cannot order ${valid.map(({ kind }) => kind).join(' and ')}`) : valid
+  }
+
+  /** Reports a comparison of values that can never be equal, unless both are null. */
+  comparable(left: Inferred, right: Inferred, at: number): void {
+    const [a, b] = [without(left, 'null'), without(right, 'null')]
+    if (a === ANY || b === ANY || a.length === 0 || b.length === 0) return
+    const isRelated = ({ kind }: Case) =>
+      b.some((other) => other.kind === kind || (NUMBERS.includes(kind) && NUMBERS.includes(other.kind)))
+    if (!a.some(isRelated)) this.report(at, `${describe(a)} never equals ${describe(b)}`)
+    for (const [union, other] of [
+      [a, b],
+      [b, a],
+    ] as const) {
+      const { declared } = caseOf(union, 'string') ?? {}
+      if (
+        declared?.kind !== 'union' ||
+        other.length > 1 ||
+        this.relations.restrict(fromDeclared(declared), other).length > 0
+      )
+        continue
+      const text = onlyString(other)
+      const what = text === undefined ? describe(other) : quote(text) + this.relations.suggest(text, declared.values)
+      this.report(at, `${nameOf(declared)} never equals ${what}`)
+    }
+  }
+
+  /** Checks `element in container`. */
+  contained(element: Inferred, container: Inferred, at: number): void {
+    for (const { kind, of = NEVER, items } of this.expect(
+      container,
+      ['string', 'list', 'map'],
+      'the value to search',
+      at,
+    )) {
+      if (kind === 'list')
+        for (const item of items?.every(onlyString) ? items : [of]) this.comparable(element, item, at)
+      else if (kind !== 'any') this.expect(element, ['string'], `the value to find in a ${kind}`, at)
+    }
+  }
+
+  /** The type of `target[key]`. `position` is the index if it is a literal. */
+  element(target: Inferred, key: Inferred, at: number, position?: number): Inferred {
+    const { relations } = this
+    return relations.mapCases(target, (one) => {
+      if (!this.#isIndexable(one, target, key, at)) return NEVER
+      if (one.kind === 'list') return one.items?.[position ?? -1] ?? relations.parts(one)
+      const names = caseOf(key, 'string')?.values
+      if (names === undefined)
+        return key === ANY || key.length === 0 ? relations.parts(one) : relations.join(relations.parts(one), NULL)
+      const name = onlyString(key)
+      const isNeverSet =
+        name !== undefined && name.length > 3 && one.of?.length === 0 && one.fields?.has(name) === false
+      const advice = isNeverSet ? relations.suggest(name, one.fields?.keys() ?? [], 1) : ''
+      if (advice !== '') return this.report(at, `this map has no field ${quote(name ?? '')}${advice}`)
+      return relations.read(relations.joinAll([...names].map((each) => relations.field(one, each))))
+    })
+  }
+
+  #isIndexable(one: Case, target: Inferred, key: Inferred, at: number): boolean {
+    const { kind, declared, fields } = one
+    const name = onlyString(key)
+    const what = name === undefined ? 'cannot be indexed' : `has no field ${quote(name)}`
+    if (kind === 'null' && target.length > 1)
+      this.report(at, `this value may be null, which ${what}; test for null first, or write ?.`)
+    else if (kind !== 'map' && (kind !== 'list' || name !== undefined)) this.report(at, `${describe([one])} ${what}`)
+    else if (declared !== undefined && name !== undefined && fields?.has(name) === false)
+      this.report(at, `${nameOf(declared)} ${what}${this.relations.suggest(name, fields.keys())}`)
+    else return this.expect(key, [kind === 'list' ? 'int' : 'string'], `the index of a ${kind}`, at) === key
+    return false
+  }
+
+  /** The type of `target` after `target[key] = value`. A declared record's fields keep their types. */
+  withElement(target: Inferred, key: Inferred, value: Inferred, at: number): Inferred {
+    const { relations } = this
+    return relations.mapCases(target, (one) => {
+      if (!this.#isIndexable(one, target, key, at)) return [one]
+      if (one.kind === 'list') return listOf(relations.join(relations.parts(one), value))
+      const name = onlyString(key)
+      if (one.declared !== undefined && name !== undefined) {
+        const problem = relations.misfit(value, partType(one.declared, name))
+        if (problem !== undefined) this.report(at, `the field ${abbreviate(name)}${problem}`)
+        return [one]
+      }
+      const { of = NEVER, fields = new Map<string, Inferred>() } = one
+      if (fields.size > COPIED_FIELDS_MAX) return mapOf(undefined, ANY)
+      relations.spend(fields.size)
+      if (name !== undefined) return mapOf(new Map(fields).set(name, value), of)
+      const names = caseOf(key, 'string')?.values
+      const changed = new Map(fields)
+      for (const each of names ?? fields.keys()) changed.set(each, relations.join(relations.field(one, each), value))
+      return mapOf(changed, names === undefined ? relations.join(of, value) : of)
+    })
+  }
+
+  /** The types of a loop's variables. */
+  loopVariables(source: Inferred, count: number, at: number): readonly Inferred[] {
+    const { relations } = this
+    const valid = this.expect(source, ['list', 'map'], 'the value to iterate over', at)
+    const unpack = (pair: Inferred, index: number) =>
+      relations.mapCases(this.expect(pair, ['list'], 'with two names, each element', at), ({ items, of = NEVER }) =>
+        items === undefined || items.length === 2
+          ? (items?.[index] ?? of)
+          : this.report(at, 'with two names, each element must be a list of two values'),
+      )
+    return Array.from({ length: count }, (_, index) =>
+      relations.mapCases(valid, (one) => {
+        if (one.kind === 'map') return index === 0 ? this.keysOf(one) : relations.parts(one)
+        return count === 1 ? relations.parts(one) : unpack(relations.parts(one), index)
+      }),
+    )
+  }
+
+  keysOf({ fields, of }: Case): Inferred {
+    if (fields === undefined || fields.size === 0 || of?.length !== 0) return STRING
+    this.relations.spend(fields.size)
+    return [{ kind: 'string', values: new Set(fields.keys()) }]
+  }
+}

@@ -1,0 +1,226 @@
+import type { Type } from '../ast.ts'
+import { abbreviate } from '../diagnostics/abbreviate.ts'
+import { nearestName } from '../diagnostics/suggestion.ts'
+import { limits } from '../limits.ts'
+import { memoize } from '../lru.ts'
+import { formatStep, required } from '../module/conform.ts'
+import {
+  ABSENT,
+  ANY,
+  type Case,
+  caseOf,
+  describe,
+  fromDeclared,
+  type Inferred,
+  NEVER,
+  NULL,
+  nameOf,
+  without,
+} from './inferred.ts'
+
+/** Thrown when a module has used up `limits.typeStepsMax`. */
+export const TOO_COMPLEX = new Error('the module is too complex to check')
+
+export const INT_DIVISION =
+  'comes from a division of ints, which drops the fraction; write float(a) / b, or int(a / b) if that is intended'
+
+/** Combines and compares inferred types. Each pair is examined once, so shared types cost no more than their text. */
+export class Relations {
+  #steps = 0
+  readonly #joins = memoize((a: Case) => memoize((b: Case) => this.#joinCases(a, b)))
+  readonly #misfits = memoize((type: Type) => memoize((one: Case) => this.#caseMisfit(one, type)))
+
+  spend(steps: number): void {
+    this.#steps += steps
+    if (this.#steps > limits.typeStepsMax) throw TOO_COMPLEX
+  }
+
+  /** The type of a value that has either type. Returns `a` itself if it includes `b`. */
+  readonly join = (a: Inferred, b: Inferred): Inferred => {
+    this.spend(1)
+    if (a === b || a === ANY || b.length === 0) return a
+    if (b === ANY || a.length === 0) return b
+    let joined = a
+    for (const other of b) {
+      const index = a.findIndex(({ kind }) => kind === other.kind)
+      const one = a[index]
+      const both = one === undefined || one === other ? other : this.#joins(one)(other)
+      if (both !== one) joined = one === undefined ? [...joined, both] : joined.with(index, both)
+    }
+    return joined
+  }
+
+  joinAll(types: readonly Inferred[]): Inferred {
+    if (types.length <= 8) return types.reduce(this.join, NEVER)
+    // Joining one type at a time would copy the strings of a long list again for each element.
+    const half = types.length >> 1
+    return this.join(this.joinAll(types.slice(0, half)), this.joinAll(types.slice(half)))
+  }
+
+  /** Joins the results for each case of `type`. For `any`, the result is `any`. */
+  mapCases(type: Inferred, result: (one: Case) => Inferred): Inferred {
+    return type === ANY ? ANY : this.joinAll(type.map(result))
+  }
+
+  #joinCases(a: Case, b: Case): Case {
+    this.spend(10)
+    if (this.#isInstance(b, a)) return a
+    if (this.#isInstance(a, b)) return b
+    const items =
+      a.items?.length === b.items?.length
+        ? a.items?.map((item, index) => this.join(item, b.items?.[index] ?? NEVER))
+        : undefined
+    const both: Case = {
+      kind: a.kind,
+      ...this.#joinValues(a, b),
+      of: a.of && this.join(a.of, b.of ?? NEVER),
+      items: items?.every((item, index) => item === a.items?.[index]) ? a.items : items,
+      fields: a.kind === 'map' ? this.#joinFields(a, b) : undefined,
+      hazard: a.hazard ?? b.hazard,
+    }
+    return Object.entries(both).every(([name, value]) => a[name as keyof Case] === value) ? a : both
+  }
+
+  /** Whether `record` is a declared record that describes all fields of `one`. */
+  #isInstance(one: Case, { declared, fields }: Case): boolean {
+    if (declared?.kind !== 'record' || (one.declared === undefined && one.of?.length !== 0)) return false
+    this.spend(one.fields?.size ?? 0)
+    return (
+      [...(one.fields?.keys() ?? [])].every((name) => fields?.has(name)) && this.#misfits(declared)(one) === undefined
+    )
+  }
+
+  #joinValues(a: Case, b: Case): Pick<Case, 'values' | 'declared'> {
+    const { values } = a
+    if (values === undefined || b.values === undefined) return { values: undefined, declared: undefined }
+    this.spend(b.values.size)
+    if ([...b.values].every((value) => values.has(value))) return { values, declared: a.declared }
+    this.spend(values.size)
+    const all = new Set([...values, ...b.values])
+    const declared = a.declared ?? b.declared
+    const known = declared && fromDeclared(declared)[0]?.values
+    return { values: all, declared: [...all].every((value) => known?.has(value)) ? declared : undefined }
+  }
+
+  #joinFields(a: Case, b: Case): Case['fields'] {
+    let joined: Map<string, Inferred> | undefined
+    for (const name of new Set([...(a.fields?.keys() ?? []), ...(b.fields?.keys() ?? [])])) {
+      const both = this.join(this.field(a, name), this.field(b, name))
+      if (both === a.fields?.get(name)) continue
+      joined ??= new Map(a.fields)
+      joined.set(name, both)
+    }
+    return joined ?? a.fields
+  }
+
+  /** The type of a map's field, which includes `absent` unless the field is certainly set. */
+  field({ fields, of = NEVER }: Case, name: string): Inferred {
+    return fields?.get(name) ?? this.join(of, ABSENT)
+  }
+
+  /** The type that reading a field gives. */
+  read(field: Inferred): Inferred {
+    return caseOf(field, 'absent') === undefined ? field : this.join(without(field, 'absent'), NULL)
+  }
+
+  /** The type of a list's elements or a map's values. */
+  readonly parts = memoize(({ fields, of = NEVER }: Case) =>
+    without(this.joinAll([of, ...(fields?.values() ?? [])]), 'absent'),
+  )
+
+  /** Keeps the kinds and values that `allowed` also has. */
+  restrict(type: Inferred, allowed: Inferred): Inferred {
+    if (type === ANY || allowed === ANY) return type
+    return type.flatMap((one) => {
+      const other = caseOf(allowed, one.kind) ?? (one.kind === 'float' ? caseOf(allowed, 'int') : undefined)
+      if (other?.values === undefined || other.values === one.values) return other === undefined ? [] : [one]
+      return this.#withValues(one, other.values, (value) => one.values?.has(value) !== false)
+    })
+  }
+
+  /** Removes the strings that `excluded` contains. */
+  exclude(type: Inferred, excluded: ReadonlySet<string>): Inferred {
+    if (type === ANY) return type
+    return type.flatMap((one) =>
+      one.kind === 'string' && one.values ? this.#withValues(one, one.values, (value) => !excluded.has(value)) : [one],
+    )
+  }
+
+  #withValues(one: Case, candidates: ReadonlySet<string>, isKept: (value: string) => boolean): Inferred {
+    this.spend(candidates.size)
+    const values = new Set([...candidates].filter(isKept))
+    return values.size === 0 ? NEVER : [{ ...one, values }]
+  }
+
+  /** Explains why a value may not fit a declared type. The text continues the value's name: `.seats must be int, …`. */
+  misfit(type: Inferred, declared: Type): string | undefined {
+    this.spend(1)
+    if (type === ANY || required(declared).kind === 'any') return undefined
+    for (const one of type) {
+      const isNull = one.kind === 'null' || one.kind === 'absent'
+      if (isNull && declared.kind === 'optional') continue
+      if (one.kind === 'absent') return type.length === 1 ? ' is missing' : ' may be missing'
+      const problem = isNull ? mustBe(nameOf(declared), one, type) : this.#misfits(required(declared))(one)
+      if (problem !== undefined) return problem
+    }
+    return undefined
+  }
+
+  #caseMisfit(one: Case, type: Type): string | undefined {
+    if (one.kind === 'int' && type.kind === 'float') return one.hazard === undefined ? undefined : ` ${INT_DIVISION}`
+    if (one.kind === 'map' && type.kind === 'record') return this.#recordMisfit(one, type)
+    if (one.kind === 'string' && type.kind === 'union' && one.values !== undefined) {
+      this.spend(one.values.size)
+      const other = [...one.values].find((value) => !fromDeclared(type)[0]?.values?.has(value))
+      return other === undefined
+        ? undefined
+        : ` must be ${nameOf(type)}, not ${quote(other)}${this.suggest(other, type.values)}`
+    }
+    if (one.kind !== type.kind) return mustBe(nameOf(type), one, [one])
+    if (!('of' in type)) return undefined
+    for (const part of [one.of ?? NEVER, ...(one.fields?.values() ?? [])]) {
+      const problem = this.misfit(without(part, 'absent'), type.of)
+      if (problem !== undefined) return `[…]${problem}`
+    }
+    return undefined
+  }
+
+  #recordMisfit(one: Case, record: Type & { kind: 'record' }): string | undefined {
+    const [expected = one] = fromDeclared(record)
+    if (one.fields === expected.fields) return undefined
+    const unset = record.fields.flatMap(({ name }) => (one.fields?.has(name) ? [] : [name]))
+    // Further fields are allowed, unless one looks like a misspelling.
+    for (const name of one.declared === undefined ? (one.fields?.keys() ?? []) : []) {
+      const advice = expected.fields?.has(name) || name.length < 4 ? '' : this.suggest(name, unset, 1)
+      if (advice !== '') return ` has the unknown field ${quote(name)}${advice}`
+    }
+    for (const { name, type } of record.fields) {
+      const problem = this.misfit(
+        one.declared === undefined ? this.field(one, name) : (one.fields?.get(name) ?? ABSENT),
+        type,
+      )
+      if (problem !== undefined) return formatStep(name) + problem
+    }
+    return undefined
+  }
+
+  /** Returns a suffix that suggests one of the `known` strings, or an empty string. */
+  suggest(text: string, known: Iterable<string>, editsMax?: number): string {
+    const candidates = [...known]
+    this.spend(4 * candidates.length)
+    const nearest = nearestName(text, candidates, editsMax)
+    return nearest === undefined ? '' : `; did you mean ${quote(nearest)}?`
+  }
+}
+
+/** Continues a value's name in a message. `one` is the case of `type` that is not `expected`. */
+export function mustBe(expected: string, one: Case, type: Inferred): string {
+  if (type.length === 1) return ` must be ${expected}, not ${describe(type)}`
+  return ` must be ${expected}, but may be ${describe([one])}${one.kind === 'null' ? NULL_ADVICE : ''}`
+}
+
+export const NULL_ADVICE = '; test for null first, or use ?? to give a default'
+
+export function quote(text: string): string {
+  return JSON.stringify(abbreviate(text))
+}
