@@ -9,9 +9,10 @@ import { scan } from '../parse/scan.ts'
 import { checkTypes } from '../types/check.ts'
 import { flatten } from '../walk.ts'
 import { type CheckedProgram, checkExports, checkModule, withCallees } from './check.ts'
+import { type ModulePart, outline } from './outline.ts'
 import { ResolvedModule } from './resolve.ts'
 import type { Signature } from './signature.ts'
-import { ModuleSource, type TokenRange } from './source.ts'
+import { HEADER, ModuleSource, type TokenRange } from './source.ts'
 
 /** A checked module, as plain data. */
 export interface Module {
@@ -24,9 +25,10 @@ export interface Module {
   readonly findings: readonly Note[]
   /** See `ResolvedModule.usesTypeSyntax`. */
   readonly usesTypeSyntax: boolean
-  /** The named types. Each comes after the types that it refers to. */
+  /** The named types. Each comes after the types that it refers to. `type` is the declaration's right-hand side. */
   readonly types: readonly { readonly name: string; readonly doc: string; readonly type: Type }[]
   readonly programs: readonly ExportedProgram[]
+  readonly parts: readonly ModulePart[]
 }
 
 /** A program that can be called from outside its module. */
@@ -66,8 +68,13 @@ export function compileModule(text: string): Module {
       ),
       findings: source.locate(checkTypes(programs, literals)),
       usesTypeSyntax: module.usesTypeSyntax,
-      types: Array.from(module.types, ([{ name, at }, type]) => ({ name, doc: source.docBefore(at), type })),
+      types: Array.from(module.types, ([{ name, at }, type]) => ({
+        name,
+        doc: source.docBefore(at),
+        type: module.definitions.get(name) ?? type,
+      })),
       programs: exported.map((program) => extract(program, module, source)),
+      parts: outline(module, programs, source, literals),
     }
   })
 }
@@ -90,9 +97,6 @@ function extract(entry: CheckedProgram, module: ResolvedModule, source: ModuleSo
   const canWrite = needed.some(({ facts }) => facts.canWrite)
   return { name, parameters, result: resultOf(entry.declaration), doc: source.docBefore(at), canWrite, text }
 }
-
-/** The three tokens of the header `module name;`. */
-const HEADER: TokenRange = [0, 2]
 
 /**
  * Returns a declaration's token range for `extract`. The extracted source must export only its entry point, so we skip

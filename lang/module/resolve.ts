@@ -25,6 +25,8 @@ export class ResolvedModule {
   readonly at: number
   /** The named types. Each comes after the types that it refers to. */
   readonly types = new Map<TypeDeclaration, Type>()
+  /** The right-hand side of each type declaration, by name. */
+  readonly definitions = new Map<string, Type>()
   readonly programs: readonly Declaration[]
   /** Whether a type contains a string literal, so that the compiled code depends on that literal's value. */
   hasLiterals = false
@@ -52,10 +54,15 @@ export class ResolvedModule {
     return this.hasLiterals || this.types.size > 0 || this.programs.some(({ variables }) => variables.size > 0)
   }
 
+  /** Returns the named types that appear in the declaration that starts at the token `at`. */
+  typesMentionedAt(at: number): readonly TypeDeclaration[] {
+    return [...(this.#mentions.get(at) ?? [])]
+  }
+
   /** Returns the named types that the programs need, directly or through other types. */
   typesUsedBy(programs: readonly Declaration[]): readonly TypeDeclaration[] {
-    const found = new Set(programs.flatMap(({ at }) => [...(this.#mentions.get(at) ?? [])]))
-    for (const { at } of found) for (const type of this.#mentions.get(at) ?? []) found.add(type)
+    const found = new Set(programs.flatMap(({ at }) => this.typesMentionedAt(at)))
+    for (const { at } of found) for (const type of this.typesMentionedAt(at)) found.add(type)
     return [...found]
   }
 
@@ -105,6 +112,7 @@ export class ResolvedModule {
     const type = this.#around({ ...definition, name }, [definition])
     this.#open.pop()
     this.types.set(declaration, type)
+    this.definitions.set(name, definition)
     return type
   }
 

@@ -6,6 +6,9 @@ import type { Finding } from '../types/check.ts'
 /** An inclusive range of token indexes. */
 export type TokenRange = readonly [first: number, last: number]
 
+/** The three tokens of the header `module name;`. */
+export const HEADER: TokenRange = [0, 2]
+
 /** Holds a module's source text, and collects the tokens and doc comments that the scanner finds in it. */
 export class ModuleSource implements ScanListener {
   readonly #text: string
@@ -48,11 +51,12 @@ export class ModuleSource implements ScanListener {
 
   /**
    * Returns the source with everything removed except the tokens in `ranges`, which must be in ascending order. Removed
-   * text is replaced with whitespace, so that each token keeps its line and column.
+   * text is replaced with whitespace, so that each token keeps its line and column. If `after` is a token's index, the
+   * result starts at the end of that token.
    */
-  keepOnly(ranges: readonly TokenRange[]): string {
+  keepOnly(ranges: readonly TokenRange[], after = -1): string {
     const parts: string[] = []
-    let offset = 0
+    let offset = this.#tokens[after]?.end ?? 0
     for (const { start, end } of ranges.flatMap(([first, last]) => this.#tokens.slice(first, last + 1))) {
       const lines = this.#text.slice(offset, start).split(/\r\n|\r|\n/)
       parts.push(

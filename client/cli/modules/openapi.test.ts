@@ -5,6 +5,9 @@ import { compileModule } from '../../../lang/module/module.ts'
 import { openApiOf } from './openapi.ts'
 
 const SHOP = `module shop;
+type Status = "new" | "paid";
+type Problem = {status: Status, before: Status?, "x-y": "a" | "b"};
+export program save(problem: Problem): Problem { return problem; }
 /// Places an order.
 export program order(items: [{id: int, price: float?}], flags: {[string]: bool}, photo: bytes?, extra: any): string { abort 1; }
 export program ping() {}`
@@ -27,6 +30,10 @@ test('a standard generator derives the types of arguments and results', async ()
     'flags: { [key: string]: boolean; };',
     'photo?: { $bytes: string; } | null;',
     'extra: unknown;',
+    'Status: "new" | "paid";',
+    'before?: components["schemas"]["Status"] | null; "x-y": "a" | "b";',
+    'saveRequest: { problem: components["schemas"]["Problem_"]; }',
+    '"application/json": components["schemas"]["saveRequest"]',
     'orderCommitted: { status: "committed"; revision: number; value: string | null; complete?: boolean; }',
     'components["schemas"]["orderCommitted"] | components["schemas"]["Aborted"]',
   ]) {

@@ -2,10 +2,18 @@ import type { Field, Type } from '../../../lang/ast.ts'
 import type { ExportedProgram, Module } from '../../../lang/module/module.ts'
 import { formatSignature } from '../../../lang/module/signature.ts'
 import { IDEMPOTENCY, json, object, PROBLEM, RESULT, TIMEOUT } from '../../frontends/http/schemas.ts'
+import { renaming } from './names.ts'
 
 /** Generates an OpenAPI 3.1 document that describes how to call a module's exported programs over HTTP. */
-export function openApiOf({ name, doc, programs }: Module): object {
+export function openApiOf({ name, doc, types, programs }: Module): object {
   const { $id, ...problem } = PROBLEM
+  const schemaName = renaming(types, ['Aborted', $id, ...programs.map(committedName), ...programs.map(requestName)])
+  // Named types are open even in arguments. Otherwise, a validating client would reject a result after a deployment
+  // has added a field.
+  const [open, closed] = [
+    { schemaName, isClosed: false },
+    { schemaName, isClosed: true },
+  ]
   return {
     openapi: '3.1.0',
     info: { title: name, version: '1', ...(doc !== '' && { description: doc }) },
@@ -17,7 +25,16 @@ export function openApiOf({ name, doc, programs }: Module): object {
     components: {
       securitySchemes: { token: { type: 'http', scheme: 'bearer' } },
       schemas: {
-        ...Object.fromEntries(programs.map((program) => [committedName(program), committedSchema(program)])),
+        ...Object.fromEntries([
+          ...types.map((each) => [
+            schemaName(each.name),
+            { ...schemaOf(each.type, open), ...(each.doc !== '' && { description: each.doc }) },
+          ]),
+          ...programs.flatMap((program) => [
+            [requestName(program), recordSchema(program.parameters, closed, true)],
+            [committedName(program), committedSchema(program, open)],
+          ]),
+        ]),
         Aborted: object({ status: literal('aborted'), value: { description: 'The value of `abort`.' } }),
         [$id]: problem,
       },
@@ -42,7 +59,7 @@ function operationOf(moduleName: string, program: ExportedProgram): object {
     ],
     requestBody: {
       required: program.parameters.some(isRequired),
-      content: json(recordSchema(program.parameters, 'argument', true)),
+      content: json({ $ref: reference(requestName(program)) }),
     },
     responses: {
       200: { description: 'The program committed or aborted.', content: json(result) },
@@ -54,24 +71,35 @@ function operationOf(moduleName: string, program: ExportedProgram): object {
   }
 }
 
+function requestName({ name }: ExportedProgram): string {
+  return `${name}Request`
+}
+
 function committedName({ name }: ExportedProgram): string {
   return `${name}Committed`
 }
 
-function committedSchema({ result }: ExportedProgram): object {
+function committedSchema({ result }: ExportedProgram, use: Use): object {
   const { revision, complete } = RESULT.properties
   const value = {
-    ...(result !== null && schemaOf({ kind: 'optional', of: result }, 'result')),
+    ...(result !== null && schemaOf({ kind: 'optional', of: result }, use)),
     description: 'The return value. It is null if `complete` is false.',
   }
   return object({ status: literal('committed'), revision, value }, { complete })
 }
 
-/** Whether a type describes an argument or a result. Undeclared record fields are allowed only in results. */
-type Use = 'argument' | 'result'
+/** How a type is used in the document. */
+interface Use {
+  /** Whether records reject undeclared fields. */
+  readonly isClosed: boolean
+  readonly schemaName: (typeName: string) => string
+}
 
 function schemaOf(type: Type, use: Use): object {
+  if (type.name !== undefined) return { $ref: reference(use.schemaName(type.name)) }
   switch (type.kind) {
+    case 'union':
+      return { type: 'string', enum: type.values }
     case 'any':
       return {}
     case 'string':
@@ -92,6 +120,7 @@ function schemaOf(type: Type, use: Use): object {
       return recordSchema(type.fields, use)
     case 'optional': {
       const schema = schemaOf(type.of, use)
+      if ('$ref' in schema || 'enum' in schema) return { anyOf: [schema, { type: 'null' }] }
       return 'type' in schema && typeof schema.type === 'string' ? { ...schema, type: [schema.type, 'null'] } : schema
     }
   }
@@ -105,7 +134,7 @@ function recordSchema(fields: readonly Field[], use: Use, areParameters = false)
       .filter((field) => isRequired(field) && (field.type.kind !== 'any' || areParameters))
       .map(({ name }) => name),
     properties: Object.fromEntries(fields.map(({ name, type }) => [name, schemaOf(type, use)])),
-    ...(use === 'argument' && { additionalProperties: false }),
+    ...(use.isClosed && { additionalProperties: false }),
   }
 }
 

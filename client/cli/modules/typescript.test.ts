@@ -1,3 +1,4 @@
+import { execFileSync } from 'node:child_process'
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -9,7 +10,7 @@ import { compilerOptions, formatDiagnostics } from '../../../test/docs/snippets.
 import type { CallResult, Database, ModuleOptions } from '../../index.ts'
 import { openLocal } from '../../local.ts'
 import { failure } from '../../testing/connections.ts'
-import { typeScriptOf } from './typescript.ts'
+import { type TypeScriptOptions, typeScriptOf } from './typescript.ts'
 
 const BANK = `module bank;
 /// Pays into accounts/*/balance.
@@ -19,17 +20,37 @@ export program quote(): string { return "\`\${1}\\\\\r"; }
 export program fail(n: int) { return 1 / n; }`
 
 const ODD_NAMES = `module class;
+type Promise = int; type Promise_ = Promise; type number = {}; type ClassAbort = [number]; type Error = int; type T = int;
 export program then() { return 1; }
 export program then_() { return 2; }
 export program __proto__(__proto__: int) { return __proto__; }
 export program new(this: any, default: {}) { return 4; }`
 
+const PLANS = `// Plans.
+module plans;
+type Plan = {seats: int, status: Status, "x-y": string?};
+type Code = "gone" | "locked";
+export program other() { abort "😀"; } export program save(plan: Plan): Plan { // A comment.
+  if plan.seats < 0 { abort {code: "negative", seats: plan.seats}; }
+  if plan.seats == 0 { fail("gone"); }
+  plan.seats = twice(plan.seats);
+  return plan;
+}
+
+/// Doubles.
+export program twice(n: int): int { return 2 * n; }
+program fail(code: Code) { abort code; }
+type Status = "active" | "past_due";`
+
 type Methods = Record<string, (args?: object, options?: object) => Promise<CallResult>>
 
-function load(source: string): Record<string, (db: Pick<Database, 'call'>, options?: ModuleOptions) => Methods> {
+function load(
+  source: string,
+  given?: TypeScriptOptions,
+): Record<string, (db: Pick<Database, 'call'>, options?: ModuleOptions) => Methods> {
   const exports = {}
   const options = { module: ts.ModuleKind.CommonJS, target: ts.ScriptTarget.ES2022 }
-  new Function('exports', ts.transpile(typeScriptOf(compileModule(source)), options))(exports)
+  new Function('exports', ts.transpile(typeScriptOf(compileModule(source), given), options))(exports)
   return exports
 }
 
@@ -57,12 +78,62 @@ test('handles names that are special in JavaScript', async () => {
   expect(results.map(({ value }) => value)).toEqual([1, 2, 3, 4])
 })
 
+test('generated code sends the texts that a deployment stores', async () => {
+  const call = vi.fn()
+  for (const method of Object.values(load(PLANS).plans!({ call }))) await method()
+  expect(call.mock.calls.map(([{ text }]) => text)).toEqual(compileModule(PLANS).programs.map(({ text }) => text))
+})
+
+test('the client returns values, and throws for aborts and unsafe ints', async () => {
+  await using db = await openLocal()
+  const { plansClient, PlansAbort, PlansResultError } = load(PLANS, { int: 'number' })
+  const save = (seats: number) => plansClient!(db).save!({ plan: { seats, status: 'active' } })
+  expect(await save(2)).toEqual({ seats: 4, status: 'active' })
+  await expect(save(-1)).rejects.toMatchObject({ program: 'plans.save', code: 'negative', value: { seats: -1 } })
+  await expect(save(0)).rejects.toMatchObject({ code: 'gone', message: 'plans.save aborted: gone' })
+  await expect(save(0)).rejects.toBeInstanceOf(PlansAbort)
+  await expect(save(2 ** 52)).rejects.toBeInstanceOf(PlansResultError)
+  await expect(save(2 ** 53)).rejects.toMatchObject({ outcome: 'none' })
+})
+
+test('a lost result is an error only if the program returns a value', async () => {
+  const call = vi.fn().mockResolvedValue({ status: 'committed', complete: false, value: null })
+  const client = load(PLANS).plansClient!({ call })
+  await expect(client.twice!({ n: 1 })).rejects.toThrow('plans.twice committed, but')
+  expect(await client.other!()).toBeNull()
+})
+
+test('changes to different programs merge in the generated file', () => {
+  const cwd = mkdtempSync(join(tmpdir(), 'decree-merge-'))
+  onTestFinished(() => rmSync(cwd, { recursive: true }))
+  const generate = (a: string, b: string) =>
+    typeScriptOf(
+      compileModule(
+        `module m;\nexport program a() {\nb();\n${a}}\nexport program b() {\n${b}}\nprogram c() {}\nprogram d() {}`,
+      ),
+    )
+  const [a, b] = ['c();\nabort "a";\n', 'd();\n\nabort "b";\n']
+  const versions = { left: generate(a, ''), base: generate('', ''), right: generate('', b) }
+  for (const [name, text] of Object.entries(versions)) writeFileSync(join(cwd, name), text)
+  expect(String(execFileSync('git', ['merge-file', '-p', ...Object.keys(versions)], { cwd }))).toBe(generate(a, b))
+})
+
 test('documentation comments are kept', () => {
   expect(typeScriptOf(compileModule(BANK))).toContain('/** Pays into accounts/*\\/balance. */\n    pay(')
 })
 
 const APPLICATION = `import { connect } from 'decree'
 import { bank } from './bank.mts'
+import { type Plan, PlansAbort, plansClient } from './plans.mts'
+const plans = plansClient(await connect())
+const plan: Plan = await plans.save({ plan: { seats: 1, status: 'active', 'x-y': 'z' } })
+await plans.save({ plan: { ...plan, seats: plan.seats + 1 } }).catch((error: unknown) => {
+  if (!(error instanceof PlansAbort) || error.code === 'negative' || error.code === 'locked') return
+  // @ts-expect-error: a misspelled code
+  if (error.code === 'gnoe') return
+})
+// @ts-expect-error: not a member of the union
+plans.save({ plan: { seats: 1, status: 'activ' } })
 const programs = bank(await connect())
 await programs.quote()
 const paid = await programs.pay({ to: 'ann', cents: 1n, memo: undefined }, { timeoutMs: 1 })
@@ -90,7 +161,12 @@ if (found.complete && found.value) found.value.photo satisfies Uint8Array | null
 test('the compiler accepts generated code and correct calls, and rejects wrong ones', () => {
   const directory = mkdtempSync(join(tmpdir(), 'decree-types-'))
   onTestFinished(() => rmSync(directory, { recursive: true }))
-  const texts = { bank: typeScriptOf(compileModule(BANK)), odd: typeScriptOf(compileModule(ODD_NAMES)), APPLICATION }
+  const texts = {
+    bank: typeScriptOf(compileModule(BANK)),
+    odd: typeScriptOf(compileModule(ODD_NAMES)),
+    plans: typeScriptOf(compileModule(PLANS), { int: 'number' }),
+    APPLICATION,
+  }
   const files = Object.entries(texts).map(([name, text]) => {
     const file = join(directory, `${name}.mts`)
     writeFileSync(file, text)

@@ -1,0 +1,75 @@
+// The fixed code in a generated file. It is copied instead of imported, so that the file works with every version of the
+// library. It reaches globals through `globalThis`, because a module can have a name such as `Error`.
+
+/** The error classes, and the function that unwraps a result. `prefix` is the module's name, capitalized. */
+export function errorsCode(prefix: string): string {
+  return `/** The program aborted, and wrote nothing. */
+export class ${prefix}Abort extends globalThis.Error {
+  override readonly name = '${prefix}Abort'
+  readonly program: string
+  /** The string in \`abort "…"\` or \`abort {code: "…"}\`. */
+  readonly code: ${prefix}AbortCode | undefined
+  /** The whole value of \`abort\`. */
+  readonly value: decree.Value
+
+  constructor(program: string, value: decree.Value) {
+    const code = (value as { readonly code?: unknown } | null)?.code ?? value
+    super(typeof code === 'string' ? \`\${program} aborted: \${code}\` : \`\${program} aborted\`)
+    this.program = program
+    this.code = typeof code === 'string' ? (code as ${prefix}AbortCode) : undefined
+    this.value = value
+  }
+}
+
+/** The transaction committed, but its result cannot be returned. Calling again would run the program again. */
+export class ${prefix}ResultError extends globalThis.Error {
+  override readonly name = '${prefix}ResultError'
+}
+
+function $value<T>(program: string, result: decree.CallResult<T>, hasValue = true): T {
+  if (result.status === 'aborted') throw new ${prefix}Abort(program, result.value)
+  if (result.complete || !hasValue) return result.value as T
+  throw new ${prefix}ResultError(\`\${program} committed, but its result was too large to be kept for a retry\`)
+}`
+}
+
+/** The check for `--int number`. The library returns a bigint only for an int outside the safe range. */
+export function safeIntsCode(prefix: string): string {
+  return `function $safe<T>(program: string, call: Promise<decree.CallResult<T>>): Promise<decree.CallResult<T>> {
+  const check = (value: unknown): void => {
+    if (typeof value === 'bigint') {
+      throw new ${prefix}ResultError(\`\${program} committed, but returned \${value}, which is not a safe integer\`)
+    }
+    if (typeof value === 'object' && value !== null && !globalThis.ArrayBuffer.isView(value)) {
+      Object.values(value).forEach(check)
+    }
+  }
+  return call.then((result) => {
+    if (result.complete) check(result.value)
+    return result
+  })
+}`
+}
+
+/** Rebuilds `ExportedProgram.text` from the module's parts, on a program's first call. */
+export const PROGRAM_CODE = String.raw`const $programs: { [id: string]: decree.ModuleProgram } = {}
+
+/** Joins the parts that a program needs. They keep their lines and columns, so that errors point into the source. */
+function $program(entry: string): decree.ModuleProgram {
+  const known = $programs[entry]
+  if (known !== undefined) return known
+  const needed = new globalThis.Set(['module', entry])
+  needed.forEach((id) => $parts[id]?.uses.forEach((used) => needed.add(used)))
+  let text = ''
+  let gap = ''
+  for (const [id, part] of Object.entries($parts)) {
+    const kept = needed.has(id) ? part.text.replace(id === entry ? /^\s*/ : /^\s*(export\s+)?/, '') : ''
+    gap += part.text.slice(0, part.text.length - kept.length)
+    if (kept === '') continue
+    const lines = gap.split(/\r\n|\r|\n/)
+    text += '\n'.repeat(lines.length - 1) + ' '.repeat(globalThis.Array.from(lines.pop() ?? '').length) + kept
+    gap = ''
+  }
+  $programs[entry] = { text }
+  return { text }
+}`
