@@ -1,6 +1,6 @@
 import type { Value } from '../../lang/value.ts'
 import { StoredModule } from '../../proto/gen/decree/v1/store.ts'
-import { MODULE_KEY_PREFIX } from '../../proto/wire/entries-format.ts'
+import { MODULE_KEY_PREFIX, TYPES_KEY } from '../../proto/wire/entries-format.ts'
 
 // A module is stored as two entries, a small summary and the full module, which are updated in the same transaction.
 // Calls and listings read the summary. The full module is read only to compile a program or to show the source.
@@ -42,12 +42,12 @@ export function decodeModule(value: Value): StoredModule {
 }
 
 /**
- * Whether an entry from a backup holds a valid module whose name matches the key. `GRANTS_KEY` is only a marker, so its
- * value is not checked.
+ * Whether an entry from a backup holds a valid module whose name matches the key. A marker's value
+ * is not checked.
  */
 export function isValidModuleEntry(key: string, value: Value): boolean {
   try {
-    return key === GRANTS_KEY || keysOfModule(decodeModule(value).name).includes(key)
+    return key === GRANTS_KEY || key === TYPES_KEY || keysOfModule(decodeModule(value).name).includes(key)
   } catch {
     return false
   }

@@ -5,7 +5,13 @@ import { overloadedFailure } from './refusals.ts'
 import { type Failure, failed } from './requests.ts'
 
 /** The flags that show that the cluster already uses a feature, so that the members need no further check. */
-const IN_USE = { expiry: 'expires', tokens: 'isSecured', owners: 'isTracked', modules: 'hasModules' } as const
+const IN_USE = {
+  expiry: 'expires',
+  tokens: 'isSecured',
+  owners: 'isTracked',
+  modules: 'hasModules',
+  types: 'hasTypes',
+} as const
 
 /** Returns a failure if the cluster cannot use the feature yet, otherwise null. */
 export function checkFeature(name: keyof typeof IN_USE, view: ReadView, memberBelow: MemberBelow): Failure | null {

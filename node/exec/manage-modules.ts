@@ -1,7 +1,8 @@
 import { hash } from 'node:crypto'
 import { limits, type Value } from '../../lang/index.ts'
 import type { DeployModuleRequest, RemoveModuleRequest, StoredModule } from '../../proto/gen/decree/v1/store.ts'
-import { MODULE_LIMITS, type ModuleRequest } from '../../proto/wire/modules.ts'
+import { TYPES_KEY } from '../../proto/wire/entries-format.ts'
+import { MODULE_LIMITS, type ModuleRequest, NO_MODULE } from '../../proto/wire/modules.ts'
 import { type Caller, isName } from '../access/index.ts'
 import {
   decodeModule,
@@ -27,6 +28,7 @@ interface Change {
   readonly name: string
   readonly summary: Value
   readonly whole: Value
+  readonly isTyped?: boolean
 }
 
 /**
@@ -44,9 +46,10 @@ export function manageModules(
   const decision =
     checkAdminAccess(tokens, caller, context) ?? checkNotRestoring(term) ?? decide(layers, request, context)
   if (decision.type !== 'change') return reads.add(respond, decision, layers.unsettled)
-  const { name, summary, whole } = decision
+  const { name, summary, whole, isTyped } = decision
   const [summaryKey, wholeKey] = keysOfModule(name)
-  const bytes = entryBytes(summaryKey, summary) + entryBytes(wholeKey, whole)
+  const bytes =
+    entryBytes(summaryKey, summary) + entryBytes(wholeKey, whole) + (isTyped ? entryBytes(TYPES_KEY, true) : 0)
   const { building } = layers
   if (building.bytes + bytes > context.batchBytesMax) return reads.add(respond, BATCH_FULL, layers.unsettled)
   building.revision += 1
@@ -54,6 +57,7 @@ export function manageModules(
   building.count += 1
   layers.put(summaryKey, { revision: building.revision, version: 0, value: summary })
   layers.put(wholeKey, { revision: building.revision, version: 0, value: whole })
+  if (isTyped) layers.put(TYPES_KEY, { revision: building.revision, version: 0, value: true })
   term.modules.delete(name)
   building.answers.push({ respond, response: listing(layers, [summary]) })
 }
@@ -75,10 +79,10 @@ function decide(layers: Layers, request: ModuleRequest, context: ChangeContext):
 
 function deploy(
   layers: Layers,
-  { module, expectedHash, unchangedSince }: DeployModuleRequest,
+  { typedModule, module = typedModule, expectedHash, unchangedSince }: DeployModuleRequest,
   context: ChangeContext,
 ): Result | Change {
-  if (module === undefined) return failed('invalid_argument', 'The request contains no module.')
+  if (module === undefined) return failed('invalid_argument', NO_MODULE)
   const invalid = checkModule(module)
   if (invalid !== null) return invalid
   const { name, source } = module
@@ -88,14 +92,15 @@ function deploy(
   if (current?.hash === stored.hash) return listing(layers, [encodeModule(current)])
   const whole = encodeModule(stored)
   const count = current === null ? summaries(layers).length + 1 : 0
+  const isTyped = typedModule !== undefined
   const refusal =
     checkUnchanged(layers, name, unchangedSince) ??
     checkHash(name, current, expectedHash) ??
     checkLimit('The size of the compiled module in bytes', whole.byteLength, MODULE_LIMITS.storedBytesMax) ??
     checkLimit('The number of modules', count, MODULE_LIMITS.modulesMax) ??
-    checkFeature('modules', layers.view, context.memberBelow) ??
+    checkFeature(isTyped ? 'types' : 'modules', layers.view, context.memberBelow) ??
     (context.shortage === null ? null : overloadedFailure(context.shortage, SHORTAGE_RETRY_MS))
-  return refusal ?? { type: 'change', name, summary: encodeModule(summaryOf(stored)), whole }
+  return refusal ?? { type: 'change', name, summary: encodeModule(summaryOf(stored)), whole, isTyped }
 }
 
 function remove(layers: Layers, { name, expectedHash, unchangedSince }: RemoveModuleRequest): Result | Change {

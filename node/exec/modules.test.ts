@@ -1,6 +1,7 @@
 import { hash } from 'node:crypto'
 import { beforeEach, describe, expect, it, onTestFinished, vi } from 'vitest'
 import { limits, type Value } from '../../lang/index.ts'
+import { TYPES_KEY } from '../../proto/wire/entries-format.ts'
 import { FEATURES } from '../../proto/wire/features.ts'
 import { MODULE_LIMITS, type ModuleRequest } from '../../proto/wire/modules.ts'
 import { type Caller, callerWith, type Token } from '../access/index.ts'
@@ -131,6 +132,18 @@ describe('deployment', () => {
     leader.executor.shortage = 'the disk is full'
     expect(await deploy(READ_ONLY_BANK)).toMatchObject({ code: 'overloaded' })
     expect(await remove()).toMatchObject(COMMITTED)
+  })
+
+  it('deploys a module with named types only if all members support them', async () => {
+    const typedModule = storedModule('module m; type N = int; export program f(): N { return 1; }')
+    const deployTyped = () => manage({ type: 'deploy', module: undefined, typedModule })
+    leader.outdatedBelow = FEATURES.types.level
+    expect(await deploy()).toMatchObject(COMMITTED)
+    expect(await deployTyped()).toMatchObject({ code: 'version_mismatch' })
+    expect(leader.view.hasTypes).toBe(false)
+    leader.outdatedBelow = Number.POSITIVE_INFINITY
+    expect(await deployTyped()).toMatchObject(COMMITTED)
+    expect(leader.view.hasTypes).toBe(true)
   })
 
   it('requires all members to support modules and grants, and changes the format only on first use', async () => {
@@ -365,6 +378,14 @@ describe('a restore', () => {
   it('waits until all members support modules', async () => {
     leader.outdatedBelow = FEATURES.modules.level
     expect(await restore()).toMatchObject({ code: 'version_mismatch' })
+  })
+
+  it('waits until all members support named types', async () => {
+    backup = [[TYPES_KEY, { revision: 1, version: 0, value: true }]]
+    leader.outdatedBelow = FEATURES.types.level
+    expect(await restore()).toMatchObject({ code: 'version_mismatch' })
+    leader.outdatedBelow = Number.POSITIVE_INFINITY
+    expect(await restore()).toMatchObject(COMMITTED)
   })
 
   it('rejects a malformed module', async () => {

@@ -1,5 +1,5 @@
 import { keyProblem } from '../../lang/keys.ts'
-import { isModuleKey } from '../../proto/wire/entries-format.ts'
+import { isModuleKey, TYPES_KEY } from '../../proto/wire/entries-format.ts'
 import { ACCESS_KEY, Tokens } from '../access/index.ts'
 import { readUntrusted } from '../codec/encoded-value.ts'
 import { GRANTS_KEY, isValidModuleEntry, keysOfModule, SUMMARY_PREFIX } from '../codec/modules.ts'
@@ -83,7 +83,9 @@ export function restoreChunk(term: Term, chunk: RestoreChunk, respond: Respond, 
     if (from > 0) return answer(isDone ? progressResponse(entries, layers.revision) : UNDONE)
   }
   if (limits.shortage !== null) return answer(overloadedFailure(limits.shortage, RESTORE_RETRY_MS))
-  const written = [...patch.entries.keys()].find((key) => !isTokenKey(key) && (layers.get(key)?.value ?? null) !== null)
+  const written = [...patch.entries.keys()].find(
+    (key) => !mayPreexist(key) && (layers.get(key)?.value ?? null) !== null,
+  )
   // Do not overwrite a key that a program wrote during the restore. Such writes are possible if a previous leader ran
   // an older version of Decree.
   if (written !== undefined) return answer(invalid(`a program has written ${JSON.stringify(written)} meanwhile`))
@@ -92,6 +94,7 @@ export function restoreChunk(term: Term, chunk: RestoreChunk, respond: Respond, 
   for (const [key, { value, owner }] of patch.entries) bytes += entryBytes(key, value, owner)
   const hasModules = [...patch.entries.keys()].some(isModuleKey)
   const refusal =
+    (patch.entries.has(TYPES_KEY) ? checkFeature('types', layers.view, limits.memberBelow) : null) ??
     (hasModules ? checkFeature('modules', layers.view, limits.memberBelow) : null) ??
     checkEntryFeatures(patch.entries.values(), layers.view, limits.memberBelow) ??
     (patch.entries.has(ACCESS_KEY) ? checkFeature('tokens', layers.view, limits.memberBelow) : null)
@@ -205,15 +208,15 @@ function hasEntries(layers: Layers, prefix: string): boolean {
   return false
 }
 
-/** Whether the key stores access tokens or grants. Unlike user keys, these may already exist before a restore. */
-function isTokenKey(key: string): boolean {
-  return key === ACCESS_KEY || key === GRANTS_KEY
+/** Whether the key stores access tokens or is a marker. Unlike user keys, these may already exist before a restore. */
+function mayPreexist(key: string): boolean {
+  return key === ACCESS_KEY || key === GRANTS_KEY || key === TYPES_KEY
 }
 
 /** Whether all of the chunk's entries already exist in the cluster and are unchanged. */
 function isAlreadyRestored({ entries }: Patch, layers: Layers): boolean {
   if (entries.size === 0) return false
-  return [...entries].every(([key, { revision }]) => isTokenKey(key) || layers.get(key)?.revision === revision)
+  return [...entries].every(([key, { revision }]) => mayPreexist(key) || layers.get(key)?.revision === revision)
 }
 
 /**

@@ -1,3 +1,4 @@
+import { TYPES_KEY } from '../../proto/wire/entries-format.ts'
 import type { ModuleRequest } from '../../proto/wire/modules.ts'
 import { ACCESS_KEY, type Caller, Tokens } from '../access/index.ts'
 import {
@@ -44,7 +45,8 @@ export function tokensTask(request: TokenRequest, caller: Caller, respond: Respo
 export function modulesTask(request: ModuleRequest, caller: Caller | undefined, respond: Respond): Task {
   return {
     keys: [],
-    change: (term) => manageModules(term, request, caller, respond, contextOf(term)),
+    needsTypes: request.type === 'deploy' && request.typedModule !== undefined,
+    change: (term, outdated) => manageModules(term, request, caller, respond, contextOf(term, outdated)),
     deadlineMs: performance.now() + TASK_TIMEOUT_MS,
     failed: (why) => respond(failed('overloaded', `Database error: ${why}.`, 'unknown')),
   }
@@ -55,24 +57,27 @@ export function modulesTask(request: ModuleRequest, caller: Caller | undefined, 
  * undoes an unfinished restore instead.
  */
 export function restoreTask(piece: RestoreChunk | null, respond: Respond): Task {
+  const keys = piece === null ? [] : keysIn(piece)
   return {
     // Always prefetch the backup's access tokens, which the task reads after modifying the batch. Reading a key that
     // has not been fetched restarts the task, and a restart is unsafe at that point.
-    keys: [...(piece === null ? [] : keysIn(piece)), RESTORED_ACCESS_KEY],
+    keys: [...keys, RESTORED_ACCESS_KEY],
     restores: true,
-    change: (term) => {
+    needsTypes: keys.includes(TYPES_KEY),
+    change: (term, outdated) => {
       if (piece === null) undoRestore(term, respond, contextOf(term))
-      else restoreChunk(term, piece, respond, contextOf(term))
+      else restoreChunk(term, piece, respond, contextOf(term, outdated))
     },
     deadlineMs: performance.now() + TASK_TIMEOUT_MS,
     failed: (why) => respond(failed('overloaded', `Database error: ${why}.`, 'unknown')),
   }
 }
 
-function contextOf({ layers }: Term) {
+function contextOf({ layers }: Term, outdated?: string) {
   const { batchBytesMax } = DEFAULT_EXECUTOR_OPTIONS
   const timeMs = (): number => layers.building.timeMs
-  return { batchBytesMax, shortage: null, memberBelow, timeMs, isLocalAdmin: () => false }
+  const below = outdated === undefined ? memberBelow : () => ({ address: outdated, isOutdated: true })
+  return { batchBytesMax, shortage: null, memberBelow: below, timeMs, isLocalAdmin: () => false }
 }
 
 function keysIn({ patch }: RestoreChunk): readonly string[] {

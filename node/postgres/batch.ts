@@ -1,7 +1,7 @@
 import type { Program, ScanRange } from '../../lang/index.ts'
 import { endOfScan } from '../../lang/keys.ts'
 import { TimeBudget } from '../../proto/util/time-budget.ts'
-import { isModuleKey } from '../../proto/wire/entries-format.ts'
+import { isModuleKey, TYPES_KEY } from '../../proto/wire/entries-format.ts'
 import { ACCESS_KEY, type Tokens } from '../access/index.ts'
 import { SUMMARY_PREFIX } from '../codec/modules.ts'
 import { isOfKind } from '../codec/session-name.ts'
@@ -50,11 +50,13 @@ export interface Task {
    * any saved restore progress before the task runs.
    */
   readonly restores?: boolean
+  /** Whether the task needs `FEATURES.types`. If so, `change` receives the name of a process that lacks it, if any. */
+  readonly needsTypes?: boolean
   /**
    * Applies the change. If this method reads data that has not been fetched, it is aborted and called again later. It
    * must therefore finish all reads before it changes anything.
    */
-  change(term: Term): void
+  change(term: Term, outdated?: string): void
   /** The task's deadline, on the same clock as request deadlines. */
   readonly deadlineMs: number
   /** Called if the change failed or its outcome is unknown. */
@@ -246,9 +248,11 @@ class Batch {
   }
 
   async #runTask(term: Term, task: Task): Promise<void> {
+    const { outdated } = this.#connection.statements
+    const [row] = task.needsTypes && outdated !== null ? await this.#connection.run(outdated) : []
     for (;;) {
       try {
-        return task.change(term)
+        return task.change(term, row && `The client of PostgreSQL's process ${row.pid}`)
       } catch (error) {
         if (!(error instanceof NotFetched)) throw error
       }
@@ -386,6 +390,7 @@ class Batch {
       const { timeMs } = this.#view
       const entries = sortedByKey(building.entries)
       if (entries.some(([key]) => isModuleKey(key))) sent.push(this.#connection.run(statements.useModulesFormat))
+      if (building.entries.has(TYPES_KEY)) sent.push(this.#connection.run(statements.useTypesFormat))
       sent.push(
         this.#runInChunks(statements.writeEntries, [
           entries.map(([key]) => toBytes(key)),

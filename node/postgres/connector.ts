@@ -12,7 +12,14 @@ import {
   sqlStateOf,
 } from './failures.ts'
 import { Horizons } from './horizons.ts'
-import { type Engine, REVISIONS_PER_TRANSACTION, type Statements, statementsFor, storeIdOf } from './statements.ts'
+import {
+  APPLICATION_NAME,
+  type Engine,
+  REVISIONS_PER_TRANSACTION,
+  type Statements,
+  statementsFor,
+  storeIdOf,
+} from './statements.ts'
 
 export interface ConnectorOptions {
   /** `postgres://user:password@host:port/database`, optionally with `?schema=name`. */
@@ -143,7 +150,7 @@ export class Connector {
     const client = new this.#Client({
       connectionString: this.#options.url,
       pipeline: true,
-      application_name: 'decree',
+      application_name: APPLICATION_NAME,
       connectionTimeoutMillis: Math.min(connectMs, CONNECT_MS_MAX),
       query_timeout: silenceMs,
       keepAlive: true,
@@ -241,7 +248,7 @@ export class Connector {
   async #isShared(client: Client): Promise<boolean> {
     // Change a session setting first, because some poolers then stop sharing the connection. Such poolers are safe to
     // use.
-    await client.query(`SET application_name = 'decree'`)
+    await client.query(`SET application_name = '${APPLICATION_NAME}'`)
     const other = this.#newClient(POOLER_MS_MAX, POOLER_MS_MAX)
     const processOf = async (one: Client) => (await one.query('SELECT pg_backend_pid() AS pid')).rows[0]?.pid
     try {

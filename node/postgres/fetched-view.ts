@@ -68,6 +68,8 @@ export class FetchedView implements ReadView {
    * because storing the first module locks older servers out of the database (see `Statements.useModulesFormat`).
    */
   readonly hasModules = true
+  /** Always false, so that the executor checks for outdated servers. See `Task.needsTypes`. */
+  readonly hasTypes = false
   readonly held = NOTHING_HELD
   revision = 0
   timeMs = 0

@@ -1,5 +1,5 @@
 import { hash, randomUUID } from 'node:crypto'
-import { FEATURES } from '../../proto/wire/features.ts'
+import { FEATURES, LATEST } from '../../proto/wire/features.ts'
 
 /** A statement that is prepared once for each connection. */
 export interface Statement {
@@ -14,15 +14,22 @@ export interface Statement {
 export type Engine = 'postgres' | 'cockroach' | 'yugabyte'
 
 /**
- * Appended to the store's id when the store first uses modules. Changing the id locks out older Decree
+ * Appended to the store's id, with the number, whenever the format is raised. Changing the id locks out older Decree
  * servers that are already connected. Those servers check the format only when they connect, but they check the id in
  * every transaction.
  */
-const MODULES_SUFFIX = `, format ${FEATURES.modules.postgres}`
+const FORMAT_SUFFIX = ', format '
+
+/** Names our connections. Version 0.2.0 uses the name `decree`, by which `Statements.outdated` recognizes it. */
+export const APPLICATION_NAME = `decree level ${LATEST.level}`
+
+function raiseFormat(meta: string, format: number): string {
+  return `UPDATE ${meta} SET format = ${format}, store = store || '${FORMAT_SUFFIX}${format}' WHERE id = 1 AND format < ${format}`
+}
 
 /** The id of a store, from the column `meta.store`. */
 export function storeIdOf(column: unknown): string {
-  return String(column).replace(MODULES_SUFFIX, '')
+  return String(column).split(FORMAT_SUFFIX)[0] ?? ''
 }
 
 /** Each database transaction reserves this many revisions, and assigns them to the client requests that it executes. */
@@ -141,8 +148,13 @@ export function statementsFor(engine: Engine, schema: string, revisions: number)
       ...(isPostgres ? ['COMMIT'] : []),
     ],
     meta: `SELECT format, store FROM ${meta}`,
-    useModulesFormat: `UPDATE ${meta} SET format = ${FEATURES.modules.postgres}, store = store || ${literal(MODULES_SUFFIX)}
-      WHERE id = 1 AND format < ${FEATURES.modules.postgres}`,
+    useModulesFormat: raiseFormat(meta, FEATURES.modules.postgres),
+    useTypesFormat: raiseFormat(meta, FEATURES.types.postgres),
+    /** Returns a row if `useTypesFormat` might lock out a running process. */
+    outdated: isPostgres
+      ? `SELECT pid FROM pg_stat_activity, ${meta} WHERE format < ${FEATURES.types.postgres}
+      AND datname = current_database() AND application_name = 'decree' LIMIT 1`
+      : null,
     /** Returns a row if Citus is installed. */
     citus: isPostgres ? `SELECT 1 WHERE to_regclass('pg_dist_partition') IS NOT NULL` : null,
     /** Returns the names of our tables that Citus distributes by a column. */

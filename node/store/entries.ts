@@ -1,6 +1,6 @@
 import type { ScanRange } from '../../lang/index.ts'
 import { BEING_DELETED_EXPIRY, lifecycleOf } from '../../lang/keys.ts'
-import { isModuleKey } from '../../proto/wire/entries-format.ts'
+import { isModuleKey, TYPES_KEY } from '../../proto/wire/entries-format.ts'
 import { ACCESS_KEY } from '../access/index.ts'
 import type { Marks } from '../core/index.ts'
 import { Gaps, scanLive } from '../shared/gaps.ts'
@@ -24,7 +24,7 @@ const KIND: RowKind<Entry> = {
 
 const PLACEHOLDER: Entry = { slot: 0, revision: 0, version: 0, value: true }
 
-type UsedFeatures = Pick<NodeState, 'expires' | 'isSecured' | 'isTracked' | 'hasModules'>
+type UsedFeatures = Pick<NodeState, 'expires' | 'isSecured' | 'isTracked' | 'hasModules' | 'hasTypes'>
 
 /** The table of key-value entries that results from merging the chosen decrees. */
 export class Entries extends MergedTable<Entry> {
@@ -35,14 +35,20 @@ export class Entries extends MergedTable<Entry> {
    * - `isSecured`: access tokens.
    * - `isTracked`: entries with a `created` or `owner` field.
    * - `hasModules`: modules.
+   * - `hasTypes`: modules that need `FEATURES.types`.
    */
-  readonly had: { isSecured: boolean; isTracked: boolean; hasModules: boolean }
+  readonly had: { isSecured: boolean; isTracked: boolean; hasModules: boolean; hasTypes: boolean }
 
   /** `used` lists the features that the store has ever used; see `NodeState`. */
   constructor(tables: Pick<Tables, 'place' | 'get' | 'scan' | 'scanBack' | 'count'>, marks: Marks, used: UsedFeatures) {
     super(tables, KIND, marks)
     this.expiries = new Expiries(tables, used.expires)
-    this.had = { isSecured: used.isSecured, isTracked: used.isTracked, hasModules: used.hasModules }
+    this.had = {
+      isSecured: used.isSecured,
+      isTracked: used.isTracked,
+      hasModules: used.hasModules,
+      hasTypes: used.hasTypes,
+    }
   }
 
   override set(key: string, row: Entry, before: Entry | undefined): void {
@@ -57,6 +63,7 @@ export class Entries extends MergedTable<Entry> {
   noteFeatures(key: string, entry: Omit<Entry, 'slot'>): void {
     if (key === ACCESS_KEY) this.had.isSecured = true
     if (isModuleKey(key)) this.had.hasModules = true
+    if (key === TYPES_KEY) this.had.hasTypes = true
     if (entry.created !== undefined || entry.owner !== undefined) this.had.isTracked = true
     if (lifetimeOf(entry) !== undefined) this.expiries.isUsed = true
   }

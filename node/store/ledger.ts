@@ -160,6 +160,9 @@ export class Ledger {
       get isSecured() {
         return entries.had.isSecured
       },
+      get hasTypes() {
+        return entries.had.hasTypes
+      },
       get hasModules() {
         return entries.had.hasModules
       },

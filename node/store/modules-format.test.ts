@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
 import { State } from '../../proto/gen/decree/v1/record.ts'
-import { formatFor } from '../../proto/wire/entries-format.ts'
+import { formatFor, TYPES_KEY } from '../../proto/wire/entries-format.ts'
 import { ACCESS_KEY } from '../access/index.ts'
 import { GRANTS_KEY, keysOfModule } from '../codec/modules.ts'
 import { MemoryTables } from './memory-tables.ts'
@@ -10,17 +10,19 @@ test.each([GRANTS_KEY, ...keysOfModule('bank')])('%j needs format 5 in patches a
   const others = Object.entries({ a: { created: 1 }, [ACCESS_KEY]: {}, module: {} })
   expect(formatFor(others)).toBe(4)
   expect(formatFor([...others, [key, {}], ...others])).toBe(5)
+  expect(formatFor([[key, {}], [TYPES_KEY, {}], [key, {}], ...others])).toBe(6)
 })
 
-test('the state record uses format 8 only with modules, and round-trips every combination of features', () => {
+test('the state record uses formats 8 and 9 only with modules, and round-trips every combination of features', () => {
   const empty = new MemoryTables('the test').snapshot()
   const log = { storeId: new Uint8Array(16), position: { segment: 1, offset: 0, sequence: 1 } }
-  for (let bits = 0; bits < 16; bits += 1) {
+  for (let bits = 0; bits < 24; bits += 1) {
     const has = (bit: number) => (bits & bit) !== 0
-    const used = { expires: has(1), isSecured: has(2), isTracked: has(4), hasModules: has(8) }
+    const used = { expires: has(1), isSecured: has(2), isTracked: has(4), hasModules: bits >= 8, hasTypes: has(16) }
     const { value } = stateChange({ ...readState(empty, '').state, ...used }, null, log)
     const row = value ?? expect.unreachable()
-    expect(State.decode(row).format === 8).toBe(used.hasModules)
+    expect(State.decode(row).format >= 8).toBe(used.hasModules)
+    expect(State.decode(row).format === 9).toBe(used.hasTypes)
     expect(readState({ ...empty, get: () => row }, '').state).toMatchObject(used)
   }
 })

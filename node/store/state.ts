@@ -15,7 +15,7 @@ import type { LogPosition } from './wal/log.ts'
  */
 export interface NodeState
   extends Omit<Restored, 'accepted' | 'recent'>,
-    Pick<ReadView, 'revision' | 'timeMs' | 'expires' | 'isSecured' | 'isTracked' | 'hasModules'> {
+    Pick<ReadView, 'revision' | 'timeMs' | 'expires' | 'isSecured' | 'isTracked' | 'hasModules' | 'hasTypes'> {
   /** Tombstones up to this revision may have been dropped. See `CollectedRevision`. */
   readonly collectedRevision: number
   /** The rows that are known to be damaged, as snapshot cursors. */
@@ -35,6 +35,7 @@ const EMPTY_STATE: NodeState = {
   isSecured: false,
   isTracked: false,
   hasModules: false,
+  hasTypes: false,
   collectedRevision: 0,
   damaged: [],
 }
@@ -51,7 +52,8 @@ export interface StoreLog {
 
 export function stateChange(state: NodeState, accepted: Accepted | null, log: StoreLog): RowChange {
   const { identity, pledge, config, promised, marks, sync, revision, timeMs, expires, isSecured, isTracked } = state
-  const format = newestOf({ expiry: expires, tokens: isSecured, owners: isTracked, modules: state.hasModules }).disk
+  const { hasModules: modules, hasTypes: types } = state
+  const format = newestOf({ expiry: expires, tokens: isSecured, owners: isTracked, modules, types }).disk
   const record: WireState = {
     format,
     identity: identity ?? '',
@@ -111,7 +113,8 @@ export function readState(
       expires: format === FEATURES.expiry.disk || record.expires,
       isSecured: format === FEATURES.tokens.disk || record.secured,
       isTracked: format === FEATURES.owners.disk || record.tracked === true,
-      hasModules: format === FEATURES.modules.disk,
+      hasModules: format >= FEATURES.modules.disk,
+      hasTypes: format >= FEATURES.types.disk,
       collectedRevision,
       damaged: record.damaged,
     },

@@ -63,6 +63,8 @@ export interface ReadView {
   readonly isTracked: boolean
   /** Whether the store has ever held a module, or a token that grants access to stored programs. */
   readonly hasModules: boolean
+  /** Whether the store has ever held a module that needs `FEATURES.types`. */
+  readonly hasTypes: boolean
   readonly held: RecordCounts
   /** The highest revision among the decrees that have been merged into the store. */
   readonly revision: number

@@ -10,6 +10,9 @@ interface EntryAttributes {
 /** The prefix of all hidden keys that belong to stored modules (`node/codec/modules.ts`). */
 export const MODULE_KEY_PREFIX = '\0module'
 
+/** A marker key, written with each module that needs `FEATURES.types`. It sorts before the modules in a backup. */
+export const TYPES_KEY = `${MODULE_KEY_PREFIX} types`
+
 export function isModuleKey(key: string): boolean {
   return key.charCodeAt(0) === 0 && key.startsWith(MODULE_KEY_PREFIX)
 }
@@ -21,8 +24,8 @@ export function isModuleKey(key: string): boolean {
 export function formatFor(entries: Iterable<readonly [key: string, traits: EntryAttributes]>): number {
   let format: number = FEATURES.base.entries
   for (const [key, { expiresMs = 0, created = 0, owner = '' }] of entries) {
-    if (isModuleKey(key)) return FEATURES.modules.entries
-    if (created !== 0 || owner !== '') format = FEATURES.owners.entries
+    if (isModuleKey(key)) format = Math.max(format, FEATURES[key === TYPES_KEY ? 'types' : 'modules'].entries)
+    else if (created !== 0 || owner !== '') format = Math.max(format, FEATURES.owners.entries)
     else if (key.startsWith('\0')) format = Math.max(format, FEATURES.tokens.entries)
     else if (expiresMs !== 0) format = Math.max(format, FEATURES.expiry.entries)
   }

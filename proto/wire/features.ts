@@ -20,12 +20,14 @@ export const FEATURES = {
   deferredDeletes: { level: 3, entries: 4, disk: 7, postgres: null, name: 'deletions in several transactions' },
   /** Drop a token's permission to call stored programs. */
   modules: { level: 4, entries: 5, disk: 8, postgres: 2, name: 'stored programs' },
+  /** Fail every call of a stored program that uses this syntax. */
+  types: { level: 5, entries: 6, disk: 9, postgres: 3, name: 'named types, string unions and typed variables' },
 } as const
 
 export type FeatureName = keyof typeof FEATURES
 
 /** This build's level, and the newest formats that it reads. */
-export const LATEST = FEATURES.modules
+export const LATEST = FEATURES.types
 
 /** Returns the newest of the features in use. Its formats can represent all the others. */
 export function newestOf(used: { readonly [name in FeatureName]?: boolean | undefined }) {

@@ -7,6 +7,9 @@ export type ModuleRequest =
   | ({ readonly type: 'deploy' } & DeployModuleRequest)
   | ({ readonly type: 'remove' } & RemoveModuleRequest)
 
+/** The rejection of a deployment without a module. Version 0.2.0 also responds with it to `typedModule`. */
+export const NO_MODULE = 'The request contains no module.'
+
 /** The leader enforces these limits when a module is deployed. */
 export const MODULE_LIMITS = {
   /** Maximum number of modules in a cluster. The summaries of all modules must fit into one response. */

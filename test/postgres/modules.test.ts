@@ -73,6 +73,20 @@ test('the first deployment changes both columns that older servers check, but ke
   expect(await (await engineOn('fence')).status()).toMatchObject({ cluster: id })
 })
 
+test('a module with named types is rejected while version 0.2.0 is connected, and then locks it out', async () => {
+  const typed = `${counter(1)} type N = int;`
+  await using db = await connectTo('typed')
+  const old = new Client({ connectionString: server.url(), application_name: 'decree' })
+  await old.connect()
+  await db.modules.deploy(counter(1))
+  const id = metaOf('typed', 'store')
+  await expect(db.modules.deploy(typed).finally(() => old.end())).rejects.toThrow('upgrade all nodes first')
+  await vi.waitFor(() => db.modules.deploy(typed), 10_000)
+  expect(metaOf('typed', 'format')).toBe('3')
+  expect(metaOf('typed', 'store')).not.toBe(id)
+  expect(await db.call('counter.add', { name: 'a' })).toMatchObject({ value: 1 })
+})
+
 test('modules and grants survive a backup, and errors are redacted', async () => {
   const [admin, service] = [callerWith('admin'), callerWith('service')]
   const source = await engineOn('source')

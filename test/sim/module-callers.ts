@@ -7,7 +7,7 @@ import { claimedSession, ID_REUSED } from '../../node/exec/requests.ts'
 import type { StoredModule } from '../../proto/gen/decree/v1/store.ts'
 import type { Random } from '../support/random.ts'
 import { Failure } from './failure.ts'
-import { CALL_PREFIX, LATE_VERSION, type ModuleTruth, mayCall, type Rules } from './module-truth.ts'
+import { CALL_PREFIX, isTyped, LATE_VERSION, type ModuleTruth, mayCall, type Rules } from './module-truth.ts'
 import { ADMIN, leaderIn, Operator } from './operator.ts'
 import type { World } from './world.ts'
 
@@ -19,9 +19,9 @@ const SECRET = 'secret'
 
 const VERSIONS = [
   moduleOf('writes-1', true),
-  moduleOf('writes-2', true),
+  moduleOf('writes-typed', true),
   moduleOf('reads-1', false),
-  moduleOf('reads-2', false),
+  moduleOf('reads-typed', false),
   // These two versions are nested so deeply that they cannot be parsed on the main thread.
   moduleOf('writes-nested', true, 13),
   moduleOf('reads-nested', false, 13),
@@ -98,7 +98,7 @@ export class ModuleCallers {
       this.#world.schedule.after(this.#random.between(0, 300), () => this.#change())
     }
     const choice = this.#random.fraction()
-    if (choice < 0.65) this.#operator.manageModules({ type: 'deploy', module: this.#random.pick(VERSIONS) }, next)
+    if (choice < 0.65) this.#operator.manageModules(deploymentOf(this.#random.pick(VERSIONS)), next)
     else if (choice < 0.8) this.#operator.manageModules({ type: 'remove', name: 'app' }, next)
     else this.#operator.changeTokens({ type: 'revoke', name: 'service' }, () => this.#grant(next))
   }
@@ -215,6 +215,7 @@ export class ModuleCallers {
     const { current } = this.#truth
     if (isReadOnly) witness.record('read-only call by name')
     if (ran.endsWith('nested')) witness.record("stored program from the parser's thread")
+    if (isTyped(ran)) witness.record('stored program with a named type')
     if (!hadWritten) return
     if (current.version === null) witness.record('call retried after its module was removed')
     if (current.version?.startsWith('reads')) witness.record('call retried after its program became read-only')
@@ -230,8 +231,16 @@ function mayFail({ isReadOnly, request: { kind } }: ModuleCall, code: string, ru
   return kind.type === 'call' && kind.parameters.get('fails') === true
 }
 
+function deploymentOf(module: StoredModule) {
+  return {
+    type: 'deploy',
+    ...(isTyped(module.source) ? { module: undefined, typedModule: module } : { module }),
+  } as const
+}
+
 function moduleOf(version: string, canWrite: boolean, nesting = 0): StoredModule {
-  const text = `module app; export program run(id: string, who: string, fails: bool) {
+  const [types, result] = isTyped(version) ? [`type V = "${version}" | ""; `, ': V'] : ['', '']
+  const text = `module app; ${types}export program run(id: string, who: string, fails: bool)${result} {
 if fails { return int("${SECRET}"); }
 ${canWrite ? `put ("${CALL_PREFIX}" + id) "${version} " + who;` : ''}
 return ${'('.repeat(nesting)}"${version}"${')'.repeat(nesting)}; }`

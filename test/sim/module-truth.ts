@@ -1,6 +1,7 @@
 import { ACCESS_KEY, type Token, Tokens } from '../../node/access/index.ts'
 import { decodeModule, FULL_MODULE_PREFIX } from '../../node/codec/modules.ts'
 import type { Patch } from '../../node/store/index.ts'
+import { TYPES_KEY } from '../../proto/wire/entries-format.ts'
 import { Failure } from './failure.ts'
 
 /**
@@ -24,6 +25,11 @@ export interface Rules {
 }
 
 const INITIAL_RULES: Rules = { revision: 0, version: null, tokens: [] }
+
+/** Whether this version of the module uses syntax that Decree 0.2.0 cannot run. */
+export function isTyped(version: string | null): boolean {
+  return version?.endsWith('typed') === true
+}
 
 export function mayCall({ tokens }: Rules, hash: string): boolean {
   return tokens.some((token) => token.hash === hash && token.call?.some((grant) => grant.startsWith('app.')))
@@ -66,6 +72,8 @@ export class ModuleTruth {
       if (key === `${FULL_MODULE_PREFIX}app`) {
         const deployed = value === null ? null : decodeModule(value).description
         if (deployed === LATE_VERSION) throw new Failure('modules', `slot ${slot} undoes a rollback`)
+        if (isTyped(deployed) && !entries.has(TYPES_KEY))
+          throw new Failure('modules', `slot ${slot} lets older nodes store a module with named types`)
         this.#history.push({ ...this.current, revision, version: deployed })
       }
       if (!key.startsWith(CALL_PREFIX)) continue

@@ -953,6 +953,15 @@ export const MUTANTS: readonly Mutant[] = [
     from: 34,
   },
   {
+    ...mutant(
+      'a module with named types keeps the old format',
+      'node/exec/manage-modules.ts',
+      'if (isTyped)',
+      'if (false)',
+    ),
+    from: 34,
+  },
+  {
     ...mutant('a redeployed module keeps running', 'node/exec/manage-modules.ts', '  term.modules.delete(name)\n', ''),
     from: 34,
   },

@@ -94,6 +94,7 @@ export const WITNESSES = [
   'request id reused',
   "stored program from the parser's thread",
   'failure of a stored program redacted',
+  'stored program with a named type',
   'late deployment rejected after a rollback',
   'call retried after its module was removed',
   'call retried after its program became read-only',

@@ -1,6 +1,6 @@
 import { compareKeys, type ScanRange } from '../../../lang/index.ts'
 import { naiveScan, ownedBy } from '../../../lang/testing/scanned.ts'
-import { isModuleKey } from '../../../proto/wire/entries-format.ts'
+import { isModuleKey, TYPES_KEY } from '../../../proto/wire/entries-format.ts'
 import { ACCESS_KEY } from '../../access/index.ts'
 import { decodePatch, type Entry, type ReadView, type RecordCounts, type Session } from '../../store/index.ts'
 
@@ -34,6 +34,10 @@ export class MergedView implements ReadView {
 
   get expires(): boolean {
     return [...this.entries.values()].some(({ expiresMs, owner }) => expiresMs !== undefined || owner !== undefined)
+  }
+
+  get hasTypes(): boolean {
+    return this.entries.has(TYPES_KEY)
   }
 
   get hasModules(): boolean {
