@@ -56,6 +56,7 @@ function describeProgram(text: string): string {
   }
 }
 
-function warn(message: string): void {
+/** Emits a process warning about probable mistakes. */
+export function warn(message: string): void {
   process.emitWarning(message, { type: 'DecreeWarning', code: 'DECREE_NOTE' })
 }

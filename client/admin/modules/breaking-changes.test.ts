@@ -10,6 +10,8 @@ test.each([
   ['f(a: [{x: int}])', 'f(a: [{x: int, y: int?}])'],
   ['f(): {x: int}?', 'f(): {x: int, y: int}'],
   ['f()', 'f(): int'],
+  ['f(a: "x" | "y"): string', 'f(a: "z" | "y" | "x"): "x" | "y"'],
+  ['f(a: "x" | "y"): "x" | "y" | "z"', 'f(a: string): "x" | "y"'],
 ])('%s can become %s', (before, after) => {
   expect(breakingChanges(exported(before), exported(after))).toEqual([])
 })
@@ -27,6 +29,9 @@ test.each([
   ['f(): {x: int, y: int}', 'f(): {x: int}', 'the result changes'],
   ['f(): {x: int, y: int?}', 'f(): {x: int}', 'the result changes'],
   ['f(): [{x: {y: int?}}]?', 'f(): [{x: {z: int?}}]?', 'the result changes'],
+  ['f(a: string)', 'f(a: "x" | "y")', 'the parameter a changes'],
+  ['f(a: "x" | "y")', 'f(a: "x" | "z")', 'the parameter a changes'],
+  ['f(): "x" | "y"', 'f(): "x" | "y" | "z"', 'the result changes'],
   ['f(): int', 'f()', 'the result is removed'],
 ])('%s cannot become %s', (before, after, reason) => {
   expect(breakingChanges(exported(before), exported(after))).toEqual([expect.stringContaining(`f: ${reason}`)])

@@ -1,5 +1,6 @@
 import type { Field, Type } from '../../../lang/ast.ts'
-import { formatType, type Signature } from '../../../lang/module/signature.ts'
+import { memoize } from '../../../lang/lru.ts'
+import { formatDefinition, type Signature } from '../../../lang/module/signature.ts'
 
 /** Compares two versions of a module, and returns a message for each change that could break existing callers. */
 export function breakingChanges(before: readonly Signature[], after: readonly Signature[]): readonly string[] {
@@ -14,36 +15,62 @@ function* signatureChanges(before: Signature, after: Signature): Generator<strin
   for (const { name, type } of before.parameters) {
     const next = find(after.parameters, name)?.type
     if (next === undefined) yield `the parameter ${name} is removed`
-    else if (!fits(type, next, 'argument')) {
-      yield `the parameter ${name} changes from ${formatType(type)} to ${formatType(next)}`
-    }
+    else yield* describe(`the parameter ${name}`, conflictOf.argument(type)(next))
   }
   for (const { name } of missingFields(before.parameters, after.parameters)) {
     yield `the new parameter ${name} is required`
   }
   if (before.result === null) return
   if (after.result === null) yield 'the result is removed'
-  else if (!fits(after.result, before.result, 'result')) {
-    yield `the result changes from ${formatType(before.result)} to ${formatType(after.result)}`
+  else yield* describe('the result', conflictOf.result(before.result)(after.result))
+}
+
+type Use = 'argument' | 'result'
+
+/** Two incompatible versions of a type, or of a named type inside it. */
+type Conflict = readonly [before: Type, after: Type]
+
+function* describe(subject: string, conflict: Conflict | undefined): Generator<string> {
+  if (conflict === undefined) return
+  const [before, after] = conflict
+  const where = before.name === undefined ? '' : `, in the type ${before.name},`
+  yield `${subject} changes${where} from ${formatDefinition(before)} to ${formatDefinition(after)}`
+}
+
+/** Compares each pair of types only once, because named types are shared. */
+const comparing = (use: Use) => memoize((before: Type) => memoize((after: Type) => findConflict(before, after, use)))
+const conflictOf = { argument: comparing('argument'), result: comparing('result') }
+
+function findConflict(before: Type, after: Type, use: Use): Conflict | undefined {
+  const pairs = use === 'argument' ? partsToCompare(before, after, use) : partsToCompare(after, before, use)
+  if (pairs === null) return [before, after]
+  for (const [sent, expected] of pairs) {
+    const inner = use === 'argument' ? conflictOf[use](sent)(expected) : conflictOf[use](expected)(sent)
+    if (inner !== undefined) return inner[0].name === undefined ? [before, after] : inner
   }
+  return undefined
 }
 
 /**
- * Whether a value of type `sent` is compatible with a receiver that expects type `expected`. A result may have extra
- * fields, because callers ignore them. An argument may not, because programs reject unknown fields. A result must
- * keep its optional fields too, because callers would mistake a removed field for one that is not set.
+ * Returns the parts that must be compatible if a value of type `sent` is to fit a receiver that expects the type
+ * `expected`, or null if it cannot fit. A result may have extra fields, because callers ignore them. An argument may
+ * not, because programs reject unknown fields. A result must keep its optional fields too, because callers would
+ * mistake a removed field for one that is not set.
  */
-function fits(sent: Type, expected: Type, use: 'argument' | 'result'): boolean {
-  if (expected.kind === 'optional') return fits(sent.kind === 'optional' ? sent.of : sent, expected.of, use)
-  if (sent.kind !== expected.kind) return false
-  if ('of' in sent && 'of' in expected) return fits(sent.of, expected.of, use)
-  if (sent.kind !== 'record' || expected.kind !== 'record') return true
-  if (use === 'result' && expected.fields.some(({ name }) => find(sent.fields, name) === undefined)) return false
-  if (missingFields(sent.fields, expected.fields).length > 0) return false
-  return sent.fields.every(({ name, type }) => {
+function partsToCompare(sent: Type, expected: Type, use: Use): readonly (readonly [Type, Type])[] | null {
+  if (expected.kind === 'optional') return [[sent.kind === 'optional' ? sent.of : sent, expected.of]]
+  if (sent.kind === 'union' && expected.kind === 'union') {
+    return new Set([...sent.values, ...expected.values]).size === expected.values.length ? [] : null
+  }
+  if ((sent.kind === 'union' ? 'string' : sent.kind) !== expected.kind) return null
+  if ('of' in sent && 'of' in expected) return [[sent.of, expected.of]]
+  if (sent.kind !== 'record' || expected.kind !== 'record') return []
+  const pairs = sent.fields.flatMap(({ name, type }) => {
     const field = find(expected.fields, name)
-    return field === undefined ? use === 'result' : fits(type, field.type, use)
+    return field === undefined ? [] : [[type, field.type] as const]
   })
+  const keepsFields = pairs.length === (use === 'result' ? expected : sent).fields.length
+  return keepsFields && missingFields(sent.fields, expected.fields).length === 0 ? pairs : null
 }
 
 function missingFields(sent: readonly Field[], expected: readonly Field[]): readonly Field[] {

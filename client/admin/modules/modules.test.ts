@@ -1,6 +1,8 @@
 import { createHash } from 'node:crypto'
-import { afterEach, beforeEach, expect, test } from 'vitest'
+import { afterEach, beforeEach, expect, onTestFinished, test, vi } from 'vitest'
+import { invalid } from '../../arguments.ts'
 import { type EmbeddedDatabase, openLocal, startCluster } from '../../local.ts'
+import { administerModules } from './modules.ts'
 
 const version = (n: number) => `module m;\n/// The version.\nexport program f(): int { return ${n}; }\n`
 const hashOf = (n: number) => createHash('sha256').update(version(n)).digest('hex')
@@ -66,4 +68,34 @@ test('a module survives the replacement of all members', async () => {
   await cluster.add()
   await cluster.remove(founder)
   expect((await (await cluster.connect()).call('m.f')).value).toBe(5)
+})
+
+test('type errors are warnings, unless the module uses the new type syntax', async () => {
+  const emitWarning = vi.spyOn(process, 'emitWarning').mockReturnValue()
+  onTestFinished(() => emitWarning.mockRestore())
+  const source = `${version(2)}export program g(): int { return "x"; }`
+  const found = [{ position: { line: 4 } }]
+  await expect(db.modules.deploy(`${source} type N = int;`, { force: true })).rejects.toMatchObject({ notes: found })
+  expect(await db.modules.deploy(source)).toMatchObject({ warnings: found })
+  expect(emitWarning).toHaveBeenCalledExactlyOnceWith(expect.stringContaining('line 4'), expect.anything())
+})
+
+test('named types are stored and compared by structure, without being expanded', async () => {
+  const shared = Array.from({ length: 20 }, (_, n) => `type T${n + 1} = {a: T${n}, b: T${n}, c: T${n}?};`).join('')
+  const source = (leaf: string) =>
+    `module n; type T0 = ${leaf}; ${shared} export program f(t: T20): [T20] { return []; }`
+  await db.modules.deploy(source('{x: int}'))
+  expect((await db.modules.get('n'))?.programs).toMatchObject([{ signature: 'f(t: T20): [T20]' }])
+  await db.modules.deploy(source('{x: int, y: int?}').replaceAll('T', 'U'))
+  await expect(db.modules.deploy(source('{x: int}'))).rejects.toThrow(
+    'the parameter t changes, in the type U0, from {x: int, y: int?} to {x: int}',
+  )
+})
+
+test('a leader that knows only the fields of version 0.2.0 does not receive a module with named types', async () => {
+  const modules = administerModules(async (request) => {
+    if (request.type === 'deploy' && request.module === undefined) throw invalid('The request contains no module.')
+    return { leader: '', why: '', temporary: false, modules: [] }
+  })
+  await expect(modules.deploy(`${version(1)} type N = int;`)).rejects.toThrow('upgrade all nodes first')
 })

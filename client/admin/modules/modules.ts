@@ -1,14 +1,18 @@
 import { abbreviate } from '../../../lang/diagnostics/abbreviate.ts'
 import type { Module } from '../../../lang/module/module.ts'
-import { formatSignature, type Signature } from '../../../lang/module/signature.ts'
+import { formatSignature } from '../../../lang/module/signature.ts'
+import { escapeInvisible } from '../../../lang/tools/visible.ts'
 import { type ModulesResponse, StoredModule } from '../../../proto/gen/decree/v1/store.ts'
-import { MODULE_LIMITS, type ModuleRequest } from '../../../proto/wire/modules.ts'
+import { FEATURES } from '../../../proto/wire/features.ts'
+import { MODULE_LIMITS, type ModuleRequest, NO_MODULE } from '../../../proto/wire/modules.ts'
 import { describeArgument, invalid, validateCallOptions } from '../../arguments.ts'
-import { DecreeError } from '../../errors.ts'
+import { DecreeError, type Note } from '../../errors.ts'
+import { warn } from '../../program/note-warnings.ts'
 import { unexpectedResponse } from '../../program/requests.ts'
 import { convertLanguageErrors } from '../../program/tools.ts'
 import type { CallOptions } from '../../session/call.ts'
 import { breakingChanges } from './breaking-changes.ts'
+import { describedPrograms, descriptionOf } from './description.ts'
 
 /**
  * Manages the stored modules. Each method's `timeoutMs` option sets how long to wait for a leader (default 10,000). All
@@ -21,6 +25,8 @@ export interface AdminModules {
    *
    * Throws the compiler's error if compilation fails. Throws `invalid_argument` in these cases:
    * - The compiler warns about probable mistakes.
+   * - The module uses named types, string unions, quoted field names or typed variables, and either has type errors or
+   *   a node is too old to run it.
    * - The change could break existing callers, and `force` is not set.
    * - A concurrent deployment changed the module first.
    */
@@ -45,6 +51,8 @@ export interface DeployOptions extends CallOptions {
   readonly ifHash?: string | null | undefined
   /** Allows changes that could break existing callers. Default false. */
   readonly force?: boolean | undefined
+  /** Whether to report `Deployment.warnings` as a process warning too. Default true. */
+  readonly noteWarnings?: boolean | undefined
 }
 
 /** Options for `AdminModules.remove`. */
@@ -59,6 +67,8 @@ export interface Deployment {
   readonly hash: string
   /** The module's hash before this deployment, or null if the module is new. Equal to `hash` if nothing changed. */
   readonly previousHash: string | null
+  /** The type errors that did not prevent the deployment. Absent if there are none. */
+  readonly warnings?: readonly Note[]
 }
 
 /** A stored module, without its source. */
@@ -105,18 +115,22 @@ export function administerModules(send: Send): AdminModules {
       // same on every platform.
       const source = text.replace(/^\ufeff/, '').replaceAll('\r\n', '\n')
       const module = await compile(source)
-      const { name } = module
+      const { name, findings } = module
+      const found = findings.length > 0 && { warnings: findings }
+      if (found && options.noteWarnings !== false) warn(`${name} contains probable mistakes:${listNotes(findings)}`)
       const { current, revision } = await read(name, options)
       const previousHash = current?.hash ?? null
-      if (current?.source === source) return { name, hash: current.hash, previousHash }
+      if (current?.source === source) return { name, hash: current.hash, previousHash, ...found }
       checkHash(name, previousHash, options.ifHash)
       if (current !== undefined && options.force !== true) checkCompatible(current, module)
       // The conditions make the deployment fail if the stored module has changed since the checks above.
       const conditions = { expectedHash: previousHash ?? '', unchangedSince: revision }
-      const request = { type: 'deploy', module: encode(module, source), ...conditions } as const
-      const [deployed] = (await send(request, options)).modules
+      const stored = encode(module, source)
+      const content = module.usesTypeSyntax ? { module: undefined, typedModule: stored } : { module: stored }
+      const [deployed] = (await send({ type: 'deploy', ...content, ...conditions }, options).catch(explainOldLeader))
+        .modules
       if (deployed === undefined) throw unexpectedResponse('a deployment')
-      return { name, hash: deployed.hash, previousHash }
+      return { name, hash: deployed.hash, previousHash, ...found }
     },
     async list(options = {}) {
       return (await send({ type: 'list' }, options)).modules.map(summarize)
@@ -145,13 +159,23 @@ async function compile(source: string): Promise<Module> {
   // Import the compiler lazily, because its parser is slow to load and only deployments need it.
   const { compileModule } = await import('../../../lang/module/module.ts')
   const module = convertLanguageErrors(() => compileModule(source))
-  const { name, notes } = module
+  const { name, findings, usesTypeSyntax } = module
+  const notes = [...module.notes, ...(usesTypeSyntax ? findings : [])]
   const problem = deploymentProblem(module, source)
   if (problem !== undefined) throw invalid(problem)
   if (notes.length === 0) return module
   throw new DecreeError('invalid_argument', `${name} was not deployed, because it contains probable mistakes`, {
     notes,
   })
+}
+
+function listNotes(notes: readonly Note[]): string {
+  return escapeInvisible(notes.map(({ message }) => `\n  ${message}`).join(''))
+}
+
+function explainOldLeader(error: unknown): never {
+  if (!(error instanceof DecreeError) || error.message !== NO_MODULE) throw error
+  throw invalid(`the leader runs a version without ${FEATURES.types.name}; upgrade all nodes first`)
 }
 
 /** Explains why a module that compiles cannot be deployed. Returns undefined if it can be. */
@@ -177,7 +201,7 @@ function checkHash(name: string, actual: string | null, expected: string | null 
 }
 
 function checkCompatible(current: StoredModule, next: Module): void {
-  const changes = breakingChanges(describedPrograms(current), next.programs)
+  const changes = breakingChanges(describedPrograms(current.description), next.programs)
   if (changes.length === 0) return
   const list = changes.map((change) => `  ${change}\n`).join('')
   throw invalid(
@@ -185,33 +209,20 @@ function checkCompatible(current: StoredModule, next: Module): void {
   )
 }
 
-/**
- * The JSON format of `StoredModule.description`. Descriptions are persisted, so future releases must still be able to
- * read this format.
- */
-interface Description {
-  readonly programs: readonly (Signature & Pick<DeployedProgram, 'canWrite' | 'doc'>)[]
-}
-
-function encode({ name, programs }: Module, source: string): StoredModule {
-  const description: Description = { programs: programs.map(({ text, ...described }) => described) }
+function encode(module: Module, source: string): StoredModule {
+  const { name, programs } = module
   return {
     name,
     source,
-    description: JSON.stringify(description),
+    description: descriptionOf(module),
     programs: programs.map(({ name, canWrite, text }) => ({ name, canWrite, text })),
     hash: '',
     deployedMs: 0,
   }
 }
 
-function describedPrograms({ description }: StoredModule): Description['programs'] {
-  // The description can be empty if the module was deployed without this library.
-  return description === '' ? [] : (JSON.parse(description) as Description).programs
-}
-
 function decode(stored: StoredModule): DeployedModule {
-  const programs = describedPrograms(stored).map((program) => {
+  const programs = describedPrograms(stored.description).map((program) => {
     const { name, canWrite, doc } = program
     return { name, canWrite, signature: formatSignature(program), doc }
   })

@@ -6,17 +6,17 @@ import { escapeInvisible } from '../../../lang/tools/visible.ts'
 import type { Streams } from '../shared-options.ts'
 import { readText } from '../text-input.ts'
 
-/** An error or a note about a file. */
+/** An error, a warning or a note about a file. */
 export interface Problem extends Position {
   readonly file: string
-  readonly severity: 'error' | 'note'
+  readonly severity: 'error' | 'warning' | 'note'
   readonly message: string
   /** The source line, with a caret underneath marking the column. */
   readonly excerpt?: string
 }
 
 export interface CompiledFile {
-  /** The compiled module. Present only if the file contains a module and `problems` is empty. */
+  /** The compiled module. Present only if the file contains a module and no problem is an error. */
   readonly module?: Module & { readonly source: string }
   readonly problems: readonly Problem[]
 }
@@ -31,6 +31,7 @@ export function readSource(file: string, encoding?: string): string {
 
 /**
  * Compiles a file that contains either a module or a plain program. For a module, compiler notes are treated as errors.
+ * The type checker's findings are only warnings if version 0.2.0 accepts the module's syntax.
  * Throws `UsageError` if the file cannot be read.
  */
 export async function compileFile(file: string, encoding?: string): Promise<CompiledFile> {
@@ -38,14 +39,21 @@ export async function compileFile(file: string, encoding?: string): Promise<Comp
   // Import the parser lazily, because it is slow to load and most commands do not need it.
   const { compile, compileModule } = await import('../../../lang/index.ts')
   try {
-    if (!isModule(text)) return { problems: compile(text).notes.map((note) => locate(file, text, 'note', note)) }
+    if (!isModule(text)) return { problems: locate(file, text, 'note', compile(text).notes) }
     const module = compileModule(text)
-    const problems = module.notes.map((note) => locate(file, text, 'error', note))
-    return problems.length === 0 ? { module: { ...module, source: text }, problems } : { problems }
+    const problems = [
+      ...locate(file, text, 'error', module.notes),
+      ...locate(file, text, module.usesTypeSyntax ? 'error' : 'warning', module.findings),
+    ].sort((a, b) => a.line - b.line || a.column - b.column)
+    return problems.some(isError) ? { problems } : { module: { ...module, source: text }, problems }
   } catch (error) {
     if (!(error instanceof LanguageError)) throw error
-    return { problems: [locate(file, text, 'error', error)] }
+    return { problems: locate(file, text, 'error', [error]) }
   }
+}
+
+export function isError({ severity }: Problem): boolean {
+  return severity === 'error'
 }
 
 /** An error about a file as a whole. */
@@ -63,7 +71,7 @@ export function reportProblems(
   { stdout, stderr }: Pick<Streams, 'stdout' | 'stderr'>,
   fields: object = {},
 ): 0 | 1 {
-  const hasErrors = problems.some(({ severity }) => severity === 'error')
+  const hasErrors = problems.some(isError)
   if (json)
     stdout.write(`${escapeInvisible(JSON.stringify({ status: hasErrors ? 'error' : 'ok', problems, ...fields }))}\n`)
   else for (const problem of problems) stderr.write(`${escapeInvisible(formatProblem(problem))}\n`)
@@ -74,14 +82,20 @@ function formatProblem({ file, line, column, severity, message, excerpt }: Probl
   return `${file}:${line}:${column}: ${severity}: ${message}${excerpt === undefined ? '' : `\n${excerpt}`}`
 }
 
-function locate(
+/** Converts the compiler's messages about `text` to problems. */
+export function locate(
   file: string,
   text: string,
   severity: Problem['severity'],
-  { message, position }: Pick<LanguageError, 'message' | 'position'>,
-): Problem {
-  if (position === undefined) return fileError(file, message)
-  // `Problem` has separate fields for the position and the source excerpt, so strip both from the end of the message.
-  const [sentence = message] = message.split(` (line ${position.line}, column ${position.column})`)
-  return { file, ...position, severity, message: sentence, excerpt: excerptAt(text, offsetAt(text, position) ?? 0) }
+  found: readonly Pick<LanguageError, 'message' | 'position'>[],
+): readonly Problem[] {
+  const lines = text.split(/\r\n|\r|\n/)
+  return found.map(({ message, position }) => {
+    if (position === undefined) return fileError(file, message)
+    // `Problem` has separate fields for the position and the source excerpt, so strip both from the end of the message.
+    const [sentence = message] = message.split(` (line ${position.line}, column ${position.column})`)
+    const line = lines[position.line - 1] ?? ''
+    const excerpt = excerptAt(line, offsetAt(line, { ...position, line: 1 }) ?? 0)
+    return { file, ...position, severity, message: sentence, excerpt }
+  })
 }

@@ -64,6 +64,44 @@ test.each(['', 'return 1;', 'module a;', 'module a; export', 'module a; export p
   },
 )
 
+test.each([
+  ['bank.gen.ts', ['--int', 'number'], true],
+  ['bank.json', ['--openapi'], true],
+  ['src/{name}.ts', [], false],
+])('check verifies the output file %s', async (name, flags, isFound) => {
+  const [file, out] = [save('bank.decree', BANK), ['--out', join(directory, name)]]
+  const check = () => runClient(['check', ...(isFound ? [] : out), file])
+  save('bank.ts', 'export {}')
+  expect((await runClient(['check', ...out, file])).stderr).toContain('this file is missing')
+  await runClient(['types', ...flags, ...out, file])
+  expect(await check()).toEqual(PASSED)
+  save('bank.decree', BANK.replace('greet', 'welcome'))
+  const command = ['types', ...flags, ...out, file].map((word) => word.replace('{name}', 'bank'))
+  expect((await check()).stderr).toContain(`out of date; run: decree-client ${command.join(' ')}\n`)
+  await runClient(command)
+  expect(await check()).toEqual(PASSED)
+})
+
+test('types --out replaces neither a source file nor the output for another module', async () => {
+  const files = [save('a.decree', BANK), save('b.decree', BANK.replace('bank', 'b'))]
+  await expect(runClient(['types', '--out', save('a.ts', 'export {}'), ...files])).rejects.toThrow('not a generated')
+  await expect(runClient(['types', '--out', join(directory, 'c.ts'), ...files])).rejects.toThrow('two modules')
+})
+
+test.each([
+  ['check', '', 'error', 1],
+  ['types', '', 'warning', 0],
+  ['types', 'type N = int;', 'error', 1],
+])('%s reports all type errors of a module with %j as %ss', async (command, types, severity, expected) => {
+  const file = save(
+    'a.decree',
+    `module a; ${types}\nexport program f(): int { return "x"; }\nexport program g(): bool { return 1; }`,
+  )
+  const { status, stdout } = await runClient([command, '--json', file])
+  expect(JSON.parse(stdout).problems).toMatchObject([2, 3].map((line) => ({ line, severity })))
+  expect(status).toBe(expected)
+})
+
 test('check rejects two files that declare one module, but accepts one file under two paths', async () => {
   const [a, b] = [save('a.decree', BANK), save('b.decree', BANK)]
   const stderr = expect.stringContaining(`${b}:1:1: error: ${a} also declares the module bank`)

@@ -1,25 +1,35 @@
-import { existsSync, realpathSync } from 'node:fs'
+import { realpathSync } from 'node:fs'
 import { deploymentProblem } from '../../admin/modules/modules.ts'
-import type { Define, Streams } from '../shared-options.ts'
-import { compileFile, fileError, type Problem, readSource, reportProblems } from './check-file.ts'
-import { GENERATORS } from './types.ts'
+import type { Define, SharedOptions, Streams } from '../shared-options.ts'
+import { compileFile, fileError, type Problem, reportProblems } from './check-file.ts'
+import { outdatedFiles } from './generated-files.ts'
+
+interface CheckOptions extends SharedOptions {
+  readonly out?: readonly string[]
+}
 
 /** Registers the `check` command. */
 export function addCheckCommand(define: Define, streams: Streams): void {
   const description =
     'checks modules and programs without a cluster, and verifies that their generated files are up to date'
-  define('check <files...>', description, async ({ encoding, json }, files) => {
+  define<CheckOptions>('check <files...>', description, async (options, files) => {
     const problems: Problem[] = []
     const declared = new Map<string, string>()
-    for (const file of files) problems.push(...(await checkFile(file, encoding, declared)))
-    return reportProblems(problems, json, streams)
-  })
+    for (const file of files) problems.push(...(await checkFile(file, options, declared)))
+    const strict = problems.map(
+      (each): Problem => (each.severity === 'warning' ? { ...each, severity: 'error' } : each),
+    )
+    return reportProblems(strict, options.json, streams)
+  }).option('--out <file>', 'also verify this file from types --out (repeatable)', (path, paths: string[] = []) => [
+    ...paths,
+    path,
+  ])
 }
 
 /** Checks one file. `declared` maps the name of each module seen so far to its file, and is updated. */
 async function checkFile(
   file: string,
-  encoding: string | undefined,
+  { encoding, out = [] }: CheckOptions,
   declared: Map<string, string>,
 ): Promise<readonly Problem[]> {
   const { module, problems } = await compileFile(file, encoding)
@@ -27,11 +37,11 @@ async function checkFile(
   const first = declared.get(module.name) ?? file
   declared.set(module.name, first)
   if (first !== file && realpathSync(first) !== realpathSync(file)) {
-    return [fileError(file, `${first} also declares the module ${module.name}; deploying one would replace the other`)]
+    return [
+      ...problems,
+      fileError(file, `${first} also declares the module ${module.name}; deploying one would replace the other`),
+    ]
   }
   const problem = deploymentProblem(module, module.source)
-  if (problem !== undefined) return [fileError(file, problem)]
-  return Object.values(GENERATORS)
-    .filter(({ suffix, generate }) => existsSync(file + suffix) && readSource(file + suffix) !== generate(module))
-    .map(({ suffix, command }) => fileError(file + suffix, `this file is out of date; run: ${command} ${file}`))
+  return [...problems, ...(problem === undefined ? outdatedFiles(file, module, out) : [fileError(file, problem)])]
 }

@@ -8,6 +8,7 @@ import { reportCommandFailure } from '../output.ts'
 import { clusterOf, type Define, explicitTimeoutOf, type SharedOptions, type Streams } from '../shared-options.ts'
 import { table, timeText } from '../table.ts'
 import { readInput, readText } from '../text-input.ts'
+import { locate, reportProblems } from './check-file.ts'
 
 interface ModuleCommandOptions extends SharedOptions {
   readonly ifHash?: string
@@ -24,8 +25,9 @@ export function addDeployCommand(define: Define, streams: Streams): void {
     const modules = modulesOf(clusterOf(given))
     const options = { force, ifHash: ifHash === 'none' ? null : ifHash, timeoutMs: explicitTimeoutOf(given) }
     try {
-      const deployment = await modules.deploy(source, options)
-      const { name, hash, previousHash } = deployment
+      const deployment = await modules.deploy(source, { ...options, noteWarnings: false })
+      const { name, hash, previousHash, warnings = [] } = deployment
+      if (!json) reportProblems(locate(file, source, 'warning', warnings), false, streams)
       const text = `${name} is ${hash === previousHash ? 'unchanged' : 'deployed'}: ${hash}`
       streams.stdout.write(`${json ? JSON.stringify({ status: 'done', ...deployment }) : text}\n`)
       return 0

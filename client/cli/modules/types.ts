@@ -1,59 +1,59 @@
-import type { Module } from '../../../lang/module/module.ts'
+import { existsSync, mkdirSync } from 'node:fs'
+import { dirname } from 'node:path'
+import { Option } from 'commander'
 import { systemReason } from '../../admin/words.ts'
 import { replaceFiles } from '../replace-files.ts'
 import type { Define, SharedOptions, Streams } from '../shared-options.ts'
 import { UsageError } from '../usage.ts'
-import { compileFile, fileError, type Problem, reportProblems } from './check-file.ts'
-import { openApiOf } from './openapi.ts'
-import { typeScriptOf } from './typescript.ts'
+import { compileFile, fileError, isError, type Problem, reportProblems } from './check-file.ts'
+import { generate, type OutputOptions, originOf, outputPath } from './generated-files.ts'
 
-/** The files that can be generated from a module. Each output path is the source path with `suffix` appended. */
-export const GENERATORS = {
-  typeScript: { suffix: '.ts', command: 'decree-client types', generate: typeScriptOf },
-  openApi: {
-    suffix: '.openapi.json',
-    command: 'decree-client types --openapi',
-    generate: (module: Module) => `${JSON.stringify(openApiOf(module), null, 2)}\n`,
-  },
-} as const
-
-interface TypesOptions extends SharedOptions {
-  readonly openapi?: boolean
-}
+type TypesOptions = SharedOptions & OutputOptions
 
 /** Registers the `types` command. */
 export function addTypesCommand(define: Define, streams: Streams): void {
   const description = 'writes FILE.ts, with a typed function for each exported program of the module in FILE'
-  define<TypesOptions>('types <files...>', description, (options, files) => writeTypes(files, options, streams)).option(
-    '--openapi',
-    'write FILE.openapi.json instead, which describes calls of the deployed module over HTTP',
-  )
+  define<TypesOptions>('types <files...>', description, (options, files) => writeTypes(files, options, streams))
+    .option('--openapi', 'write FILE.openapi.json instead, which describes calls of the deployed module over HTTP')
+    .option('--out <file>', "write this file instead; {name} stands for the module's name")
+    .addOption(
+      new Option('--int <type>', 'type ints as numbers, and throw if a result is outside the safe range')
+        .choices(['number'])
+        .conflicts('openapi'),
+    )
 }
 
-async function writeTypes(
-  files: readonly string[],
-  { openapi, encoding, json }: TypesOptions,
-  streams: Streams,
-): Promise<0 | 1> {
-  const { suffix, generate } = openapi ? GENERATORS.openApi : GENERATORS.typeScript
-  const errors: Problem[] = []
+async function writeTypes(files: readonly string[], options: TypesOptions, streams: Streams): Promise<0 | 1> {
+  const { encoding, json, out } = options
+  const found: Problem[] = []
   const written: string[] = []
   for (const file of files) {
     const { module, problems } = await compileFile(file, encoding)
-    if (problems.some(({ severity }) => severity === 'error')) errors.push(...problems)
-    else if (module === undefined) errors.push(fileError(file, 'a module must begin with "module NAME;"'))
-    else if (module.programs.length === 0) errors.push(fileError(file, 'this module exports no programs'))
+    found.push(...problems.filter(({ severity }) => severity !== 'note'))
+    if (problems.some(isError)) continue
+    if (module === undefined) found.push(fileError(file, 'a module must begin with "module NAME;"'))
+    else if (module.programs.length === 0) found.push(fileError(file, 'this module exports no programs'))
     else {
-      writeFile(file + suffix, generate(module))
-      written.push(file + suffix)
-      if (!json) streams.stdout.write(`wrote ${file}${suffix}\n`)
+      const path = outputPath(file, module, options)
+      if (out !== undefined) checkReplaceable(path, written)
+      writeFile(path, generate(module, options))
+      written.push(path)
+      if (!json) streams.stdout.write(`wrote ${path}\n`)
     }
   }
-  return reportProblems(errors, json, streams, { written })
+  return reportProblems(found, json, streams, { written })
+}
+
+function checkReplaceable(path: string, written: readonly string[]): void {
+  if (written.includes(path)) throw new UsageError(`two modules would be written to ${path}; use {name} in --out.`)
+  if (existsSync(path) && originOf(path) === undefined) {
+    throw new UsageError(`${path} is not a generated file; delete it, or choose another name.`)
+  }
 }
 
 function writeFile(path: string, content: string): void {
   try {
+    mkdirSync(dirname(path), { recursive: true })
     replaceFiles([{ path, content }])
   } catch (error) {
     throw new UsageError(`${path} cannot be written: ${systemReason(error)}`)
