@@ -64,7 +64,7 @@ async function checkBlock(page: Page, block: Block): Promise<void> {
   }
   switch (block.language) {
     case 'decree':
-      if (isModuleFile(block)) return expect(compileModule(block.text).notes).toEqual([])
+      if (isModuleFile(block)) return expect(compileModule(block.text)).toMatchObject({ notes: [], findings: [] })
       return checkProgram(page, block)
     case 'table':
       return checkExamples(block)

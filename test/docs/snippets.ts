@@ -56,7 +56,7 @@ export function formatDiagnostics(
 export function runSnippet({ file }: Snippet, page: Page, stage: Stage): Promise<CommandResult> {
   const cwd = stage.folder(page)
   // Transpile the files that earlier `client types` commands generated, because the snippet may import them.
-  for (const name of readdirSync(cwd)) if (name.endsWith('.decree.ts')) transpile(join(cwd, name))
+  for (const name of readdirSync(cwd)) if (name.endsWith('.gen.ts')) transpile(join(cwd, name))
   return runCommand([process.execPath, transpile(file)], { cwd })
 }
 

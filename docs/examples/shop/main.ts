@@ -1,6 +1,6 @@
 import { connect } from 'decree'
-import { serve } from './server.ts'
-import { Shop } from './shop.ts'
+import { serve } from './server.js'
+import { Shop } from './shop.js'
 
 const db = await connect()
 await db.run('if !exists "stock/apples" { put "stock/apples" 100; put "stock/pears" 50; }')

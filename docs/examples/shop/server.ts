@@ -1,7 +1,8 @@
 import { readFile } from 'node:fs/promises'
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http'
 import { json } from 'node:stream/consumers'
-import type { Shop } from './shop.ts'
+import { ShopAbort } from './shop.gen.js'
+import type { Shop } from './shop.js'
 
 interface Answer {
   readonly status: number
@@ -34,13 +35,14 @@ export function serve(shop: Shop): Server {
     }),
     'POST /register': async (request) => {
       const { email, password } = (await json(request)) as Form
-      return (await shop.register(email, password)) ? { status: 201 } : { status: 409, body: 'this address is taken' }
+      await shop.register(email, password)
+      return { status: 201 }
     },
     'POST /login': async (request) => {
       const { email, password } = (await json(request)) as Form
-      const login = await shop.login(email, password)
-      if ('refused' in login) return { status: login.refused === 'wrong' ? 401 : 429, body: login.refused }
-      return { status: 200, headers: { 'set-cookie': `session=${login.session}; HttpOnly; SameSite=Strict` } }
+      const session = await shop.login(email, password)
+      if (session === null) return { status: 401, body: 'wrong address or password' }
+      return { status: 200, headers: { 'set-cookie': `session=${session}; HttpOnly; SameSite=Strict` } }
     },
     'POST /cart': async (request) => {
       const email = await customerOf(request)
@@ -51,8 +53,7 @@ export function serve(shop: Shop): Server {
     'POST /order': async (request) => {
       const email = await customerOf(request)
       if (email === null) return NOT_LOGGED_IN
-      const order = await shop.order(email)
-      return { status: 'missing' in order ? 409 : 201, body: order }
+      return { status: 201, body: { number: await shop.order(email) } }
     },
   }
 
@@ -68,8 +69,13 @@ export function serve(shop: Shop): Server {
 }
 
 async function answer(result: Promise<Answer> | undefined, response: ServerResponse): Promise<void> {
-  const { status, body = '', headers = {} } = (await result) ?? { status: 404 }
+  const { status, body = '', headers = {} } = (await result?.catch(refusal)) ?? { status: 404 }
   response.writeHead(status, headers).end(typeof body === 'string' ? body : JSON.stringify(body))
+}
+
+function refusal(error: unknown): Answer {
+  if (!(error instanceof ShopAbort)) throw error
+  return { status: error.code === 'too_often' ? 429 : 409, body: error.value }
 }
 
 /** Streams each stock change to the browser while the page is open. */

@@ -2,12 +2,15 @@ import assert from 'node:assert/strict'
 import { once } from 'node:events'
 import type { Server } from 'node:http'
 import type { AddressInfo } from 'node:net'
-import { after, before, test } from 'node:test'
 import { setTimeout as pause } from 'node:timers/promises'
 import type { Database } from 'decree'
 import { type Cluster, startCluster } from 'decree/local'
-import { serve } from './server.ts'
-import { type Job, Shop } from './shop.ts'
+import { afterAll, beforeAll, test, vi } from 'vitest'
+import { serve } from './server.js'
+import type { Job } from './shop.gen.js'
+import { Shop } from './shop.js'
+
+vi.setConfig({ testTimeout: 60_000, hookTimeout: 60_000 })
 
 let cluster: Cluster
 let db: Database
@@ -15,7 +18,7 @@ let shop: Shop
 let server: Server
 let url = ''
 
-before(async () => {
+beforeAll(async () => {
   cluster = await startCluster()
   db = await cluster.connect()
   shop = new Shop(db)
@@ -24,7 +27,7 @@ before(async () => {
   url = `http://localhost:${(server.address() as AddressInfo).port}`
 })
 
-after(async () => {
+afterAll(async () => {
   server.close()
   server.closeAllConnections()
   await once(server, 'close')
@@ -49,7 +52,7 @@ class Customer {
   }
 }
 
-test('no customer notices that a node fails', { timeout: 60_000 }, async () => {
+test('no customer notices that a node fails', async () => {
   const customers = Array.from({ length: 8 }, (_, n) => new Customer(`customer-${n}`))
   for (const customer of customers) {
     assert.equal(await customer.post('/register'), 201)

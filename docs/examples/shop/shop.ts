@@ -1,62 +1,48 @@
+/// <reference types="node" />
+
 import { randomUUID, scrypt, timingSafeEqual } from 'node:crypto'
 import { promisify } from 'node:util'
-import type { CallResult, Database } from 'decree'
-import { shop } from './shop.decree.ts'
+import type { Database } from 'decree'
+import { type Cart, type Job, shop, shopClient } from './shop.gen.js'
 
 const JOB_MS = 30_000
 
-/** Maps each item to its quantity. */
-export type Cart = Readonly<Record<string, number | bigint>>
-
-/** An order whose confirmation must be sent to the customer. */
-export interface Job {
-  readonly email: string
-  readonly number: number | bigint
-  readonly cart: Cart
-}
-
-/** The shop's data access layer. Each program in shop.decree is one transaction. */
+/** The shop's data access layer. Each program in shop.decree is one transaction, and throws `ShopAbort` if it aborts. */
 export class Shop {
   readonly #db: Database
-  readonly #programs: ReturnType<typeof shop>
+  readonly #programs: ReturnType<typeof shopClient>
 
   constructor(db: Database) {
     this.#db = db
-    this.#programs = shop(db)
+    this.#programs = shopClient(db)
   }
 
-  /** Returns false if an account with this email address already exists. */
-  async register(email: string, password: string): Promise<boolean> {
+  async register(email: string, password: string): Promise<void> {
     const salt = randomUUID()
-    const account = { id: randomUUID(), salt, hash: await hashOf(password, salt) }
-    const { status } = await this.#programs.register({ email, account })
-    return status === 'committed'
+    await this.#programs.register({ email, account: { salt, hash: await hashOf(password, salt) } })
   }
 
-  /** Returns a new session, or the reason why the login was rejected. */
-  async login(email: string, password: string): Promise<{ session: string } | { refused: 'wrong' | 'too often' }> {
-    const attempt = await this.#programs.attemptLogin({ email })
-    if (attempt.status === 'aborted') return { refused: 'too often' }
-    const account = completed(attempt).value
-    if (account === null || !isEqual(await hashOf(password, account.salt), account.hash)) return { refused: 'wrong' }
+  /** Returns a new session, or null if the address or the password is wrong. */
+  async login(email: string, password: string): Promise<string | null> {
+    const account = await this.#programs.attemptLogin({ email })
+    if (account === null || !isEqual(await hashOf(password, account.salt), account.hash)) return null
     const session = randomUUID()
     await this.#programs.saveSession({ session, email })
-    return { session }
+    return session
   }
 
   /** Returns the session's customer and renews the session for an hour. Returns null if the session has expired. */
-  async customerOf(session: string): Promise<string | null> {
-    return completed(await this.#programs.customerOf({ session })).value
+  customerOf(session: string): Promise<string | null> {
+    return this.#programs.customerOf({ session })
   }
 
-  async putInCart(email: string, item: string, count: number): Promise<Cart> {
-    return completed(await this.#programs.putInCart({ email, item, count })).value
+  putInCart(email: string, item: string, count: number): Promise<Cart> {
+    return this.#programs.putInCart({ email, item, count })
   }
 
-  /** Atomically deducts the cart's items from the stock. Returns the order number, or reports what is missing. */
-  async order(email: string): Promise<{ number: number } | { missing: string }> {
-    const result = await this.#programs.order({ email })
-    return result.status === 'aborted' ? { missing: String(result.value) } : { number: Number(completed(result).value) }
+  /** Atomically deducts the cart's items from the stock, and returns the order number. */
+  order(email: string): Promise<number> {
+    return this.#programs.order({ email })
   }
 
   /** Yields the current stock, and then every change to it. */
@@ -73,7 +59,9 @@ export class Shop {
   async work(confirm: (job: Job) => Promise<void>, signal: AbortSignal): Promise<void> {
     const options = { signal, timeoutMs: Number.POSITIVE_INFINITY }
     while (!signal.aborted) {
-      const taken = completed(await this.#programs.takeJob({ leaseMs: JOB_MS }, options))
+      // Unlike `shopClient`, `shop` also returns the revision, from which we watch for new jobs.
+      const taken = await shop(this.#db).takeJob({ leaseMs: JOB_MS }, options)
+      if (!taken.complete) continue
       if (taken.value === null) {
         await this.#newJob(taken.revision, signal)
         continue
@@ -94,12 +82,6 @@ export class Shop {
       if (!enough.aborted) throw error
     }
   }
-}
-
-/** Throws if the program has aborted, or if its value was too large to be kept for a retry. */
-function completed<T>(result: CallResult<T>) {
-  if (result.complete) return result
-  throw new Error(`the program ${result.status} without returning a value`)
 }
 
 async function hashOf(password: string, salt: string): Promise<string> {
