@@ -6,9 +6,12 @@ import { type Note, notesOf } from '../diagnostics/notes.ts'
 import { limits } from '../limits.ts'
 import { checkExports, checkModule, transactionFacts } from '../module/check.ts'
 import { calledName } from '../module/names.ts'
+import { ResolvedModule } from '../module/resolve.ts'
 import { formatSignature } from '../module/signature.ts'
+import { ModuleSource } from '../module/source.ts'
 import { parseShape, treeOf } from '../parse/parse.ts'
 import { type Scanned, scan } from '../parse/scan.ts'
+import { checkTypes } from '../types/check.ts'
 import { type CostEstimate, costOfAny, estimateCost, ModuleCosts } from './explain-cost.ts'
 import { type KeySets, keySets } from './explain-keys.ts'
 import { formatShape } from './format.ts'
@@ -41,8 +44,8 @@ export interface Explanation extends Behaviour {
    * spacing do not affect the shape. A server needs to parse each shape only once.
    */
   readonly shape: string
-  /** Warnings about probable mistakes, in source order. */
-  readonly notes: readonly Note[]
+  /** Probable mistakes, in source order. `isError` marks the type errors that prevent a module's deployment. */
+  readonly notes: readonly (Note & { readonly isError?: boolean })[]
   /** The size of the source code, in UTF-8 bytes. */
   readonly bytes: Measure
   readonly tokens: Measure
@@ -62,13 +65,14 @@ export interface Explanation extends Behaviour {
 /** Explains a program, a module, or a call to a stored program. Throws a LanguageError if the text does not compile. */
 export function explain(text: string): Explanation {
   return withSourcePositions(text, true, () => {
-    const scanned = scan(text)
+    const source = new ModuleSource(text)
+    const scanned = scan(text, source)
     const { literals } = scanned
     const call = calledName(text)
     if (call !== undefined)
       return { shape: `call ${call};\n`, call, ...UNKNOWN, notes: [], ...measure(text, scanned, 'program') }
     const tree = treeOf(parseShape({ type: 'parse', shape: scanned.shape }))
-    if (tree.type === 'module') return explainModule(tree, text, scanned)
+    if (tree.type === 'module') return explainModule(tree, text, scanned, source)
     const facts = check(tree)
     bind(facts, literals)
     return {
@@ -80,16 +84,20 @@ export function explain(text: string): Explanation {
   })
 }
 
-function explainModule(tree: ModuleNode, text: string, scanned: Scanned): Explanation {
+function explainModule(tree: ModuleNode, text: string, scanned: Scanned, source: ModuleSource): Explanation {
   const { literals } = scanned
-  const checked = checkModule(tree)
-  const exported = checkExports(tree, checked).map((program) => ({
+  const module = new ResolvedModule(tree, literals)
+  const checked = checkModule(module)
+  const exported = checkExports(module, checked).map((program) => ({
     ...program,
     transaction: transactionFacts(program),
   }))
   const transactions = exported.map(({ transaction }) => transaction)
   for (const facts of transactions) bind(facts, literals)
   const lints = checked.flatMap(({ facts }) => facts.lints)
+  const findings = source
+    .locate(checkTypes(checked, literals))
+    .map((note) => ({ ...note, isError: module.usesTypeSyntax }))
   const costs = new ModuleCosts(checked, literals)
   const programs = exported.map((program) => ({
     name: program.declaration.name,
@@ -100,7 +108,9 @@ function explainModule(tree: ModuleNode, text: string, scanned: Scanned): Explan
     shape: formatShape(tree, text),
     module: { name: tree.name, programs },
     ...behaviourOf(transactions, literals, costOfAny(programs.map(({ cost }) => cost))),
-    notes: notesOf(text, lints, literals),
+    notes: [...notesOf(text, lints, literals), ...findings].sort(
+      ({ position: a }, { position: b }) => a.line - b.line || a.column - b.column,
+    ),
     ...measure(text, scanned, 'module'),
   }
 }

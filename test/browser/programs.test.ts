@@ -70,6 +70,16 @@ it('explains and runs a module, with a field for each parameter', async () => {
   await page.getByRole('region', { name: 'Result' }).getByText('abc: ba7816bf').first().waitFor()
 })
 
+it.each([
+  ['warning', 'export program f(a: int, b: int): bool { return a; }'],
+  ['error', 'type T = {"x-y": int}; export program f(a: "x" | "y", b: T): T { return a; }'],
+])('marks a type mistake in a module with the severity %s', async (severity, text) => {
+  const page = await openWithProgram(`module m; ${text}`)
+  await page.locator(`.cm-lintRange-${severity}`).waitFor()
+  await page.getByText('the result must be').waitFor()
+  await page.getByLabel('b', { exact: true }).waitFor()
+})
+
 it('highlights the location of a runtime error', async () => {
   const page = await openWithProgram('x = "a";\nreturn x * 2;')
   await page.getByText('only reads').waitFor()

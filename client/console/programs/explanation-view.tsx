@@ -17,8 +17,8 @@ export function ExplanationView() {
             {withoutPosition(mistake.message)}
           </p>
         )}
-        {explanation?.notes.map(({ message, position }) => (
-          <p key={message} class="warn">
+        {explanation?.notes.map(({ message, position, isError }) => (
+          <p key={message} class={isError ? 'bad' : 'warn'}>
             Line {position.line}: {withoutPosition(message)}
           </p>
         ))}

@@ -48,7 +48,9 @@ export function ProgramEditor() {
     // The analysis is out of date. Returning undefined makes the editor keep its existing diagnostics and shift them
     // with the edits.
     if (text !== program.peek()) return undefined
-    const notes = (explanation?.notes ?? []).flatMap((note) => toDiagnostics(text, note, 'warning'))
+    const notes = (explanation?.notes ?? []).flatMap((note) =>
+      toDiagnostics(text, note, note.isError ? 'error' : 'warning'),
+    )
     return mistake === undefined ? notes : [...notes, ...toDiagnostics(text, mistake)]
   }, [examined.value])
   const change = (text: string) => {
