@@ -31,8 +31,8 @@ const GRAMMAR_MODULE = `
 
 /** Stubs for the built-in functions. The browser needs only their metadata, because it never runs programs. */
 const BUILTINS_MODULE = `export const builtins = new Map([${[...builtins.values()].map(
-  ({ name, signature, summary, arity, change }) =>
-    `["${name}", { ...${JSON.stringify({ name, signature, summary, change: change && true })}, arity: [${arity}] }]`,
+  ({ name, arity, change, ...metadata }) =>
+    `["${name}", { ...${JSON.stringify({ ...metadata, name, change: change && true })}, arity: [${arity}] }]`,
 )}])`
 
 /**
