@@ -1,6 +1,6 @@
 import { TokenError } from '../errors.ts'
 import { scan } from '../parse/scan.ts'
-import type { Position } from '../source.ts'
+import { hasLineEnd, type Position } from '../source.ts'
 import type { Value } from '../value.ts'
 import { languageError } from './blame.ts'
 import type { Check } from './lint/rule.ts'
@@ -19,11 +19,34 @@ export function notesOf(text: string, checks: readonly Check[], literals: readon
   for (const check of checks) check(source)
   floorDivision(source)
   if (source.findings.length === 0) return NO_NOTES
-  const first = source.findings.toSorted((a, b) => a.at - b.at).slice(0, NOTES_MAX)
+  const first = withoutIgnored(text, source.findings)
+    .toSorted((a, b) => a.at - b.at)
+    .slice(0, NOTES_MAX)
   return first.flatMap(({ at, sentence }) => {
     const { message, position } = languageError(new TokenError('syntax_error', sentence, at), text, false)
     return position === undefined ? [] : [{ message, position }]
   })
+}
+
+/** Drops the findings on a line that ends with `// decree-ignore`, or that follows a line with only that comment. */
+export function withoutIgnored<T extends { readonly at: number }>(text: string, findings: readonly T[]): readonly T[] {
+  if (!text.includes('decree-ignore')) return findings
+  const lines: number[] = []
+  const ignored = new Set<number>()
+  let previousEnd = 0
+  // Only lines with tokens are numbered, so a comment on its own line has the number of the next such line.
+  const lineAt = (start: number) =>
+    (lines.at(-1) ?? 0) + Number(lines.length > 0 && hasLineEnd(text.slice(previousEnd, start)))
+  scan(text, {
+    token(start, end) {
+      lines.push(lineAt(start))
+      previousEnd = end
+    },
+    comment(start, end) {
+      if (/^\/\/ *decree-ignore\b/.test(text.slice(start, end))) ignored.add(lineAt(start))
+    },
+  })
+  return findings.filter(({ at }) => !ignored.has(lines[at] ?? -1))
 }
 
 /**

@@ -1,4 +1,4 @@
-import type { Note } from '../diagnostics/notes.ts'
+import { type Note, withoutIgnored } from '../diagnostics/notes.ts'
 import type { ScanListener } from '../parse/scan.ts'
 import { codePoints, positionAt } from '../source.ts'
 import type { Finding } from '../types/check.ts'
@@ -37,10 +37,10 @@ export class ModuleSource implements ScanListener {
     return this.#docs[token]?.join('\n') ?? ''
   }
 
-  /** Adds a line and column to each finding. The findings must be in source order. */
+  /** Adds a line and column to each finding that no comment suppresses. The findings must be in source order. */
   locate(findings: readonly Finding[]): readonly Note[] {
     let [offset, position] = [0, { line: 1, column: 1 }]
-    return findings.map(({ at, sentence }) => {
+    return withoutIgnored(this.#text, findings).map(({ at, sentence }) => {
       const start = this.#tokens[at]?.start ?? offset
       const { line, column } = positionAt(this.#text.slice(offset, start), start - offset)
       position = { line: position.line + line - 1, column: line === 1 ? position.column + column - 1 : column }

@@ -1,5 +1,6 @@
-import { describe, expect, it, vi } from 'vitest'
+import { describe, expect, it, onTestFinished, vi } from 'vitest'
 import { builtins } from '../builtins/index.ts'
+import { limits } from '../limits.ts'
 import { compileModule } from '../module/module.ts'
 import { Relations } from './relations.ts'
 
@@ -103,6 +104,15 @@ it('reports every mistake with its position', () => {
 it('accepts values of type any in every built-in function', () => {
   const calls = [...builtins.values()].map(({ name, arity }) => `${name}(${Array(Math.min(arity[1], 3)).fill('x')})`)
   expect(findingsOf(`x = get "k"; return [${calls}];`)).toEqual([])
+})
+
+it('reports a module that needs too many steps', () => {
+  const { spend } = Relations.prototype
+  const spy = vi.spyOn(Relations.prototype, 'spend').mockImplementation(function (this: Relations) {
+    spend.call(this, limits.typeStepsMax / 10)
+  })
+  onTestFinished(() => spy.mockRestore())
+  expect(findingsOf('return n;')).toEqual([expect.stringContaining('typeStepsMax')])
 })
 
 describe('the work grows linearly', () => {

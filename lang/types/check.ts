@@ -120,6 +120,8 @@ class ProgramCheck {
     const { reads } = this.#expressions
     // A declaration verifies its value, so it is useful by itself.
     const skipped = new Set([...reads, ...this.#declaration.variables.keys()])
+    // A note already reports a change to an unread variable.
+    for (const node of assignments) if (node.operator !== '=' || node.steps.length > 0) skipped.add(node.name)
     for (const { name, at } of assignments) {
       if (skipped.has(name) || name.startsWith('_')) continue
       skipped.add(name)
@@ -173,7 +175,7 @@ class ProgramCheck {
   #put({ key, value, ttl }: Put, scope: Scope): void {
     this.#expressions.expect(key, ['string'], 'a key', scope)
     if (caseOf(this.#expressions.infer(value, scope), 'null'))
-      this.#operations.report(value.at, 'this value may be null, which cannot be stored; use delete to remove a key')
+      this.#operations.report(value.at, 'null cannot be stored, but this value may be null; use delete to remove a key')
     if (ttl === null || (isKeep(ttl) && !this.#program.facts.variables.has('keep'))) return
     if (isKeep(ttl))
       this.#operations.report(

@@ -1,6 +1,5 @@
-import type { Block, Declaration, Expression, Step } from '../../ast.ts'
+import type { Block, Expression, Step } from '../../ast.ts'
 import type { Value } from '../../value.ts'
-import { flatten } from '../../walk.ts'
 import { abbreviate } from '../abbreviate.ts'
 import { keyCodeOf } from './code-of.ts'
 import { type Change, DataFlow, type Use } from './data-flow.ts'
@@ -26,7 +25,8 @@ export function lostChanges(body: Block, { scope, variables, suspect }: Context)
       suspect(at, (literals) => `this change is lost, because ${explainLoss(change, scope, literals)}`)
       reported.add(name)
     } else if (isUpdateOfStoredField(change) && uses.every((use) => !observes(use) || isReturned(use))) {
-      if (scope !== undefined && isHelper(scope)) continue
+      // In a module, the program may be a preview, or its caller may store the result.
+      if (scope !== undefined) continue
       suspect(
         at,
         (literals) =>
@@ -89,21 +89,3 @@ function isReturned({ statement }: Use): boolean {
   const isField = value?.type === 'path' && fieldOf(value.steps) !== undefined
   return (isField ? value.target : value)?.type === 'variable'
 }
-
-/**
- * Whether other programs in the module may call this one. If so, it is fine to return a modified value without storing
- * it, because the caller can do the `put`.
- */
-function isHelper({ declaration, programs }: ModuleScope): boolean {
-  if (!declaration.isExported) return true
-  let called = calledNames.get(programs)
-  if (called === undefined) {
-    const nodes = flatten([...programs.values()].flatMap(({ body }) => body))
-    called = new Set(nodes.filter((node) => node.type === 'call').map(({ name }) => name))
-    calledNames.set(programs, called)
-  }
-  return called.has(declaration.name)
-}
-
-/** Caches the names of the functions and programs that each module calls. */
-const calledNames = new WeakMap<ReadonlyMap<string, Declaration>, ReadonlySet<string>>()

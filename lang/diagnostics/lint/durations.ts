@@ -29,6 +29,8 @@ function missingUnit(duration: Expression, needsUnit: (ms: bigint) => boolean, c
     for (const { slot } of factors) {
       const factor = literals[slot]
       if (typeof factor !== 'bigint') return undefined
+      // A factor of 1000 shows that the author knows the unit.
+      if (isProduct && factor % 1_000n === 0n) return undefined
       ms *= factor
       if (ms === 0n || ms > Number.MAX_SAFE_INTEGER) return undefined
     }

@@ -51,7 +51,9 @@ function wildcard({ prefix }: Scan, context: Context): void {
   if (last?.type !== 'literal') return
   context.suspect(prefix.at, (literals) => {
     const text = String(literals[last.slot])
-    return /[^*%][*%]$/.test(text) ? `scan takes a prefix, not a pattern; remove the ${text.slice(-1)}` : undefined
+    return /[^*%]\*$|[^*%\d]%$/.test(text)
+      ? `scan takes a prefix, not a pattern; remove the ${text.slice(-1)}`
+      : undefined
   })
 }
 

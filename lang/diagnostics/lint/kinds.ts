@@ -2,7 +2,6 @@ import type { Expression } from '../../ast.ts'
 import { entriesWithValue } from '../../parse/words.ts'
 import type { Value } from '../../value.ts'
 import { type TypeName, typeName } from '../../values.ts'
-import type { ModuleScope } from './rule.ts'
 
 /**
  * A value's type as seen by the linter. Values of different kinds are never equal. An int can equal a float, so both
@@ -14,11 +13,7 @@ export type Kind = Exclude<TypeName, 'int' | 'float'> | 'number'
  * Returns the type of an expression's value, or undefined if the type is known only at run time. `literals` contains
  * the values of the program's literals.
  */
-export function kindOf(
-  expression: Expression,
-  literals: readonly Value[],
-  scope: ModuleScope | undefined,
-): Kind | undefined {
+export function kindOf(expression: Expression, literals: readonly Value[]): Kind | undefined {
   switch (expression.type) {
     case 'constant':
       return kindOfValue(expression.value)
@@ -43,22 +38,18 @@ export function kindOf(
     case 'logic':
       return expression.operator === '??' ? undefined : 'bool'
     case 'sum':
-      return kindOfSum([expression.first, ...expression.terms.map(({ operand }) => operand)], literals, scope)
+      return kindOfSum([expression.first, ...expression.terms.map(({ operand }) => operand)], literals)
     case 'call':
-      return scope?.programs.has(expression.name) ? undefined : KINDS.get(expression.name)
+      return KINDS.get(expression.name)
     default:
       return undefined
   }
 }
 
 /** Returns the type of a sum, which is the type of its non-null operands. */
-function kindOfSum(
-  operands: readonly Expression[],
-  literals: readonly Value[],
-  scope: ModuleScope | undefined,
-): Kind | undefined {
+function kindOfSum(operands: readonly Expression[], literals: readonly Value[]): Kind | undefined {
   for (const operand of operands) {
-    const kind = kindOf(operand, literals, scope)
+    const kind = kindOf(operand, literals)
     if (kind !== undefined && kind !== 'null') return kind
   }
   return undefined

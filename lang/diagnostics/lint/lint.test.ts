@@ -86,15 +86,14 @@ describe('a module', () => {
   test.each([
     [moduleOf('put k 1 ttl ^30000;'), 'write 30s'],
     [moduleOf('^get k;'), 'has no effect in a module'],
-    [moduleOf('^put k null;'), 'use delete'],
-    [moduleOf('return lower(k) ^== null;'), 'a string never equals null'],
     [moduleOf('return get ^"user/{k}";'), 'write $"user/{k}"'],
-    [moduleOf('u = get k; ^u.n += 1; return u;'), 'returned but not stored'],
     [moduleOf('g(get k);', 'program g(u: any) { ^u.n += 1; }'), 'the parameter u is a copy'],
     [moduleOf('put ^k(1) -1;', 'program k(n: int) { return "a"; }'), 'write put (k(...)) value'],
   ])('gets a warning: %s', (marked, part) => expectNote(compileModule, marked, part))
 
   test.each([
+    moduleOf('u = get k; u.n += 1; return u;'),
+    moduleOf('put k "Hello {k}" ttl 24 * 60 * 60 * 1000; return scan "discount/10%";'),
     moduleOf('put k 1 ttl 30s; put k 1 ttl len(k) * 1000;'),
     moduleOf('put k g(k);', 'program g(k: string) { u = get k; u.n += 1; return u; }'),
     moduleOf('put k g(k);', 'export program g(k: string) { u = get k; u.n += 1; return u; }'),
@@ -105,5 +104,20 @@ describe('a module', () => {
     moduleOf('return g();', 'program g() { return "{k}"; }'),
   ])('gets no warning: %s', (text) => {
     expect(compileModule(text).notes).toEqual([])
+  })
+
+  test.each(['put k null;', 'return lower(k) == null;', 'return k == "a" || "b";', 'u = get k; u.n = 1;'])(
+    'reports %s once',
+    (body) => {
+      const { notes, findings } = compileModule(moduleOf(body))
+      expect([...notes, ...findings]).toHaveLength(1)
+    },
+  )
+
+  test('can suppress the notes and findings on one line', () => {
+    const wrong = 'put k (-k) ttl 30;'
+    const lines = [`${wrong} // decree-ignore`, wrong, '// decree-ignore: a reason', wrong, wrong]
+    const { notes, findings } = compileModule(moduleOf(lines.join('\n')))
+    expect([...notes, ...findings].map(({ position }) => position.line)).toEqual([2, 5, 2, 5])
   })
 })

@@ -19,9 +19,11 @@ export function operators(node: TreeNode, context: Context): void {
       if (node.operator === '!') truthiness(node.operand, '==', context)
       return
     case 'logic':
-      return node.operator === '??' ? misplacedDefault(node, context) : incompleteCondition(node, context)
+      if (node.operator === '??') return misplacedDefault(node, context)
+      // In a module, the type checker reports operands of the wrong type.
+      return context.scope === undefined ? incompleteCondition(node, context) : undefined
     case 'comparison':
-      return constantComparison(node, context)
+      return context.scope === undefined ? constantComparison(node, context) : undefined
     case 'product':
       return integerDivision(node, context)
     default:
@@ -94,7 +96,7 @@ function incompleteCondition({ operands, operator }: Logic, context: Context): v
     const previous = operands[index - 1]
     if (previous?.type !== 'comparison' || operand.type === 'comparison') return
     context.suspect(operand.at, (literals) => {
-      const kind = kindOf(operand, literals, context.scope)
+      const kind = kindOf(operand, literals)
       if (kind === undefined || kind === 'bool') return undefined
       const comparison = `${codeOf(previous.left, literals)} ${previous.operator} ${codeOf(operand, literals)}`
       return `${operator} takes conditions, not ${withArticle(kind)}; write ${operator} ${comparison}`
@@ -103,14 +105,14 @@ function incompleteCondition({ operands, operator }: Logic, context: Context): v
 }
 
 /** Detects a comparison of types that can never be equal, as in `revision "a" == null`. */
-function constantComparison({ left, operator, right, at }: Comparison, { scope, suspect }: Context): void {
+function constantComparison({ left, operator, right, at }: Comparison, { suspect }: Context): void {
   if (operator !== '==' && operator !== '!=') return
-  if (kindOf(left, [], scope) === undefined || kindOf(right, [], scope) === undefined) return
+  if (kindOf(left, []) === undefined || kindOf(right, []) === undefined) return
   suspect(at, (literals) => {
-    const [a, b] = [kindOf(left, literals, scope), kindOf(right, literals, scope)]
+    const [a, b] = [kindOf(left, literals), kindOf(right, literals)]
     if (a === undefined || b === undefined || a === b) return undefined
     // Outside modules, the language treats `null == ""` as true, so comparing null with a string is legitimate.
-    if (scope === undefined && [a, b].every((kind) => kind === 'null' || kind === 'string')) return undefined
+    if ([a, b].every((kind) => kind === 'null' || kind === 'string')) return undefined
     const advice = b === 'null' ? (ABSENCE_TESTS.get(left.type) ?? '') : ''
     return `this is always ${operator === '!='}: ${withArticle(a)} never equals ${withArticle(b)}${advice}`
   })

@@ -24,6 +24,8 @@ export function placeholders(nodes: readonly TreeNode[], { variables, scope }: C
     for (const literal of candidates) {
       const text = source.literals[literal.slot]
       if (typeof text !== 'string' || !(text.includes('{') || text.includes('$'))) continue
+      // A note would prevent a module's deployment, and a sentence may be a template for the application to fill in.
+      if (scope !== undefined && !keys.has(literal) && text.includes(' ') && !text.includes('${')) continue
       const template = intendedTemplate(text, names, keys.has(literal), scope === undefined ? '$' : '')
       if (template === undefined || source.token(literal.at).startsWith('$')) continue
       const code = `$${JSON.stringify(abbreviate(template, TEMPLATE_SHOWN_MAX))}`

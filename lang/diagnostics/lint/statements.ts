@@ -13,9 +13,6 @@ export function statements(node: TreeNode, context: Context): void {
   if (node.type === 'getStatement') {
     context.suspect(node.at, () => 'a get statement has no effect in a module; assign or return the value')
   }
-  if (node.type === 'put' && node.value.type === 'constant' && node.value.value === null) {
-    context.suspect(node.at, () => 'storing null always fails in a module; use delete to remove the key')
-  }
 }
 
 /** Reports the first unreachable statement after a `return`, `abort`, `break` or `continue`. */
