@@ -37,10 +37,10 @@ test.each([
 ])('%s', expectError)
 
 test.each([
-  ['^put "a" 1;', 'expected a program declaration, found "put"; in a module, statements belong inside a program'],
+  ['^put "a" 1;', 'expected a program or a type, found "put"; in a module, statements belong inside a program'],
   ['^module n;', 'only one module'],
   ['export ^function f() { }', 'write program name(parameter: type)'],
-  ['program f(n: ^number) { }', 'expected a type, found "number"; write int or float'],
+  ['program f(n: ^number) { }', 'there is no type number; write int or float'],
   ['program f(n: ^boolean) { }', 'the types are string, int, float, bool'],
   ['program f(n: ^User) { }', 'the types are string, int, float, bool'],
   ['program f(): ^void { }', 'omit the result type'],

@@ -60,13 +60,14 @@ const anyOf = (words: Iterable<string>) => `(${[...words].join('|')})`
  */
 const HINTS: readonly (readonly [expected: string, context: RegExp, hint: string])[] = [
   // Modules.
+  [DECLARATION, /export @ type /, 'all types are exported; write type Name = ...;'],
+  [DECLARATION, /@ (interface|struct|enum) /, 'write type Name = {field: T}; or type Name = "a" | "b";'],
   [DECLARATION, /@ (function|def|fn|func) |export @/, 'write program name(parameter: type) { ... }'],
   [DECLARATION, /@ module /, 'a file can contain only one module'],
   [DECLARATION, /@ \w/, 'in a module, statements belong inside a program: export program name() { ... }'],
-  [TYPE, /@ number /, 'write int or float'],
-  [TYPE, /\) : @ (void|null) /, 'omit the result type if the program returns nothing'],
+  [TYPE, /\) : @ null /, 'omit the result type if the program returns nothing'],
   [TYPE, /@/, 'the types are string, int, float, bool, bytes, any, [T], {field: T}, {[string]: T} and T?'],
-  [ANYWHERE, /: (string|int|float|bool|bytes|any) @ \[ \]/, 'a list type is written [$1]'],
+  [ANYWHERE, /: (string|int|float|bool|bytes|any|[A-Z]\w*) @ \[ \]/, 'a list type is written [$1]'],
   [ANYWHERE, /: (\w+) @ \| null /, 'an optional type is written $1?'],
   ['":"', / (\w+) @ \? :/, 'the question mark follows the type: write $1: type?'],
   ['":"', /program \w+ \( ([^)]* )?(\w+) @ [,)]/, 'every parameter needs a type, as in $2: string'],

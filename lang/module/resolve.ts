@@ -18,6 +18,11 @@ import { flatten } from '../walk.ts'
 import { formatType } from './signature.ts'
 
 const BUILT_IN_TYPES = ['string', 'int', 'float', 'bool', 'bytes', 'any']
+const ALL_TYPES = '; the types are string, int, float, bool, bytes, any, [T], {field: T}, {[string]: T} and T?'
+const TYPE_HINTS: ReadonlyMap<string, string> = new Map([
+  ['number', '; write int or float'],
+  ['void', '; omit the result type if the program returns nothing'],
+])
 
 /** A module in which names and literals in types have been replaced by their meanings. */
 export class ResolvedModule {
@@ -151,10 +156,7 @@ export class ResolvedModule {
     const declaration = this.#declared.get(name)
     if (declaration === undefined) {
       const near = suggestion(name, [...this.#declared.keys(), ...BUILT_IN_TYPES])
-      throw syntaxError(
-        `there is no type ${abbreviate(name)}${near || `; the built-in types are ${BUILT_IN_TYPES.join(', ')}`}`,
-        at,
-      )
+      throw syntaxError(`there is no type ${abbreviate(name)}${TYPE_HINTS.get(name) ?? (near || ALL_TYPES)}`, at)
     }
     const user = this.#open.at(-1)?.at ?? 0
     this.#mentions.set(user, (this.#mentions.get(user) ?? new Set<TypeDeclaration>()).add(declaration))

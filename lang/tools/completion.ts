@@ -101,13 +101,14 @@ function candidates(text: string, spans: readonly Span[], isBegun: boolean): rea
   if (last === undefined) return [...STATEMENTS, ...words('module', 'call')]
   const before = textOf(text, last)
   const outline = outlineOf(text, spans)
-  if (outline?.place === 'top') return before === 'export' ? words('program') : words('export', 'program')
-  if (outline !== undefined && outline.place !== 'body') return outline.expectsType ? words(...typeWords) : []
+  if (outline?.place === 'top') return before === 'export' ? words('program') : words('export', 'program', 'type')
+  if (outline !== undefined && outline.place !== 'body')
+    return outline.expectsType ? words(...typeWords, ...(outlineOf(text, highlight(text))?.types ?? [])) : []
   if (before === '.' || before === '?.' || (before === 'call' && spans.length === 1)) return []
 
   const current = outline?.programs.at(-1)
   const scope = spans.filter(({ start }) => start >= (current?.start ?? 0))
-  const names = namesOf(text, scope, current?.parameters)
+  const names = namesOf(text, scope, current && [...current.parameters, ...current.variables])
   const programs = current === undefined ? [] : programsExcept(current.name, text)
   // The user most likely wants an existing key here. Functions would crowd out the keys, so offer them only once the
   // user starts typing a word.

@@ -182,7 +182,7 @@ class Estimator {
       }
       case 'assignment': {
         const { steps, operator, value } = statement
-        if (steps.length > 0 || operator !== '=') this.#reasons.add('values')
+        if (steps.length > 0 || operator !== '=' || statement.declared !== undefined) this.#reasons.add('values')
         const own = costs.step * (1 + steps.length + (operator === '=' ? 0 : 1))
         const { least, most } = sumCosts(own, ...this.#indexes(steps), this.#expression(value))
         // `x = f(x, …)` is cheaper if it can update `x` in place. For the minimum, assume that it can.

@@ -1,29 +1,44 @@
-import type { Declaration, Field, Type } from '../ast.ts'
-import { bracketed, closing, type Layout, separated } from './layout.ts'
+import type { DeclarationNode, FieldNode, TypeNode } from '../ast.ts'
+import type { ExpressionLayouts } from './format-expression.ts'
+import { bracketed, closing, group, indent, type Layout, line, separated } from './layout.ts'
 
 /** Returns the layout of a program's signature, which is the part of the declaration before the body. */
-export function signatureLayout({ isExported, name, parameters, result }: Declaration): Layout {
+export function signatureLayout(
+  { isExported, name, parameters, result }: DeclarationNode,
+  layouts: ExpressionLayouts,
+): Layout {
   return [
     isExported ? 'export ' : '',
-    fieldsLayout(`program ${name}(`, parameters, ')'),
-    result === null ? '' : [': ', typeLayout(result)],
+    fieldsLayout(`program ${name}(`, parameters, ')', layouts),
+    result === null ? '' : [': ', typeLayout(result, layouts)],
   ]
 }
 
-function fieldsLayout(open: string, fields: readonly Field[], close: string): Layout {
-  return bracketed(open, separated(fields.map(({ name, type }) => [name, ': ', typeLayout(type)])), closing(','), close)
+function fieldsLayout(open: string, fields: readonly FieldNode[], close: string, layouts: ExpressionLayouts): Layout {
+  return bracketed(
+    open,
+    separated(
+      fields.map(({ name, quoted, type }) => [quoted ? layouts.of(quoted) : name, ': ', typeLayout(type, layouts)]),
+    ),
+    closing(','),
+    close,
+  )
 }
 
-function typeLayout(type: Type): Layout {
+export function typeLayout(type: TypeNode, layouts: ExpressionLayouts): Layout {
   switch (type.kind) {
     case 'list':
-      return ['[', typeLayout(type.of), ']']
+      return ['[', typeLayout(type.of, layouts), ']']
     case 'map':
-      return ['{[string]: ', typeLayout(type.of), '}']
+      return ['{[string]: ', typeLayout(type.of, layouts), '}']
     case 'optional':
-      return [typeLayout(type.of), '?']
+      return [typeLayout(type.of, layouts), '?']
     case 'record':
-      return fieldsLayout('{', type.fields, '}')
+      return fieldsLayout('{', type.fields, '}', layouts)
+    case 'union':
+      return group(indent(type.members.map((member, index) => [index === 0 ? '' : [line, '| '], layouts.of(member)])))
+    case 'named':
+      return type.name
     default:
       return type.kind
   }

@@ -1,4 +1,4 @@
-import type { Block, Declaration, For, If, Statement, Tree } from '../ast.ts'
+import type { Block, DeclarationNode, For, If, Statement, Tree, TypeDeclaration } from '../ast.ts'
 import { withSourcePositions } from '../diagnostics/blame.ts'
 import { exceeded } from '../errors.ts'
 import { limits } from '../limits.ts'
@@ -7,7 +7,7 @@ import { parseShape, treeOf } from '../parse/parse.ts'
 import { scan } from '../parse/scan.ts'
 import { hasLineEnd } from '../source.ts'
 import { ExpressionLayouts } from './format-expression.ts'
-import { signatureLayout } from './format-signature.ts'
+import { signatureLayout, typeLayout } from './format-signature.ts'
 import { group, INDENT, indent, type Layout, renderLayout } from './layout.ts'
 import { type Lexeme, Lexemes, type WrittenLiteral } from './lexemes.ts'
 
@@ -56,7 +56,8 @@ function placeholder({ written, kind }: WrittenLiteral): string {
 }
 
 /** A syntax element that starts on a new line in the formatted output. */
-type Part = Statement | Header | (Declaration & { readonly type: 'declaration' })
+type Part = Statement | Header | (DeclarationNode & { readonly type: 'declaration' }) | TypePart
+type TypePart = TypeDeclaration & { readonly type: 'type' }
 
 /** A module header such as `module bank`, or a stored program call such as `call bank.transfer`. */
 interface Header {
@@ -71,7 +72,9 @@ function header(text: string): Header {
 
 function partsOf(tree: Tree): readonly Part[] {
   if (tree.type === 'program') return tree.body
-  return [header(`module ${tree.name}`), ...tree.programs.map((program): Part => ({ ...program, type: 'declaration' }))]
+  const types = tree.types.map((type): Part => ({ ...type, type: 'type' }))
+  const programs = tree.programs.map((program): Part => ({ ...program, type: 'declaration' }))
+  return [header(`module ${tree.name}`), ...types, ...programs].sort((a, b) => a.at - b.at)
 }
 
 /** A formatted statement or comment, which takes up one or more complete output lines. */
@@ -128,7 +131,7 @@ class Formatter {
   ): readonly Item[] {
     const items = moved.map((comment): Item => this.#comment(comment, level, false))
     let previous = open
-    for (const part of parts) {
+    for (const [index, part] of parts.entries()) {
       const isAfterEmptyLine = this.#isAfterEmptyLine(this.#lexemes.tokens[part.at]?.start ?? 0)
       const { end, text, inner } = this.#formatPart(part, level)
       const trailing = this.#gap(end, end + 1).trailing.map((comment) => ` ${this.#commentText(comment)}`)
@@ -137,7 +140,8 @@ class Formatter {
         ...inner.map((comment, index) => this.#comment(comment, level, isAfterEmptyLine && index === 0)),
         { text: text + trailing.join(''), isAfterEmptyLine: isAfterEmptyLine && inner.length === 0 },
       ]
-      items.push(part.type === 'declaration' ? { ...first, isAfterEmptyLine: true } : first, ...rest)
+      const isApart = part.type === 'declaration' || (part.type === 'type' && parts[index - 1]?.type !== 'type')
+      items.push(isApart ? { ...first, isAfterEmptyLine: true } : first, ...rest)
       previous = end
     }
     items.push(...this.#comments(previous, close, level))
@@ -149,6 +153,11 @@ class Formatter {
     if (part.type === 'if') return this.#if(part, level)
     if (part.type === 'for') return this.#for(part, level)
     const end = this.#lastTokenOf(part.at)
+    if (part.type === 'type' && this.#commentsBetween(part.at, end).length > 0) {
+      // Comments in a type describe its fields and must stay beside them, so keep the author's layout.
+      const { text, tokens } = this.#lexemes
+      return { end, text: text.slice(tokens[part.at]?.start, tokens[end]?.end), inner: [] }
+    }
     const layout =
       part.type === 'header'
         ? part.text
@@ -156,14 +165,20 @@ class Formatter {
     return { end, text: renderLine([layout, ';'], level), inner: this.#commentsBetween(part.at, end) }
   }
 
-  #declaration(declaration: Declaration): FormattedStatement {
+  #declaration(declaration: DeclarationNode): FormattedStatement {
     const { at, body, end } = declaration
     let open = at
     while (this.#brackets.get(open) !== end) open += 1
     // Move any comments in the signature into the body. If we moved them above the declaration instead, they could
     // become part of its doc comment.
     const { text } = this.#block(body, open, 0, this.#commentsBetween(at, open))
-    return { end, text: renderLine([signatureLayout(declaration), ' {'], 0) + text, inner: [] }
+    return {
+      end,
+      text:
+        renderLine([signatureLayout(declaration, new ExpressionLayouts(this.#lexemes, this.#literals)), ' {'], 0) +
+        text,
+      inner: [],
+    }
   }
 
   /**
@@ -286,8 +301,10 @@ class Formatter {
 }
 
 /** Lays out a statement without its semicolon. */
-function simpleStatementLayout(statement: Exclude<Statement, If | For>, layouts: ExpressionLayouts): Layout {
+function simpleStatementLayout(statement: Exclude<Statement, If | For> | TypePart, layouts: ExpressionLayouts): Layout {
   switch (statement.type) {
+    case 'type':
+      return [`type ${statement.name} = `, typeLayout(statement.definition, layouts)]
     case 'getStatement':
       return layouts.of(statement.get)
     case 'callStatement':
@@ -299,6 +316,7 @@ function simpleStatementLayout(statement: Exclude<Statement, If | For>, layouts:
     case 'assignment':
       return [
         statement.name,
+        statement.declared ? [': ', typeLayout(statement.declared, layouts)] : '',
         ...statement.steps.map((step) => layouts.step(step)),
         ` ${statement.operator}`,
         layouts.value(statement.value),

@@ -187,12 +187,12 @@ class Spans implements ScanListener {
   }
 }
 
-/** Returns the style for a word that appears in a module but outside the program bodies. */
-function styleInDeclaration(word: string, next: string, { place, expectsType }: Outline): HighlightStyle {
+/** Returns the style for a word that appears in a module but outside the programs' expressions. */
+function styleInDeclaration(word: string, next: string, { place, expectsType, types }: Outline): HighlightStyle {
   if (place === 'name') return 'function'
   if (place === 'header') return word === 'module' && next !== ';' ? 'keyword' : 'name'
-  if (place === 'top') return word === 'export' || word === 'program' ? 'keyword' : 'name'
-  return expectsType && typeWords.has(word) ? 'keyword' : 'name'
+  if (place === 'top') return ['export', 'program', 'type'].includes(word) ? 'keyword' : 'name'
+  return expectsType && (typeWords.has(word) || /^[A-Z]/.test(word) || types.includes(word)) ? 'keyword' : 'name'
 }
 
 /** Highlighting stops after this many errors. A program typed by hand is unlikely to have so many. */

@@ -5,6 +5,8 @@ export const typeWords: ReadonlySet<string> = new Set(['string', 'int', 'float',
 interface OutlinedProgram {
   readonly name: string
   readonly isExported: boolean
+  /** The variables with a declared type. */
+  readonly variables: string[]
   readonly parameters: string[]
   /** The source offset of the program's name. */
   readonly start: number
@@ -13,24 +15,38 @@ interface OutlinedProgram {
 /** Tracks a module's declarations one token at a time. Unlike the parser, it accepts incomplete and invalid source. */
 export class Outline {
   readonly programs: OutlinedProgram[] = []
+  /** The named types. */
+  readonly types: string[] = []
   /**
    * The part of the module that the next token belongs to. `top` means between declarations, and `name` means directly
-   * after the keyword `program`.
+   * after the keyword `program`. `type` is a type declaration, and `variable` is the type of a variable.
    */
-  place: 'header' | 'top' | 'name' | 'signature' | 'body' = 'header'
-  /** The open brackets, outermost first. */
+  place: 'header' | 'top' | 'name' | 'signature' | 'body' | 'type' | 'variable' = 'header'
+  /** The open brackets, outermost first. A block is recorded as `;`, to tell it from a map. */
   #brackets = ''
   #previous = ''
+  /** The number of tokens in the current statement. */
+  #statementTokens = 0
+  #isInPut = false
   #isExported = false
 
   /** Whether the next token begins a type. */
   get expectsType(): boolean {
-    return this.place === 'signature' && (this.#previous === ':' || this.#previous === '[')
+    if (this.place === 'type' && this.#previous === '=') return true
+    return ['signature', 'type', 'variable'].includes(this.place) && (this.#previous === ':' || this.#previous === '[')
   }
 
   /** Adds the next token, which begins at the offset `start`. */
   add(token: string, start: number): void {
-    if ('([{'.includes(token)) this.#brackets += token
+    const isBlock =
+      token === '{' &&
+      /[\w)\]}"']$/.test(this.#previous) &&
+      !['in', 'return', 'abort'].includes(this.#previous) &&
+      !this.#isInPut
+    const isBoundary = token === ';' || isBlock || (token === '}' && this.#brackets.endsWith(';'))
+    this.#statementTokens = isBoundary ? 0 : this.#statementTokens + 1
+    this.#isInPut = this.#statementTokens <= 1 ? token === 'put' : this.#isInPut
+    if ('([{'.includes(token)) this.#brackets += isBlock ? ';' : token
     else if (')]}'.includes(token)) this.#brackets = this.#brackets.slice(0, -1)
     switch (this.place) {
       case 'header':
@@ -39,17 +55,32 @@ export class Outline {
       case 'top':
         this.#isExported = this.#previous === 'export'
         if (token === 'program') this.place = 'name'
+        if (token === 'type') this.place = 'type'
+        break
+      case 'type':
+        if (token === '=') this.types.push(this.#previous)
+        if (token === ';') this.place = 'top'
+        break
+      case 'variable':
+        if (token === '=' || token === ';') this.place = 'body'
         break
       case 'name':
-        this.programs.push({ name: token, isExported: this.#isExported, parameters: [], start })
+        this.programs.push({ name: token, isExported: this.#isExported, variables: [], parameters: [], start })
         this.place = 'signature'
         break
       case 'signature':
         if (token === ':' && this.#brackets === '(') this.programs.at(-1)?.parameters.push(this.#previous)
-        if (token === '{' && this.#brackets === '{' && !this.expectsType) this.place = 'body'
+        if (token === '{' && this.#brackets.length === 1 && !this.expectsType) {
+          this.place = 'body'
+          this.#statementTokens = 0
+        }
         break
       case 'body':
         if (this.#brackets === '') this.place = 'top'
+        else if (token === ':' && this.#statementTokens === 2) {
+          this.place = 'variable'
+          this.programs.at(-1)?.variables.push(this.#previous)
+        }
     }
     this.#previous = token
   }

@@ -42,8 +42,8 @@ export function decodeModule(value: Value): StoredModule {
 }
 
 /**
- * Whether an entry from a backup holds a valid module whose name matches the key. A marker's value
- * is not checked.
+ * Whether an entry from a backup holds a valid module whose name matches the key.
+ * A marker's value is not checked.
  */
 export function isValidModuleEntry(key: string, value: Value): boolean {
   try {

@@ -69,6 +69,7 @@ const EXEMPT_LIMITS: Partial<Record<Limit, true>> = {
   moduleTokensMax: true,
   exportsMax: true,
   callNestingMax: true,
+  typeStepsMax: true,
 }
 
 /** Returns the error as the REPL displays it. */
