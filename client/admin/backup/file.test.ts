@@ -175,7 +175,7 @@ describe('a backup file', () => {
   })
 
   test.each([
-    ['a newer format', [HEAD.replace('"format":1', '"format":6')], 'is a backup in format 6, which is unsupported'],
+    ['a newer format', [HEAD.replace('"format":1', '"format":7')], 'is a backup in format 7, which is unsupported'],
     ['no header', ['{"key":"a"}'], 'is not a backup'],
     ['invalid JSON', [HEAD, 'a,b'], 'line 2 is not a valid entry'],
     ['a duplicate key', [HEAD, A, A], 'line 3 has a key that is out of order'],

@@ -140,10 +140,14 @@ describe('a data directory', () => {
 
   it('is rejected with both format numbers if a newer version wrote it', async () => {
     await fill()
-    await tamper('state', Buffer.from('state'), State.encode({ ...State.decode(new Uint8Array()), format: 9 }).finish())
+    await tamper(
+      'state',
+      Buffer.from('state'),
+      State.encode({ ...State.decode(new Uint8Array()), format: 10 }).finish(),
+    )
     const error = await refusal()
     expect(error.code).toBe('newer_format')
-    expect(error.message).toMatch(/format 9.* formats up to 8/)
+    expect(error.message).toMatch(/format 10.* formats up to 9/)
   })
 
   it('is rejected if the state record is corrupt', async () => {
