@@ -88,7 +88,7 @@ function dependentResult(
     case 'round':
       return args.length === 1 ? INT : first
     case 'sum':
-      return caseOf(parts, 'float') === undefined ? relations.join(INT, without(parts, 'null')) : SCALARS.float
+      return caseOf(parts, 'float') === undefined ? (parts === ANY ? ANY : INT) : SCALARS.float
     case 'min':
     case 'max':
       if (args.length === 1) operations.expect(first, ['list'], `the only argument of ${name}`, at)
@@ -129,20 +129,20 @@ function dependentResult(
       return operations.withElement(open, second, ABSENT, at)
     }
     case 'merge':
-      return relations.mapCases(first, (a) => relations.mapCases(second, (b) => merged(a, b, operations)))
+      return relations.mapCases(first, (a) => relations.mapCases(second, (b) => merged(a, b, at, operations)))
     default:
       throw new Error(`the result type of ${name} is not described`)
   }
 }
 
-function merged(a: Case, b: Case, { relations }: Operations): Inferred {
+function merged(a: Case, b: Case, at: number, operations: Operations): Inferred {
+  const { relations } = operations
   const fields = new Map<string, Inferred>()
   for (const name of new Set([...(a.fields?.keys() ?? []), ...(b.fields?.keys() ?? [])])) {
     const later = b.declared === undefined ? relations.field(b, name) : (b.fields?.get(name) ?? ABSENT)
-    fields.set(
-      name,
-      relations.join(without(later, 'absent'), caseOf(later, 'absent') ? relations.field(a, name) : NEVER),
-    )
+    const earlier = relations.field(a, name)
+    if (caseOf(earlier, 'string') && onlyString(later) !== undefined) operations.comparable(earlier, later, at)
+    fields.set(name, relations.join(without(later, 'absent'), caseOf(later, 'absent') ? earlier : NEVER))
   }
   return mapOf(fields, relations.join(a.of ?? NEVER, b.of ?? NEVER))
 }

@@ -45,7 +45,18 @@ export class Operations {
   expect(type: Inferred, kinds: readonly Kind[], subject: string, at: number): Inferred {
     const wrong = type === ANY ? undefined : type.find(({ kind }) => !kinds.includes(kind))
     if (wrong === undefined) return type
-    this.report(at, subject + mustBe(kinds.filter((kind) => kind !== 'null').join(' or '), wrong, type))
+    this.report(
+      at,
+      subject +
+        mustBe(
+          kinds
+            .filter((kind) => kind !== 'null')
+            .join(', ')
+            .replace(/, (?=\w+$)/, ' or '),
+          wrong,
+          type,
+        ),
+    )
     return type.filter(({ kind }) => kinds.includes(kind))
   }
 
