@@ -1,19 +1,21 @@
 import type {
   Block,
   CallExpression,
-  Declaration,
+  DeclarationNode,
   Expression,
-  Field,
+  FieldNode,
   Get,
   MapNode,
+  ModuleNode,
   Statement,
   Step,
   Tree,
-  Type,
+  TypeNode,
 } from '../../lang/ast.ts'
 import type { Value } from '../../lang/value.ts'
 import { naiveBuiltins } from './naive-builtins.ts'
 import { NaiveFault } from './naive-fault.ts'
+import { NaiveTypes, typedVariables } from './naive-types.ts'
 import { isKey, isPrefix } from './naive-values.ts'
 
 /** The results of statically analysing a program. */
@@ -32,8 +34,8 @@ export interface NaiveFacts {
 }
 
 export function check(tree: Tree, literals: readonly Value[]): NaiveFacts {
-  const checker = new Checker(literals)
-  if (tree.type === 'module') checker.module(tree.programs)
+  const checker = new Checker(literals, new NaiveTypes(tree, literals))
+  if (tree.type === 'module') checker.module(tree)
   else checker.body(tree.body, [])
   return checker
 }
@@ -48,14 +50,17 @@ class Checker implements NaiveFacts {
   readonly #literals: readonly Value[]
   readonly #keeps = new Set<Expression>()
   /** The module's programs, or null if the source consists of bare statements. */
-  #programs: readonly Declaration[] | null = null
+  #programs: readonly DeclarationNode[] | null = null
   /** The variables in scope. */
   #assigned = new Set<string>()
   /** The programs that the current program calls. */
   #callees: string[] = []
   #loops = 0
 
-  constructor(literals: readonly Value[]) {
+  readonly #types: NaiveTypes
+
+  constructor(literals: readonly Value[], types: NaiveTypes) {
+    this.#types = types
     this.#literals = literals
   }
 
@@ -63,13 +68,15 @@ class Checker implements NaiveFacts {
     return this.#keeps.has(ttl)
   }
 
-  module(programs: readonly Declaration[]): void {
+  module({ types, programs }: ModuleNode): void {
+    for (const { definition } of types) this.#type(definition)
     this.#programs = programs
     this.#distinct(programs)
     const calls = new Map<string, readonly string[]>()
     for (const { name, parameters, result, body } of programs) {
       this.#type({ kind: 'record', fields: parameters })
       if (result !== null) this.#type(result)
+      for (const [, type] of typedVariables(body)) this.#type(type)
       this.body(body, parameters)
       calls.set(name, this.#callees)
     }
@@ -78,22 +85,22 @@ class Checker implements NaiveFacts {
     if (programs.some(({ name }) => recurses(name, []))) this.faults.push(new NaiveFault('syntax_error', null))
   }
 
-  body(block: Block, parameters: readonly Field[]): void {
+  body(block: Block, parameters: readonly FieldNode[]): void {
     this.#assigned = new Set(parameters.map(({ name }) => name))
     this.#callees = []
     this.assignments(block)
     this.block(block)
   }
 
-  #distinct(named: readonly (Declaration | Field)[]): void {
+  #distinct(named: readonly { readonly name: string }[]): void {
     const names = new Set(named.map(({ name }) => name))
     if (names.size < named.length) this.faults.push(new NaiveFault('syntax_error', null))
   }
 
-  #type(type: Type): void {
+  #type(type: TypeNode): void {
     if ('of' in type) this.#type(type.of)
     if (type.kind !== 'record') return
-    this.#distinct(type.fields)
+    this.#distinct(type.fields.map((field) => ({ name: this.#types.nameOf(field) })))
     for (const field of type.fields) this.#type(field.type)
   }
 
@@ -221,7 +228,10 @@ class Checker implements NaiveFacts {
     const count =
       parameters === undefined
         ? naiveBuiltins.get(name)
-        : { least: parameters.findLastIndex(({ type }) => type.kind !== 'optional') + 1, most: parameters.length }
+        : {
+            least: parameters.findLastIndex(({ type }) => this.#types.defined(type).kind !== 'optional') + 1,
+            most: parameters.length,
+          }
     if (count === undefined) this.faults.push(new NaiveFault('unknown_name', at))
     else if (args.length < count.least || args.length > count.most) this.faults.push(new NaiveFault('syntax_error', at))
     this.#expressions(args)

@@ -1,31 +1,78 @@
-import type { Type } from '../../lang/ast.ts'
+import type { Block, FieldNode, Tree, TypeNode } from '../../lang/ast.ts'
 import type { Value } from '../../lang/value.ts'
 import { NaiveFault } from './naive-fault.ts'
 import { kindOf, type List, type Mapping, mapOf } from './naive-values.ts'
 
-/**
- * Checks `value` against `type`, and throws `type_error` on a mismatch. Returns the value, with ints converted wherever
- * the type expects a float.
- *
- * `at` is the token index for error reporting. Pass null for an argument that the client sent. In that case, unknown
- * record fields are rejected too.
- */
-export function asType(value: Value, type: Type, at: number | null): Value {
-  if (type.kind === 'any') return value
-  if (type.kind === 'optional') return value === null ? null : asType(value, type.of, at)
-  if (type.kind === 'float' && typeof value === 'bigint') return Number(value)
-  if (kindOf(value) !== (type.kind === 'record' ? 'map' : type.kind)) throw new NaiveFault('type_error', at)
-  if (type.kind === 'list') return (value as List).map((item) => asType(item, type.of, at))
-  if (type.kind === 'map') return mapOf([...(value as Mapping)].map(([key, item]) => [key, asType(item, type.of, at)]))
-  if (type.kind !== 'record') return value
+/** Interprets a module's type annotations as they are written. */
+export class NaiveTypes {
+  readonly #tree: Tree
+  readonly #literals: readonly Value[]
 
-  const record = new Map(value as Mapping)
-  for (const field of type.fields) {
-    const item = record.get(field.name)
-    if (item !== undefined) record.set(field.name, asType(item, field.type, at))
-    else if (!['optional', 'any'].includes(field.type.kind)) throw new NaiveFault('type_error', at)
+  constructor(tree: Tree, literals: readonly Value[]) {
+    this.#tree = tree
+    this.#literals = literals
   }
-  const hasUnknown = [...record.keys()].some((key) => type.fields.every(({ name }) => name !== key))
-  if (at === null && hasUnknown) throw new NaiveFault('type_error', at)
-  return record
+
+  /** Follows names until it reaches a definition. */
+  defined(type: TypeNode): TypeNode {
+    if (type.kind !== 'named' || this.#tree.type !== 'module') return type
+    return this.defined(this.#tree.types.find(({ name }) => name === type.name)?.definition as TypeNode)
+  }
+
+  nameOf({ name, quoted }: FieldNode): string {
+    return quoted === undefined ? name : (this.#literals[quoted.slot] as string)
+  }
+
+  /**
+   * Checks `value` against a type, and throws `type_error` on a mismatch. Returns the value, with ints converted wherever
+   * the type expects a float.
+   *
+   * `at` is the token index for error reporting. Pass null for an argument that the client sent. In that case, unknown
+   * record fields are rejected too.
+   */
+  convert(value: Value, written: TypeNode, at: number | null): Value {
+    const type = this.defined(written)
+    if (type.kind === 'any') return value
+    if (type.kind === 'optional') return value === null ? null : this.convert(value, type.of, at)
+    if (type.kind === 'float' && typeof value === 'bigint') return Number(value)
+    if (type.kind === 'union' && type.members.some(({ slot }) => this.#literals[slot] === value)) return value
+    if (kindOf(value) !== (type.kind === 'record' ? 'map' : type.kind)) throw new NaiveFault('type_error', at)
+    if (type.kind === 'list') return (value as List).map((item) => this.convert(item, type.of, at))
+    if (type.kind === 'map')
+      return mapOf([...(value as Mapping)].map(([key, item]) => [key, this.convert(item, type.of, at)]))
+    if (type.kind !== 'record') return value
+
+    const record = new Map(value as Mapping)
+    for (const field of type.fields) {
+      const name = this.nameOf(field)
+      const item = this.convert(record.get(name) ?? null, field.type, at)
+      if (record.has(name)) record.set(name, item)
+    }
+    const hasUnknown = [...record.keys()].some((key) => type.fields.every((field) => this.nameOf(field) !== key))
+    if (at === null && hasUnknown) throw new NaiveFault('type_error', at)
+    return record
+  }
+
+  /** Returns a valid result as the client receives it: without the undeclared fields inside named types. */
+  forClient(value: Value, type: TypeNode, isNamed = false): Value {
+    if (value === null) return null
+    if (type.kind === 'named') return this.forClient(value, this.defined(type), true)
+    if (type.kind === 'optional') return this.forClient(value, type.of, isNamed)
+    if (type.kind === 'list') return (value as List).map((item) => this.forClient(item, type.of, isNamed))
+    if (type.kind !== 'map' && type.kind !== 'record') return value
+    const entries = [...(value as Mapping)].flatMap(([key, item]): [string, Value][] => {
+      const of = type.kind === 'record' ? type.fields.find((field) => this.nameOf(field) === key)?.type : type.of
+      return of !== undefined ? [[key, this.forClient(item, of, isNamed)]] : isNamed ? [] : [[key, item]]
+    })
+    return mapOf(entries)
+  }
+}
+
+/** The names and types of the typed variables that are declared anywhere in a block. */
+export function typedVariables(block: Block): (readonly [string, TypeNode])[] {
+  return block.flatMap((node) => {
+    if (node.type === 'if') return typedVariables([...node.branches.flatMap(({ body }) => body), ...node.otherwise])
+    if (node.type === 'for') return typedVariables(node.body)
+    return node.type === 'assignment' && node.declared ? [[node.name, node.declared] as const] : []
+  })
 }

@@ -3,7 +3,7 @@ import type {
   Block,
   CallExpression,
   Comprehension,
-  Declaration,
+  DeclarationNode,
   Expression,
   For,
   Get,
@@ -16,6 +16,7 @@ import type {
   Statement,
   Step,
   Tree,
+  TypeNode,
 } from '../../lang/ast.ts'
 import type { RunResult } from '../../lang/runtime/run.ts'
 import type { Value } from '../../lang/value.ts'
@@ -24,7 +25,7 @@ import { type BuiltinContext, contains, naiveBuiltins, textOf } from './naive-bu
 import { check, type NaiveFacts } from './naive-check.ts'
 import { NaiveFault } from './naive-fault.ts'
 import { type Lifetime, NaiveStore, type State } from './naive-store.ts'
-import { asType } from './naive-types.ts'
+import { NaiveTypes, typedVariables } from './naive-types.ts'
 import { areEqual, compare, compareStrings, isKey, isPrefix, kindOf, mapOf } from './naive-values.ts'
 
 /** A program with its literals and inputs. */
@@ -58,7 +59,7 @@ export function runNaively(given: Case, reached = new Set<string>()): Outcome {
   if (facts.faults.length > 0) return { type: 'error', faults: facts.faults }
   const faults =
     given.program.type === 'module'
-      ? argumentFaults(entryOf(given.program, given), given.parameters)
+      ? argumentFaults(entryOf(given.program, given), given.parameters, new NaiveTypes(given.program, given.literals))
       : parameterFaults(facts, given.parameters)
   if (faults.length > 0) return { type: 'error', faults }
   try {
@@ -85,17 +86,21 @@ function parameterFaults(facts: NaiveFacts, given: ReadonlyMap<string, Value>): 
   return faults
 }
 
-function entryOf({ programs }: ModuleNode, { entry }: Case): Declaration {
-  return programs.find(({ name, isExported }) => isExported && name === (entry ?? name)) as Declaration
+function entryOf({ programs }: ModuleNode, { entry }: Case): DeclarationNode {
+  return programs.find(({ name, isExported }) => isExported && name === (entry ?? name)) as DeclarationNode
 }
 
-function argumentFaults({ parameters }: Declaration, given: ReadonlyMap<string, Value>): readonly NaiveFault[] {
+function argumentFaults(
+  { parameters }: DeclarationNode,
+  given: ReadonlyMap<string, Value>,
+  types: NaiveTypes,
+): readonly NaiveFault[] {
   const unknown = [...given.keys()].filter((key) => parameters.every(({ name }) => name !== key))
   const faults = unknown.map(() => new NaiveFault('unknown_parameter', null))
   for (const { name, type } of parameters) {
     try {
-      if (!given.has(name) && type.kind !== 'optional') throw new NaiveFault('missing_parameter', null)
-      asType(given.get(name) ?? null, type, null)
+      if (!given.has(name) && types.defined(type).kind !== 'optional') throw new NaiveFault('missing_parameter', null)
+      types.convert(given.get(name) ?? null, type, null)
     } catch (error) {
       if (!(error instanceof NaiveFault)) throw error
       faults.push(error)
@@ -140,6 +145,8 @@ class Run {
   /** For each variable, whether its value came from an expression such as `"user/" + null`. */
   #withNull = new Map<string, boolean>()
   #variables = new Map<string, Value>()
+  #declared = new Map<string, TypeNode>()
+  readonly #types: NaiveTypes
   readonly #read: Set<string>
   readonly #facts: NaiveFacts
   readonly #reached: Set<string>
@@ -148,6 +155,7 @@ class Run {
     this.#reached = reached
     this.#case = given
     this.#facts = facts
+    this.#types = new NaiveTypes(given.program, given.literals)
     this.#store = new NaiveStore(given.state)
     this.#read = new Set(facts.literalReads)
     for (const name of facts.parameterReads) this.#read.add(given.parameters.get(name) as string)
@@ -175,7 +183,12 @@ class Run {
     if (program.type === 'program') return this.#body(program.body, 0)
     const entry = entryOf(program, this.#case)
     const args = entry.parameters.map(({ name }) => parameters.get(name) ?? null)
-    return this.#invoke(entry, args, [])
+    const { status, value, at } = this.#invoke(entry, args, [])
+    return new Completion(
+      status,
+      status === 'committed' && entry.result ? this.#types.forClient(value, entry.result) : value,
+      at,
+    )
   }
 
   #body(body: Block, end: number): Completion {
@@ -193,20 +206,22 @@ class Run {
    * that an error can point to the offending argument. If the client made the call, `sources` is empty.
    */
   #invoke(
-    { parameters, result, body, end }: Declaration,
+    { parameters, result, body, end }: DeclarationNode,
     args: readonly Value[],
     sources: CallExpression['args'],
   ): Completion {
-    const outer = this.#variables
+    const [outer, declared] = [this.#variables, this.#declared]
+    this.#declared = new Map(typedVariables(body))
     this.#variables = new Map()
     parameters.forEach(({ name, type }, index) => {
-      this.#variables.set(name, asType(args[index] ?? null, type, sources[index]?.at ?? null))
+      this.#variables.set(name, this.#types.convert(args[index] ?? null, type, sources[index]?.at ?? null))
       this.#reached.add(args[index] === undefined ? 'omitted argument' : `${type.kind} argument`)
     })
     const ending = this.#body(body, end)
     this.#variables = outer
+    this.#declared = declared
     if (ending.status === 'aborted' || result === null) return ending
-    const value = asType(ending.value, result, ending.at)
+    const value = this.#types.convert(ending.value, result, ending.at)
     this.#reached.add(`${result.kind} result`)
     return new Completion('committed', value, ending.at)
   }
@@ -265,7 +280,9 @@ class Run {
         const keepsNull = (steps.length > 0 || statement.operator !== '=') && this.#withNull.get(name) === true
         const indexes = steps.map((step) => (step.type === 'member' ? step.name : this.#value(step.index)))
         const right = this.#value(value)
-        this.#variables.set(name, this.#applyAssignment(this.#variables.get(name) ?? null, indexes, right, statement))
+        const whole = this.#applyAssignment(this.#variables.get(name) ?? null, indexes, right, statement)
+        const type = this.#declared.get(name)
+        this.#variables.set(name, type ? this.#types.convert(whole, type, statement.at) : whole)
         this.#withNull.set(name, keepsNull || this.#nullsAdded > before)
         return
       }

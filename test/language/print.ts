@@ -3,9 +3,9 @@ import type {
   CallExpression,
   Comprehension,
   Conditional,
-  Declaration,
+  DeclarationNode,
   Expression,
-  Field,
+  FieldNode,
   For,
   Get,
   Literal,
@@ -19,7 +19,7 @@ import type {
   Template,
   Term,
   Tree,
-  Type,
+  TypeNode,
 } from '../../lang/ast.ts'
 import type { Value } from '../../lang/value.ts'
 import type { Choices } from './choices.ts'
@@ -96,14 +96,20 @@ class Layout {
   tree(tree: Tree): Tree {
     if (tree.type === 'module') {
       this.#emit('module', tree.name, ';')
-      return { ...tree, programs: tree.programs.map((program) => this.#declaration(program)), at: 0 }
+      const types = tree.types.map(({ name, definition }) => ({
+        name,
+        at: this.#emit('type', name, '='),
+        definition: this.#type(definition),
+        end: this.#emit(';'),
+      }))
+      return { ...tree, types, programs: tree.programs.map((program) => this.#declaration(program)), at: 0 }
     }
     const body = this.#block(tree.body)
     this.#maybeDropSemicolon()
     return { type: 'program', body, at: 0 }
   }
 
-  #declaration(program: Declaration): Declaration {
+  #declaration(program: DeclarationNode): DeclarationNode {
     const at = this.tokens.length
     if (program.isExported) this.#emit('export')
     this.#emit('program', program.name, '(')
@@ -114,11 +120,29 @@ class Layout {
     return { ...program, parameters, result, body, at, end: this.tokens.length - 1 }
   }
 
-  #fields(fields: readonly Field[], close: string): Field[] {
-    return this.#items(fields, ({ name, type }) => ({ at: this.#emit(name, ':'), name, type: this.#type(type) }), close)
+  #fields(fields: readonly FieldNode[], close: string): FieldNode[] {
+    const field = ({ name, quoted, type }: FieldNode): FieldNode => {
+      const literal = quoted && this.#string(quoted)
+      const at = literal?.at ?? this.#emit(name)
+      this.#emit(':')
+      return { at, name, ...(literal && { quoted: literal }), type: this.#type(type) }
+    }
+    return this.#items(fields, field, close)
   }
 
-  #type(type: Type): Type {
+  #string(literal: Literal): Literal {
+    return this.#literal(literal, (value) => spellString(value as string, this.#style))
+  }
+
+  #type(type: TypeNode): TypeNode {
+    if (type.kind === 'named') return { ...type, at: this.#emit(type.name) }
+    if (type.kind === 'union') {
+      const members = type.members.map((member, index) => {
+        if (index > 0) this.#emit('|')
+        return this.#string(member)
+      })
+      return { kind: 'union', members }
+    }
     if (type.kind === 'record') {
       this.#emit('{')
       return { kind: 'record', fields: this.#fields(type.fields, '}') }
@@ -187,8 +211,10 @@ class Layout {
         const { type, name, operator, value } = statement
         const at = this.#emit(name)
         const steps = this.#steps(statement.steps)
+        if (statement.declared) this.#emit(':')
+        const typed = statement.declared && { declared: this.#type(statement.declared) }
         this.#emit(operator)
-        return this.#withSemicolon({ type, name, steps, operator, value: this.#anyExpression(value), at })
+        return this.#withSemicolon({ type, name, ...typed, steps, operator, value: this.#anyExpression(value), at })
       }
       case 'break':
       case 'continue':

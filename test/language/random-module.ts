@@ -1,10 +1,10 @@
 import type fc from 'fast-check'
-import type { Declaration, Field, ModuleNode, Statement } from '../../lang/ast.ts'
+import type { DeclarationNode, Field, ModuleNode, Statement, Type, TypeDeclaration } from '../../lang/ast.ts'
 import type { Value } from '../../lang/value.ts'
 import { arbitraryFrom, type Choices } from './choices.ts'
 import { layOut } from './print.ts'
-import { type RandomCase, TreeGenerator } from './random-tree.ts'
-import { randomFields, randomType, valueOfType } from './random-type.ts'
+import { type RandomCase, type Signature, TreeGenerator } from './random-tree.ts'
+import { annotationOf, randomFields, randomType, valueOfType } from './random-type.ts'
 import { randomState } from './random-value.ts'
 import { render } from './spelling.ts'
 
@@ -27,22 +27,34 @@ export function randomModules(styled: boolean, size = 24): fc.Arbitrary<RandomCa
  */
 export function randomModule(choices: Choices, styled: boolean, size: number, exportsHelpers = false): RandomCase {
   const literals: Value[] = []
-  const programs: Declaration[] = []
-  const declare = (name: string, isExported: boolean): Declaration => {
+  const programs: DeclarationNode[] = []
+  const signatures: Signature[] = []
+  const types: TypeDeclaration[] = []
+  const annotate = (type: Type) => annotationOf(choices, type, literals, types)
+  const declare = (name: string, isExported: boolean): Signature => {
     const parameters = randomFields(choices, PARAMETERS, 2)
     const signature = { name, parameters, result: choices.chance(60) ? randomType(choices, 2) : null }
-    const callees = choices.chance(2) ? [...programs, signature] : [...programs]
-    const body = new TreeGenerator(choices, size, { literals, callees }).body(signature)
+    const callees = choices.chance(2) ? [...signatures, signature] : [...signatures]
+    const body = new TreeGenerator(choices, size, { literals, callees, annotate }).body(signature)
     const uses = name === 'main' && !exportsHelpers ? programs.map(callThatNeverRuns) : []
-    const declaration = { ...signature, isExported, body: [...body, ...uses], at: 0, end: 0 }
+    const declaration = {
+      name,
+      parameters: parameters.map((field) => ({ ...field, type: annotate(field.type) })),
+      result: signature.result && annotate(signature.result),
+      isExported,
+      body: [...body, ...uses],
+      at: 0,
+      end: 0,
+    }
     programs.splice(choices.below(programs.length + 1), 0, declaration)
-    return declaration
+    signatures.push(signature)
+    return signature
   }
   for (const name of HELPERS) {
     if (choices.chance(30)) declare(choices.chance(1) ? 'helper' : name, exportsHelpers && choices.chance(50))
   }
   const parameters = argumentsFor(choices, declare('main', true).parameters)
-  const module: ModuleNode = { type: 'module', name: choices.pick(['bank', 'module']), programs, at: 0 }
+  const module: ModuleNode = { type: 'module', name: choices.pick(['bank', 'module']), types, programs, at: 0 }
   const style = styled ? choices : null
   const laidOut = layOut(module, literals, style)
   const text = render(laidOut.tokens, style)
@@ -53,7 +65,7 @@ export function randomModule(choices: Choices, styled: boolean, size: number, ex
  * Builds `if false { helper(…); }`, so that the helper counts as used. The two interpreters could otherwise disagree,
  * because only the naive interpreter reports invalid literals in unused helpers.
  */
-function callThatNeverRuns({ name, parameters }: Declaration): Statement {
+function callThatNeverRuns({ name, parameters }: DeclarationNode): Statement {
   const never = { type: 'constant', value: false, at: 0 } as const
   const call = { type: 'call', name, args: parameters.map(() => never), at: 0 } as const
   const branch = { condition: never, body: [{ type: 'callStatement', call, at: 0 }], at: 0 } as const

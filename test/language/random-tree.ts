@@ -12,6 +12,7 @@ import type {
   Statement,
   Step,
   Type,
+  TypeNode,
 } from '../../lang/ast.ts'
 import type { Value } from '../../lang/value.ts'
 import { arbitraryFrom, type Choices } from './choices.ts'
@@ -19,7 +20,7 @@ import type { Case } from './naive.ts'
 import type { Kind } from './naive-values.ts'
 import { type LaidOut, layOut } from './print.ts'
 import { randomCall } from './random-call.ts'
-import { kindOfType } from './random-type.ts'
+import { kindOfType, randomType } from './random-type.ts'
 import {
   hostileStrings,
   keyKinds,
@@ -104,12 +105,13 @@ const PARAMETERS: readonly (readonly [string, Kind])[] = [
 const KINDS: readonly Kind[] = ['int', 'string', 'bool', 'list', 'map', 'float', 'bytes', 'null']
 const MEMBERS: readonly string[] = ['a', 'b', 'version', 'get', 'ttl', 'from', 'break', '__proto__', 'constructor']
 
-type Signature = Pick<Declaration, 'name' | 'parameters' | 'result'>
+export type Signature = Pick<Declaration, 'name' | 'parameters' | 'result'>
 
 /** The generator state that all programs in a module share. */
 interface ModuleContext {
   readonly literals: Value[]
   readonly callees: readonly Signature[]
+  annotate(type: Type): TypeNode
 }
 
 /**
@@ -146,12 +148,28 @@ export class TreeGenerator {
   body({ parameters, result }: Signature): Block {
     this.#result = result
     for (const { name, type } of parameters) this.#assign(name, kindOfType(type))
-    const body = this.#block(5, 2)
+    const body = [...(this.#choices.chance(25) ? this.#typedVariable() : []), ...this.#block(5, 2)]
     if (this.#choices.chance(result === null ? 20 : 3)) return body
     if (result !== null) return [...body, this.#returnOrAbort()]
     // Return all variables, so that the result exposes type conversions and any aliasing between variables.
     const items = this.#assigned.map(([name]): Expression => ({ type: 'variable', name, at: 0 }))
     return [...body, { type: 'return', value: { type: 'list', items, at: 0 }, at: 0 }]
+  }
+
+  /** Declares a typed variable, and then changes it or one of its parts. */
+  #typedVariable(): Block {
+    const type = randomType(this.#choices, 2)
+    const target = { type: 'assignment', name: 'typed', steps: [], operator: '=', at: 0 } as const
+    const declaration = { ...target, declared: this.#module?.annotate(type) as TypeNode, value: this.#typed(type, 1) }
+    this.#assign(target.name, kindOfType(type))
+    const steps: Step[] = []
+    let part = type
+    while (this.#choices.chance(80)) {
+      const field = part.kind === 'record' ? part.fields[0] : undefined
+      if (field !== undefined || part.kind === 'map') steps.push({ type: 'member', name: field?.name ?? 'a', at: 0 })
+      part = field?.type ?? (part.kind === 'map' || part.kind === 'optional' ? part.of : part)
+    }
+    return [declaration, { ...target, steps, operator: part.kind === 'list' ? '+=' : '=', value: this.#typed(part, 1) }]
   }
 
   #block(most: number, depth: number): Block {
@@ -272,6 +290,8 @@ export class TreeGenerator {
     switch (type.kind) {
       case 'optional':
         return this.#choices.chance(30) ? this.#constant('null') : this.#typed(type.of, depth)
+      case 'union':
+        return this.#literal(this.#choices.pick(type.values))
       case 'list':
         return { type: 'list', items: this.#some(0, 2, () => this.#typed(type.of, depth - 1)), at: 0 }
       case 'map':

@@ -1,4 +1,4 @@
-import type { Field, Type } from '../../lang/ast.ts'
+import type { Field, Literal, Type, TypeDeclaration, TypeNode } from '../../lang/ast.ts'
 import type { Value } from '../../lang/value.ts'
 import type { Choices } from './choices.ts'
 import { type Kind, mapOf } from './naive-values.ts'
@@ -10,6 +10,7 @@ export function randomType(choices: Choices, depth: number): Type {
 }
 
 function requiredType(choices: Choices, depth: number): Type {
+  if (choices.chance(8)) return { kind: 'union', values: ['a', 'b', ''].slice(choices.below(3)) }
   if (depth === 0 || !choices.chance(40)) {
     return { kind: choices.pick(['int', 'string', 'float', 'bool', 'bytes', 'any']) }
   }
@@ -29,6 +30,7 @@ export function randomFields(choices: Choices, names: readonly string[], depth: 
 export function kindOfType(type: Type): Kind {
   if (type.kind === 'optional') return kindOfType(type.of)
   if (type.kind === 'record') return 'map'
+  if (type.kind === 'union') return 'string'
   return type.kind === 'any' ? 'null' : type.kind
 }
 
@@ -40,6 +42,8 @@ export function valueOfType(choices: Choices, type: Type): Value {
   switch (type.kind) {
     case 'optional':
       return choices.chance(30) ? null : valueOfType(choices, type.of)
+    case 'union':
+      return choices.chance(5) ? 'other' : choices.pick(type.values)
     case 'list':
       return choices.list(4, () => valueOfType(choices, type.of))
     case 'map':
@@ -52,4 +56,23 @@ export function valueOfType(choices: Choices, type: Type): Value {
     default:
       return randomValue(choices, type.kind === 'float' && choices.chance(50) ? 'int' : type.kind, 0)
   }
+}
+
+/** Writes a type as a syntax tree. Some of its parts get a name, which is added to `types`. */
+export function annotationOf(choices: Choices, type: Type, literals: Value[], types: TypeDeclaration[]): TypeNode {
+  const literal = (text: string): Literal => ({ type: 'literal', slot: literals.push(text) - 1, at: 0 })
+  const inner = (part: Type) => annotationOf(choices, part, literals, types)
+  const field = ({ name, type }: Field) => ({
+    ...(choices.chance(20) ? { name: '', quoted: literal(name) } : { name }),
+    type: inner(type),
+    at: 0,
+  })
+  let definition: TypeNode
+  if (type.kind === 'union') definition = { kind: 'union', members: type.values.map(literal) }
+  else if (type.kind === 'record') definition = { kind: 'record', fields: type.fields.map(field) }
+  else definition = 'of' in type ? { kind: type.kind, of: inner(type.of) } : type
+  if (!choices.chance(20)) return definition
+  const name = `T${types.length}`
+  types.push({ name, definition, at: 0, end: 0 })
+  return { kind: 'named', name, at: 0 }
 }
