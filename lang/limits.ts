@@ -33,7 +33,7 @@ export const limits = {
    * Maximum syntax tree depth, summed over all programs in a call chain. Each level uses stack space at run time.
    */
   callNestingMax: 600,
-  /** The type checker's work for one module. Ordinary code needs fewer than 20 steps per token. */
+  /** The type checker's work for one module. Ordinary code needs about two steps per token. */
   typeStepsMax: 3_000_000,
   /**
    * Maximum nesting of brackets, blocks and prefix operators in a program. The parser and all tree walkers are

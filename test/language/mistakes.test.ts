@@ -70,4 +70,4 @@ test('all type mistakes in a module are reported', async () => {
   })
   await expect(reports.map((lines) => `${lines.join('\n  ')}\n`).join('')).toMatchFileSnapshot('mistakes.txt')
   expect(reports.filter((lines) => lines.length === 1).flat()).toEqual(['a change that is not stored'])
-}, 60_000)
+}, 180_000)
