@@ -30,7 +30,7 @@ export const REGRESSIONS: readonly Regression[] = [
   {
     bug: 'a node was removed while it was down, and so were all members that it knew',
     witness: 'removed node knew no remaining member',
-    seed: 781_227_119,
+    seed: 735_100_504,
     nodes: 3,
   },
   {
@@ -54,7 +54,7 @@ export const REGRESSIONS: readonly Regression[] = [
   {
     bug: 'a node caught up from a snapshot in an idle cluster, and never served its history',
     witness: 'decree requested after a snapshot',
-    seed: 781_227_185,
+    seed: 735_100_184,
     nodes: 3,
   },
 ]
