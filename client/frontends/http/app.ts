@@ -8,6 +8,7 @@ import Fastify, {
   type FastifySchema,
   type FastifySchemaCompiler,
 } from 'fastify'
+import { limitLogger } from '../shared/limit-log.ts'
 import type { CallNode } from '../shared/node-channel.ts'
 import type { ServingLog, ServingOptions } from '../shared/options.ts'
 import { SessionPool } from '../shared/session-pool.ts'
@@ -93,6 +94,8 @@ export async function createApp(
     clientErrorHandler: refuseConnection,
   }) as unknown as FastifyInstance
   app.server.maxConnections = options.connectionsMax
+  const onLimit = limitLogger(log, 'rejected an HTTP connection')
+  app.server.on('drop', () => onLimit(`${options.connectionsMax} connections are open`))
   app.server.headersTimeout = limits.headersMs
   if (tls !== null) setUpTls(app, tls, log)
   addConnectionCleanup(app)
