@@ -13,7 +13,7 @@ const MASKS: readonly (readonly [RegExp, string])[] = [
   [/\b3\.[45]\.\d+/g, '3.N.N'],
   // The output lines of `etcdctl endpoint status` and `etcdctl member list`.
   [
-    /^(ADDRESS), [0-9a-f]+, (3\.4\.N), [\d.]+ [kM]?B, (true|false), false, \d+, \d+, \d+/gm,
+    /^(ADDRESS), [0-9a-f]+, (3\.N\.N), [\d.]+ [kM]?B, (true|false), false, \d+, \d+, \d+/gm,
     '$1, ID, $2, SIZE, $3, false, N, N, N',
   ],
   [/^[0-9a-f]+, started, [^,]+, /gm, 'ID, started, NAME, '],

@@ -103,9 +103,6 @@ export function withSession<T>(
   })
 }
 
-/** A write that changes nothing. Running it forces the client to open a session. */
-const NEEDS_SESSION = { text: 'if false { delete "k"; }', parameters: [] }
-
 /**
  * Moves a new cluster past revision 0 by opening a session, which consumes a revision. etcd clients must never see
  * revision 0, because etcd starts at 1 and uses 0 to mean "current".
@@ -115,8 +112,10 @@ async function leaveRevisionZero(
   { session }: PooledSession,
 ): Promise<void> {
   const options = { timeoutMs, signal }
-  let answer = await session.execute({ text: '', parameters: [] }, false, options)
-  if (headerOf(answer).revision === 0n) answer = await session.execute(NEEDS_SESSION, true, options)
+  const empty = { text: EMPTY, parameters: [] }
+  let answer = await session.execute(empty, false, options)
+  // The library opens a session before it sends a call that may write.
+  if (headerOf(answer).revision === 0n) answer = await session.execute(empty, true, options)
   noteRevision(sessions, Number(headerOf(answer).revision))
 }
 

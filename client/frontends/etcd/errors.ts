@@ -15,9 +15,6 @@ export class EtcdError extends Error {
   }
 }
 
-/** Thrown when a request exceeds a limit. The request has had no effect. */
-export class TooLargeError extends EtcdError {}
-
 const PROGRAM_LIMIT = 'a key, value or transaction is too large'
 
 const exceeding = (limit: string, error: EtcdError) => Object.assign(error, { limit })
@@ -32,7 +29,7 @@ export const tooManyOperations = () => exceeding('too many operations', invalid(
 export const invalidSortOption = invalid('invalid sort option')
 export const reservedKey = (prefix: string) => invalid(`keys that start with ${prefix} are reserved for leases`)()
 export const tooLarge = (limit = PROGRAM_LIMIT) =>
-  exceeding(limit, new TooLargeError(status.INVALID_ARGUMENT, 'request is too large'))
+  exceeding(limit, new EtcdError(status.INVALID_ARGUMENT, 'request is too large'))
 export const authenticationFailed = invalid('authentication failed, invalid user ID or password')
 export const permissionDenied = () => new EtcdError(status.PERMISSION_DENIED, 'permission denied')
 export const compacted = () => new EtcdError(status.OUT_OF_RANGE, 'mvcc: required revision has been compacted')

@@ -3,7 +3,7 @@ import { Lru } from '../../../lang/lru.ts'
 import type { RowsQuery } from '../../../proto/gen/decree/v1/store.ts'
 import { type KeyValue, type RangeRequest, RangeRequest_SortTarget as SortTarget } from '../../../proto/gen/etcd.ts'
 import { DecreeError, type ErrorCode } from '../../errors.ts'
-import { type RowsPage, readRows } from '../../history/read.ts'
+import { type Query, type RowsPage, readRows } from '../../history/read.ts'
 import { encodeValue } from '../../value.ts'
 import { type EtcdCall, withSession } from './call.ts'
 import { keyValue } from './entries.ts'
@@ -158,10 +158,7 @@ export class History {
   }
 
   async #query(spans: readonly Span[], options: Partial<RowsQuery>): Promise<RowsPage> {
-    const ranges = spans.map((span) => {
-      const [prefix, , to] = scanOf(span)
-      return { prefix, from: span[0], to: to === null ? '' : span[1] }
-    })
+    const ranges = spans.map(keyRangeOf)
     try {
       return await (this.#isLocal ? readLocally : readConfirmed)(this.#call, { ...options, ranges })
     } catch (error) {
@@ -174,7 +171,23 @@ export class History {
   }
 }
 
-type Query = Parameters<typeof readRows>[1]
+function keyRangeOf(span: Span): Query['ranges'][number] {
+  const [prefix, , to] = scanOf(span)
+  return { prefix, from: span[0], to: to === null ? '' : span[1] }
+}
+
+/** Reads the current entries without using a history. Returns undefined unless a single page contains them all. */
+export async function readWholePage(call: EtcdCall, spans: readonly Span[]): Promise<RowsPage | undefined> {
+  if (spans.length > QUERY_SPANS_MAX) return undefined
+  const query = { ranges: spans.map(keyRangeOf), limit: PAGE_ENTRIES_MAX, needsHistory: false }
+  const page = await readConfirmed(call, query).catch((error: unknown) => {
+    if (!lacksHistory(error)) throw error
+  })
+  call.reserve?.(0)
+  if (page === undefined || page.more) return undefined
+  if (call.needsExactState && page.isExact === false) throw compacted()
+  return page
+}
 
 function readConfirmed(call: EtcdCall, query: Query): Promise<RowsPage> {
   const { timeoutMs, signal } = call

@@ -12,12 +12,12 @@ import { snapshotEntries } from '../../watch/moment.ts'
 import { type EtcdCall, headerAt, headerNow, headerOf, run, type ServiceHandlers, withSession } from './call.ts'
 import { compareAndSwap } from './compare-and-swap.ts'
 import { foundEntry, keyValue } from './entries.ts'
-import { compacted, EtcdError, futureRevision, TooLargeError } from './errors.ts'
+import { compacted, EtcdError, futureRevision } from './errors.ts'
 import { fixed } from './fixed-programs.ts'
-import { History, lacksHistory, revisionOf } from './history.ts'
+import { History, lacksHistory, readWholePage, revisionOf } from './history.ts'
 import { keyOf, storedValue } from './keys.ts'
 import { buildRangeResponse } from './order.ts'
-import { isIn, prefixOf, rangeOf } from './ranges.ts'
+import { isIn, prefixOf, rangeOf, spansOf } from './ranges.ts'
 import { transact } from './transactions.ts'
 import { isSerializable, readSerializably } from './txn-history.ts'
 import type { Operation } from './txn-plan.ts'
@@ -126,27 +126,18 @@ async function readKey(call: EtcdCall, request: RangeRequest): Promise<RangeResp
 async function rangeWithoutHistory(call: EtcdCall, request: RangeRequest): Promise<RangeResponse> {
   if (request.revision > 0n) return rangeIfCurrent(call, request)
   if (request.rangeEnd.length === 0) return readKey(call, request)
-  try {
-    const { header, response } = await runSingleOperation(call, { $case: 'requestRange', value: request })
-    if (response?.$case !== 'responseRange') throw unexpectedResponse('a range')
-    return { ...response.value, header }
-  } catch (error) {
-    if (!(error instanceof TooLargeError)) throw error
-    return readLargeRange(call, request)
-  }
+  const keys = rangeOf(request.key, request.rangeEnd)
+  const { revision, entries } = (await readWholePage(call, spansOf(keys))) ?? (await readSnapshot(call, prefixOf(keys)))
+  const found = entries.filter(({ key }) => isIn(keys, key)).map((entry) => keyValue(entry.key, entry))
+  return { header: headerAt(revision), ...buildRangeResponse(request, found, BigInt(found.length)) }
 }
 
-/** Reads a range from a snapshot. This is the fallback when reading the range in one program would exceed a limit. */
-function readLargeRange(call: EtcdCall, request: RangeRequest): Promise<RangeResponse> {
-  const keys = rangeOf(request.key, request.rangeEnd)
+/** Reads a prefix from a watch's snapshot. Without a history, several pages would not show a single revision. */
+function readSnapshot(call: EtcdCall, prefix: string): ReturnType<typeof snapshotEntries> {
   const { timeoutMs, signal } = call
-  return withSession(call, async ({ session }) => {
-    const ask: Parameters<typeof snapshotEntries>[1] = (program) =>
-      session.execute(program, false, { timeoutMs, signal })
-    const { revision, entries } = await snapshotEntries(session, ask, prefixOf(keys))
-    const found = entries.filter(({ key }) => isIn(keys, key)).map((entry) => keyValue(entry.key, entry))
-    return { header: headerAt(revision), ...buildRangeResponse(request, found, BigInt(found.length)) }
-  })
+  return withSession(call, ({ session }) =>
+    snapshotEntries(session, (program) => session.execute(program, false, { timeoutMs, signal }), prefix),
+  )
 }
 
 /** Reads a range from a server that keeps no history. Fails unless the requested revision is the current one. */

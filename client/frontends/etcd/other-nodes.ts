@@ -1,6 +1,6 @@
 import { lifecycleOf } from '../../../lang/keys.ts'
 import { DecreeError } from '../../errors.ts'
-import { type RowsPage, readRows } from '../../history/read.ts'
+import { type Query, type RowsPage, readRows } from '../../history/read.ts'
 import { dialGrpc } from '../../session/grpc.ts'
 import { Session } from '../../session/session.ts'
 import { withoutMembers } from '../shared/node-channel.ts'
@@ -18,7 +18,7 @@ const connections = new Map<string, { readonly session: Session; uses: number }>
  * Reads a page at a revision that this node's history lacks, for example after a restart. Rejects with a compaction
  * error if no other member returns the page.
  */
-export async function readFromOtherNodes(call: EtcdCall, query: Parameters<typeof readRows>[1]): Promise<RowsPage> {
+export async function readFromOtherNodes(call: EtcdCall, query: Query): Promise<RowsPage> {
   const { sessions, token, signal } = call
   const { id, members } = await sessions.admission.status(token)
   const options = { timeoutMs: Math.min(NODE_TIMEOUT_MS, Math.ceil(call.timeoutMs / (members.length || 1))), signal }

@@ -12,7 +12,6 @@ test("the etcd port does not repeat a slow request under another member's addres
   const callNode = vi.fn((call) => new ServedThreadCall(call).sendMetadata(greeting))
   const pool = new SessionPool({ servers, tls: null }, callNode, { isEtcd: true })
   onTestFinished(() => pool.close())
-  vi.spyOn(pool.admission, 'check').mockResolvedValue()
   const read = pool.with('', ({ session }) => readRows(session, { ranges: [] }, { timeoutMs: 400 }))
   await expect(read).rejects.toMatchObject({ outcome: 'none' })
   expect(callNode).toHaveBeenCalledOnce()

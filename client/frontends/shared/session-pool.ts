@@ -137,7 +137,9 @@ export class SessionPool {
   }
 
   async #validateAndConnect(token: string): Promise<PoolEntry> {
-    await this.admission.check(token)
+    // The node also checks the token when we connect. The early check keeps a flood of different invalid tokens out of
+    // the pool, and protects `admit`, which the etcd port does not use.
+    if (token !== '' || !this.#isEtcd) await this.admission.check(token)
     // A concurrent request with the same token may have connected first.
     return this.#entries.get(token) ?? this.#connect(token)
   }
