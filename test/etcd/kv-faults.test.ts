@@ -7,6 +7,7 @@ import { readRows } from '../../client/history/read.ts'
 import { encodeProgram } from '../../client/program/program.ts'
 import type { ProgramResult } from '../../client/session/call.ts'
 import { encodeValue } from '../../client/value.ts'
+import { needsHistory } from '../../node/api/rows.ts'
 import type { Program } from '../../proto/gen/decree/v1/store.ts'
 import { Compare_CompareTarget as Target } from '../../proto/gen/etcd.ts'
 import { type FreshNode, startFreshNode } from '../conformance/fresh-node.ts'
@@ -39,7 +40,7 @@ function callWith(
     intercept('$case' in sent ? { text: '', parameters: [], rows: sent.value } : sent, (changed) =>
       node.session.execute(changed, mayWrite),
     )
-  const use = (act: (pooled: object) => unknown) => act({ session: { execute } })
+  const use = (act: (pooled: object) => unknown) => act({ session: { execute, routes: node.session.routes } })
   const sessions = {
     admission: { status: async () => ({ members: [] }) },
     with: (_: string, act: () => unknown) => use(act),
@@ -51,8 +52,13 @@ function callWith(
 
 const keysOf = ({ kvs }: { readonly kvs: readonly { readonly key: Buffer }[] }) => kvs.map(({ key }) => `${key}`)
 
-describe('on a server that keeps no history', () => {
-  const call = callWith((program, execute) => execute({ ...program, rows: undefined }))
+describe.each([
+  ['keeps no history', needsHistory],
+  ['does not know range reads', () => true],
+])('on a server that %s', (_, isIgnored) => {
+  const call = callWith((program, execute) =>
+    execute(program.rows && isIgnored(program.rows) ? { ...program, rows: undefined } : program),
+  )
 
   test('a range with a limit returns keys in byte order', async () => {
     await fill()

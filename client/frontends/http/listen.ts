@@ -67,7 +67,6 @@ function forwardConnection(socket: Socket, server: Server): void {
     // A server counts only the connections that it accepted itself. To account for this socket, lower the server's
     // limit by one until the socket closes. The limit must not reach 0, which means unlimited.
     if (open >= server.maxConnections || server.maxConnections === 1) {
-      server.emit('drop')
       socket.destroy()
       server.emit('drop')
       return
