@@ -50,6 +50,9 @@ const GRAMMAR: Readonly<Record<string, readonly string[]>> = Object.fromEntries(
     U: 'r~q~V~_r~same(U)~{n: I, s: T, l: L}~(U ?? U)',
     C: 'c~V~P == null~P != null~P != null~(C && C)~(C || C)~!(C)~I < I~T == T~P == P~s in m~T in ["a", "b"]~type(V) == "int"~type(V) == "string"',
     X: 'null~I~T~L~M~U~(C)~(C ? X : X)',
+    // `K` establishes a fact and relies on it, and `W` may invalidate the fact in between.
+    K: 'if m[s] != null { W W put "k" m[s] * 2; }~if r.o != null { W W put "k" len(r.o); }~_a = 1; for n in l { put "k" _a * 2; W W }~_b = _a != null; W if _b { put "k" _a; }',
+    W: '_a = P;~r.o = t;~s = "n";~m = {};~r = q ?? r;~m[T] = o;~_a = X;',
     B: 'V = X;~V = X;~V = I;~V = T;~o = I;~t = T;~s = T;~V += X;~V.n = X;~V[T] += I;~m[T] = I;~m = M;~r.o = T;~_r.o = T;~_r.l += L;~_r = U;~_l = append(_l, I);~put "k" X;~if C { B B }~if C { B } else { B }~if P == null { P = X; }~for V in L { B if C { break; } B }~for s, V in M { B if C { continue; } B }~if c { need(C); B }',
   }).map(([symbol, forms]) => [symbol, forms.split('~')]),
 )
@@ -128,7 +131,7 @@ test('a program without any that passes the checker has no type errors, and its 
     const random = new Random(seed)
     const n = seed % RESULTS.length
     const [type, symbol] = RESULTS[n]!
-    const body = Array.from({ length: 12 }, () => expand('B', random)).join(' ')
+    const body = Array.from({ length: 12 }, () => expand(random.chance(0.25) ? 'K' : 'B', random)).join(' ')
     const ends = Array.from({ length: 4 }, () => `return ${expand(symbol, random, 2)};`).join(' ')
     const laidOut = accepted(
       `${TYPES} ${HELPERS} export program main(${PARAMETERS}): ${type} { _a = o; _b = s; _r: R = r; _l: [float] = l; ${body} ${ends} abort 0; }`,
