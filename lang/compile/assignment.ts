@@ -28,6 +28,8 @@ export function compileAssignment(assignment: Assignment, scope: Scope): (frame:
   const type = scope.declaration?.variables.get(name)
   const declared: Expectation | undefined = type && { type, subject: abbreviate(name), at, undeclared: 'keep' }
   const checked = (whole: Value, frame: Frame): Value => (declared ? conform(whole, declared, frame.spend) : whole)
+  const checkedItems = (items: readonly Value[], path: readonly Value[], first: number, frame: Frame) =>
+    declared ? items.map((item, index) => conformPart(item, [...path, first + index], declared, frame.spend)) : items
   const isInPlace = isInPlaceCall(assignment) && !scope.routines?.has(assignment.value.name)
   const evaluate = isInPlace ? compileInPlaceCall(assignment, slot, compile, declared) : compile(value)
   if (operator === '=' && steps.length === 0) {
@@ -55,9 +57,7 @@ export function compileAssignment(assignment: Assignment, scope: Scope): (frame:
         frame.variables[slot] = checked(changed(old, right, frame), frame)
       else {
         frame.step(at)
-        const added = declared
-          ? more.map((item, index) => conformPart(item, [list.length + index], declared, frame.spend))
-          : more
+        const added = checkedItems(more, [], list.length, frame)
         assignOwned(frame, slot, joinLists(list, added, at, frame.spend, isOwned(frame, slot)))
       }
     }
@@ -79,11 +79,22 @@ export function compileAssignment(assignment: Assignment, scope: Scope): (frame:
           ? memberOf(holder, String(key), at, frame.spend)
           : elementOf(holder, key, at, frame.spend)
     }
-    let built = changed(old, right, frame)
+    const list = declared && operator === '+=' ? opened(old) : null
+    const more = isList(list) ? opened(right) : null
+    const added =
+      isList(list) && isList(more)
+        ? checkedItems(
+            more,
+            path.map(({ key }) => key),
+            list.length,
+            frame,
+          )
+        : null
+    let built = changed(old, added ?? right, frame)
     // A container that is created implicitly may lack required fields, so it belongs to the changed part.
     const changedDepth = declared && (holders.includes(EMPTY_MAP) ? holders.indexOf(EMPTY_MAP) : path.length)
     for (const { key, at } of path.toReversed()) {
-      if (declared && holders.length === changedDepth)
+      if (declared && added === null && holders.length === changedDepth)
         built = conformPart(
           built,
           path.slice(0, changedDepth).map((step) => step.key),

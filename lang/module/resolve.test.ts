@@ -33,6 +33,11 @@ it('builds a long typed list within the cost limit', () => {
   expect(run('l: [int] = []; for n in range(4000) { l += [n]; l = append(l, n); } return len(l);')).toBe(8_000n)
 })
 
+it('checks only the new elements of a list inside a typed variable', () => {
+  expect(run('x: {a: [{n: int}]} = {a: []}; for n in range(600) { x.a += [{n: n}]; } return len(x.a);')).toBe(600n)
+  expect(() => run('x: {a: [int]} = {a: [1]}; x.a += ["b"];')).toThrow('x.a[1] must be int')
+})
+
 it('does not confuse cached programs whose types differ only in their strings', () => {
   const cache = new ProgramCache(1_000_000)
   const call = (type: string) =>
