@@ -1,3 +1,4 @@
+import { TYPES_KEY } from '../../proto/wire/entries-format.ts'
 import { ACCESS_KEY } from '../access/index.ts'
 import type { HeldStatus, NodeStatus } from '../api/index.ts'
 import { GRANTS_KEY, SUMMARY_PREFIX } from '../codec/modules.ts'
@@ -115,5 +116,9 @@ function collectionDelayOf({ core, config }: Engine, nowMs: number): HeldStatus[
 function countHiddenEntries(view: ReadView): number {
   const tokens = view.isSecured && view.get(ACCESS_KEY) !== undefined ? 1 : 0
   if (!view.hasModules) return tokens
-  return tokens + (view.get(GRANTS_KEY) === undefined ? 0 : 1) + 2 * [...view.scan(SUMMARY_PREFIX, '')].length
+  return (
+    tokens +
+    [GRANTS_KEY, TYPES_KEY].filter((key) => view.get(key) !== undefined).length +
+    2 * [...view.scan(SUMMARY_PREFIX, '')].length
+  )
 }

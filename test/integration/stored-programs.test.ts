@@ -14,6 +14,7 @@ import { compileModule } from '../../lang/module/module.ts'
 import { PLAIN_CREDENTIALS } from '../../proto/transport/channel.ts'
 import { type NodeWithFrontends, startWithFrontends } from '../support/frontends.ts'
 import { responseChecker } from '../support/openapi.ts'
+import { statusOf } from '../support/status.ts'
 
 const SHOP = `module shop;
 export program echo(code: string, label: string?, extra: any?): [any] { return [code, label, extra]; }
@@ -58,6 +59,14 @@ async function http(token: string, request: string, payload?: object, key?: stri
   expect(contradiction({ method, url, status, body, contentType: `${response.headers['content-type']}` })).toBeNull()
   return { status, body: response.json() }
 }
+
+it('does not count a module with named types as keys', async () => {
+  const fresh = await startWithFrontends()
+  onTestFinished(() => fresh.stop())
+  await fresh.admin.modules.deploy('module m; type N = int; export program f(): N { return 1; }')
+  await fresh.db.put('only', 1)
+  expect((await statusOf(fresh.address, true)).held?.entries).toBe(1)
+})
 
 describe('the command line', () => {
   it('deploys, lists, shows and removes a module', async () => {

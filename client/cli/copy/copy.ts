@@ -1,6 +1,6 @@
 import { createHash } from 'node:crypto'
 import type { BackupEntry, BackupPiece, BackupState } from '../../../proto/gen/decree/v1/store.ts'
-import { MODULE_KEY_PREFIX } from '../../../proto/wire/entries-format.ts'
+import { MODULE_KEY_PREFIX, TYPES_KEY } from '../../../proto/wire/entries-format.ts'
 import { flattenChunks, mergeJoin } from '../../admin/backup/entries.ts'
 import { formatEntry } from '../../admin/backup/format.ts'
 import {
@@ -170,8 +170,8 @@ export async function verifyCopy(
   return { changed, wrong }
 }
 
-/** The keys of the hidden entries that store access tokens and their grants. */
-const TOKEN_KEYS: ReadonlySet<string> = new Set(['\0access', `${MODULE_KEY_PREFIX} grants`])
+/** The keys of the hidden entries that store access tokens or mark a feature as used. */
+const UNCOMPARED_KEYS: ReadonlySet<string> = new Set(['\0access', `${MODULE_KEY_PREFIX} grants`, TYPES_KEY])
 
 function isCopied(
   entry: BackupEntry | undefined,
@@ -181,7 +181,7 @@ function isCopied(
 ): boolean {
   // Access tokens can differ even after a correct copy: the target may have kept its own tokens, or stored the copied
   // ones at a new revision. Just check that the source's tokens have not changed since the snapshot.
-  if (TOKEN_KEYS.has((entry ?? copy)?.key ?? '')) return (entry?.revision ?? 0) <= revision
+  if (UNCOMPARED_KEYS.has((entry ?? copy)?.key ?? '')) return (entry?.revision ?? 0) <= revision
   return (
     entry !== undefined &&
     copy !== undefined &&
