@@ -124,7 +124,6 @@ function dependentResult(
     case 'set':
       return operations.withElement(first, second, third, at)
     case 'unset': {
-      if (onlyString(second) !== undefined) operations.element(first, second, at)
       const open = relations.mapCases(first, (one) => [{ ...one, declared: undefined }])
       return operations.withElement(open, second, ABSENT, at)
     }

@@ -47,6 +47,7 @@ it.each([
   ['has = o != null; o = m[s]; if has { return -o; }', 'may be null'],
   ['a = 1; for x in xs { put x a * 2; a = x; }', 'but may be string'],
   ['a = 1; for x in xs { a = x; if n > 0 { break; } a = 2; } return -a;', 'but may be string'],
+  ['if (o ?? 0) >= 0 { return -o; }', 'may be null'],
   ['return upper(n);', 'argument 1 of upper(s) must be string'],
   ['return sum(xs);', 'each element in argument 1 of sum(list)'],
   ['return sort([u], "seat");', 'User has no field "seat"'],
@@ -83,6 +84,11 @@ it.each([
   'for x in xs { c = m[x]; if c == null { continue; } put x c * 2; }',
   'for name, count in [[s, n], ["b", 2]] { put name count * 2; }',
   'x = n > 0 ? s : n; if type(x) == "string" { return len(x); } return -x;',
+  'if (v?.seats ?? 0) > 0 { return v.name; }',
+  'if (m[s] ?? 0) < 1 { return; } m[s] -= 1; return m;',
+  'w: {ok: bool, n: int}? = get "k"; if w?.ok ?? false { return w.n; }',
+  'if s == t { return len(t); }',
+  'w: User = get "k"; w = unset(w, "legacy"); take(w);',
   'x = n; x = str(x); return x + s;',
   'x = []; for _ in xs { x = [x]; } return x;',
   'for k, _ in scan "a/" after t limit n { delete k; }',
@@ -113,6 +119,11 @@ it('reports a module that needs too many steps', () => {
   })
   onTestFinished(() => spy.mockRestore())
   expect(findingsOf('return n;')).toEqual([expect.stringContaining('typeStepsMax')])
+})
+
+it('counts the length of a path toward the limit', () => {
+  const body = `x = get "k"; c = x["${'a'.repeat(40_000)}"].a.b.c.d.e == 1; ${'if c {}'.repeat(200)}`
+  expect(findingsOf(body)).toEqual([expect.stringContaining('typeStepsMax')])
 })
 
 describe('the work grows linearly', () => {

@@ -327,10 +327,21 @@ export class Expressions {
     if (operator !== '==' && operator !== '!=') {
       for (const type of [a, b, this.#relations.join(a, b)])
         this.#operations.ordered(type, `an operand of ${operator}`, at)
-      return [NO_CHANGES, NO_CHANGES]
+      // If `(x ?? 0) > 0` holds, `x` is not null.
+      const [value, fallback] = defaulted(left)
+      const [one, other] = [this.position(fallback), this.position(right)]
+      if (value === undefined || one === undefined || other === undefined) return [NO_CHANGES, NO_CHANGES]
+      const holdsForNull = operator.includes(one < other ? '<' : one > other ? '>' : '=')
+      const outcomes: Outcomes = [this.#assume(value, NOT_NULL, scope), NO_CHANGES]
+      return holdsForNull ? swapped(outcomes) : outcomes
     }
     this.#operations.comparable(a, b, at)
-    const [node, type, other] = left.type === 'literal' || left.type === 'constant' ? [right, b, a] : [left, a, b]
+    const [node, type, other] =
+      left.type === 'literal' ||
+      left.type === 'constant' ||
+      (right.type !== 'constant' && caseOf(b, 'null') && !caseOf(a, 'null'))
+        ? [right, b, a]
+        : [left, a, b]
     if ([left, right].some((side) => side.type === 'constant' && side.value === null) && this.#isNeverNull(node, type))
       this.#operations.report(at, `${describe(type)} never equals null${NULL_TESTS.get(node.type) ?? ''}`)
     const outcomes: Outcomes = this.#operations.findings.has(at)
@@ -407,6 +418,9 @@ export class Expressions {
     const type = this.#types.get(node) ?? ANY
     if (allowed === ANY || type.length === 0) return NO_CHANGES
     if (this.#relations.restrict(type, allowed).length === 0) return null
+    const [value, fallback] = defaulted(node)
+    if (value && fallback?.type === 'constant' && allowed === (fallback.value === false ? TRUE : FALSE))
+      return this.#assume(value, allowed, scope)
     const inner = scope.branch()
     this.facts.narrow(this.facts.placeOf(node), allowed, inner)
     if (node.type === 'path' && !caseOf(allowed, 'null')) {
@@ -431,6 +445,11 @@ const NULL_TESTS: ReadonlyMap<Expression['type'], string> = new Map([
 function typeOfConstant(value: Value): Inferred {
   if (typeof value === 'string') return [{ kind: 'string', values: new Set([value]) }]
   return typeof value === 'boolean' ? BOOL : typeof value === 'bigint' ? INT : [{ kind: typeName(value) }]
+}
+
+/** Splits `value ?? fallback` into its operands. Returns an empty list for any other expression. */
+function defaulted(node: Expression): readonly Expression[] {
+  return node.type === 'logic' && node.operator === '??' && node.operands.length === 2 ? node.operands : []
 }
 
 function swapped([ifTrue, ifFalse]: Outcomes): Outcomes {

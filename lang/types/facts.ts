@@ -61,6 +61,7 @@ export class Facts {
       step.type === 'index' && constant === undefined
         ? this.#describe(step.index)
         : { text: `.${constant}`, inputs: [] }
+    this.#relations.spend(1 + ((place.key.length + text.length) >> 4))
     const path = [...place.path, text]
     return { key: JSON.stringify(path), path, inputs: [...place.inputs, ...inputs] }
   }

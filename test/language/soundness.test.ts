@@ -48,7 +48,7 @@ const GRAMMAR: Readonly<Record<string, readonly string[]>> = Object.fromEntries(
     L: 'l~V~_l~[]~r.l~[I, I]~(L + L)~append(L, I)~sort(L)~values(M)~remove(L, P)~[I for V in L if C]~sort([U, U], "n")',
     M: 'm~V~{}~{n: I}~{(T): I}~set(M, T, I)~unset(M, T)~merge(M, M)',
     U: 'r~q~V~_r~same(U)~{n: I, s: T, l: L}~(U ?? U)',
-    C: 'c~V~P == null~P != null~P != null~(C && C)~(C || C)~!(C)~I < I~T == T~P == P~s in m~T in ["a", "b"]~type(V) == "int"~type(V) == "string"',
+    C: 'c~V~P == null~P != null~P != null~(C && C)~(C || C)~!(C)~I < I~(P ?? 0) > 0~(P ?? 1) <= 1~(V ?? false)~T == T~P == P~s in m~T in ["a", "b"]~type(V) == "int"~type(V) == "string"',
     X: 'null~I~T~L~M~U~(C)~(C ? X : X)',
     // `K` establishes a fact and relies on it, and `W` may invalidate the fact in between.
     K: 'if m[s] != null { W W put "k" m[s] * 2; }~if r.o != null { W W put "k" len(r.o); }~_a = 1; for n in l { put "k" _a * 2; W W }~_b = _a != null; W if _b { put "k" _a; }',
