@@ -70,7 +70,8 @@ export async function useLibrary(servers: readonly string[]): Promise<readonly u
   const scanned: ScanOptions = { limit: 2, ...call }
   for await (const entry of db.scan('', scanned)) found.push(entry)
   const ended: Ended | DecreeError = await db.outcome('1-1', call).catch((error: DecreeError) => error)
-  const error: unknown = await db.run('put "n" ;').catch((failure: unknown) => failure)
+  // A write would have the outcome `unknown` if a slow leader made the client send a second copy.
+  const error: unknown = await db.run('total = ;').catch((failure: unknown) => failure)
   if (!(error instanceof DecreeError)) throw error
   const code: ErrorCode = error.code
   const outcome: Outcome = error.outcome
