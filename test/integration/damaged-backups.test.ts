@@ -108,7 +108,9 @@ it.each([false, true])('a stream gets a complete backup from the sound node (ski
 
 it('a directory is read only once its node has stopped, and skipped tokens cause a warning', async () => {
   const node = await startFilled()
-  await node.admin.tokens.add({ name: 'operator', admin: true })
+  const { secret } = await node.admin.tokens.add({ name: 'operator', admin: true })
+  // A backup moves the token into the data file.
+  await administer({ servers: [node.address], token: secret }).backup(file)
   expect(await salvage(node.dataDir)).toMatchObject({ status: 1, stderr: expect.stringContaining('in use') })
   await node.stop()
   garbleData(node.dataDir, 'operator')

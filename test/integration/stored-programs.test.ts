@@ -65,6 +65,8 @@ it('does not count a module with named types as keys', async () => {
   onTestFinished(() => fresh.stop())
   await fresh.admin.modules.deploy('module m; type N = int; export program f(): N { return 1; }')
   await fresh.db.put('only', 1)
+  // A node responds before it merges a write. The second write starts only after that merge.
+  await fresh.db.put('only', 2)
   expect((await statusOf(fresh.address, true)).held?.entries).toBe(1)
 })
 
