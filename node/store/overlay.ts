@@ -100,7 +100,7 @@ export interface Frozen<T> {
   readonly size: number
   /**
    * The rows in key order. Neighbouring keys share disk pages, so this order writes each page only once. `isStored`
-   * says whether the disk has a live row for the key.
+   * is true for a tombstone whose key has a live row on disk.
    */
   readonly inOrder: Iterable<{ readonly key: string; readonly value: T; readonly isStored: boolean }>
 }
@@ -164,7 +164,7 @@ class Generation<T> {
   }
 
   *#withStored(rows: Iterable<Keyed<T>>): Frozen<T>['inOrder'] {
-    for (const [key, value] of rows) yield { key, value, isStored: this.stored.has(key) }
+    for (const [key, value] of rows) yield { key, value, isStored: this.#isDead(value) && this.stored.has(key) }
   }
 
   #keys(areDead: boolean): SortedKeys {

@@ -23,8 +23,10 @@ interface Block {
 /** The keys and checksums of one table, as blocks in key order. */
 export type Listing = readonly Block[]
 
-function indexOf(listing: Listing, key: Uint8Array): number {
+/** Finds the key's block. The block at index `guess` is tried first. */
+function indexOf(listing: Listing, key: Uint8Array, guess = listing.length): number {
   const text = latin1Of(key)
+  if (text < (listing[guess + 1]?.low ?? '') && (listing[guess] as Block).low <= text) return guess
   return Math.max(0, partitionPoint(listing, ({ low }) => low <= text) - 1)
 }
 
@@ -56,6 +58,8 @@ export class Manifest {
   #shared = new Set<Table>()
   /** The blocks that have changed since `takeChanges`. A later element replaces an earlier one with the same `low`. */
   readonly #changed = new Set<Block>()
+  /** The block of the previous `set`. A checkpoint writes in key order, so the next key is often in the same block. */
+  #lastIndex = 0
   #sum = 0
   #generation = 0
 
@@ -95,7 +99,8 @@ export class Manifest {
   set(table: Table, key: Uint8Array, checksum: number | undefined): void {
     if (this.#shared.delete(table)) this.#blocks[table] = [...this.#blocks[table]]
     const blocks = this.#blocks[table]
-    const index = indexOf(blocks, key)
+    const index = indexOf(blocks, key, this.#lastIndex)
+    this.#lastIndex = index
     const old = blocks[index] as Block
     const place = seek(old.items, key)
     if (place.checksum === checksum) return
