@@ -20,6 +20,7 @@ export type { Finding, FindingCode, Severity } from './admin/doctor/finding.ts'
 export type { HandOff } from './admin/hand-off.ts'
 export type { Member, MemberList } from './admin/member-list.ts'
 export type { ChangeMembersOptions, MembersChange } from './admin/members.ts'
+export type { MigrateOptions, Migration } from './admin/migration/migrate.ts'
 export type {
   AdminModules,
   DeployedModule,
@@ -32,4 +33,4 @@ export type {
 export type { PrefixDifferences, PrefixMode, PrefixRestore, PrefixRestored } from './admin/prefix/restore.ts'
 export type { Readiness } from './admin/ready-to-stop.ts'
 export type { ClusterStatus, NodeStatus } from './admin/status.ts'
-export type { AddedToken, NewToken, Token } from './admin/tokens.ts'
+export type { AddedToken, NewToken, Token, TokenRights } from './admin/tokens.ts'

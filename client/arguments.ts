@@ -26,7 +26,9 @@ export function validateCallOptions(options: unknown, what: string): void {
   const given = checkObject(options, what)
   for (const [name, meant] of MISNAMED_OPTIONS)
     if (given[name] !== undefined && given[meant] === undefined) warn(name, meant)
-  const { timeoutMs, signal } = given
+  const { timeoutMs, signal, dryRun } = given
+  // Ignoring this option would commit a change that the caller only wanted to try.
+  if (dryRun) throw invalid('only run, call and migrate have the option dryRun')
   if (timeoutMs !== undefined) checkTimeout(timeoutMs)
   if (signal !== undefined && !isSignal(signal)) throw invalid(`signal is ${kindOf(signal)}; it must be an AbortSignal`)
 }

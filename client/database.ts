@@ -12,6 +12,7 @@ import { elect, type Leader, type LeaderOptions, leaders } from './lock/election
 import { type Lock, lock, tryLock } from './lock/lock.ts'
 import type { LockOptions } from './lock/options.ts'
 import type { LockStore } from './lock/place.ts'
+import { type DryRunOption, type DryRunResult, decodeDryRun, requestText } from './program/dry-run.ts'
 import { checkKeys, Entries } from './program/entries.ts'
 import { callText, definedArguments, type ModuleProgram, withProgramName } from './program/named.ts'
 import { NoteWarnings, type NoteWarningsOption } from './program/note-warnings.ts'
@@ -108,7 +109,15 @@ export class Database implements AsyncDisposable {
    *
    * `run<number>(…)` types the result's `value` as `number` without checking it. A second type argument, as in
    * `run<number, string>(…)`, types the `value` of an aborted result.
+   *
+   * With `dryRun: true`, nothing is committed, and the result lists the writes that the program would make.
    */
+  run(program: Program, options: RunOptions & DryRunOption): Promise<DryRunResult>
+  run<P extends object>(
+    text: string,
+    parameters: StorableParameters<P>,
+    options: RunOptions & DryRunOption,
+  ): Promise<DryRunResult>
   run<Returned extends Value = Value, Aborted extends Value = Returned>(
     program: Program,
     options?: RunOptions,
@@ -119,7 +128,7 @@ export class Database implements AsyncDisposable {
     parameters?: StorableParameters<P>,
     options?: RunOptions,
   ): Promise<Result<Returned, Aborted>>
-  run(program: Program | string, second?: Parameters | RunOptions, third?: RunOptions): Promise<Result> {
+  run(program: Program | string, second?: Parameters | RunOptions, third?: RunOptions): Promise<Result | DryRunResult> {
     const isText = typeof program === 'string'
     const text = isText ? program : program?.text
     if (typeof text !== 'string') {
@@ -127,7 +136,7 @@ export class Database implements AsyncDisposable {
     }
     const parameters = isText ? (second as Parameters | undefined) : program.parameters
     const options = isText ? third : (second as RunOptions | undefined)
-    return this.#call('run', () => this.#run(text, parameters, options), text)
+    return this.#call('run', () => this.#runOrTry(text, parameters, options), text)
   }
 
   /**
@@ -144,16 +153,21 @@ export class Database implements AsyncDisposable {
    * Throws `DecreeError` on failure. An `abort` in the program is not a failure: it produces a result with the status
    * `aborted`.
    */
+  call(program: string | ModuleProgram, args: object, options: CallOptions & DryRunOption): Promise<DryRunResult>
   call<Returned = Value>(
     program: string | ModuleProgram,
     args?: object,
     options?: CallOptions & NoteWarningsOption,
   ): Promise<CallResult<Returned>>
-  async call(program: string | ModuleProgram, args: object = {}, options?: CallOptions): Promise<CallResult | Result> {
+  async call(
+    program: string | ModuleProgram,
+    args: object = {},
+    options?: CallOptions,
+  ): Promise<CallResult | Result | DryRunResult> {
     const text = callText(program)
     const parameters = definedArguments(args)
     rejectAt(options, 'call')
-    return await this.#call('call', () => this.#run(text, parameters, options), text)
+    return await this.#call('call', () => this.#runOrTry(text, parameters, options), text)
   }
 
   /**
@@ -481,6 +495,25 @@ export class Database implements AsyncDisposable {
 
   #transact<T>(work: (tx: Transaction) => T | Promise<T>, options?: CallOptions): Promise<T> {
     return transact(createRequester(this.#session), this.#conflicts, work, options)
+  }
+
+  #runOrTry(
+    text: string,
+    parameters?: Parameters,
+    options?: RunOptions & Partial<DryRunOption>,
+  ): Promise<Result | DryRunResult> {
+    return options?.dryRun ? this.#dryRun(text, parameters, options) : this.#run(text, parameters, options)
+  }
+
+  async #dryRun(text: string, parameters: Parameters | undefined, options: RunOptions): Promise<DryRunResult> {
+    validateCallOptions({ ...options, dryRun: false }, OPTIONS)
+    rejectAt(options, 'run')
+    try {
+      const program = encodeProgram(requestText(text, true), parameters, options.reads === false)
+      return decodeDryRun(await this.#session.execute(program, false, options))
+    } catch (error) {
+      throw withProgramName(explainUnused(error, text), text)
+    }
   }
 
   async #run(text: string, parameters?: Parameters, options?: RunOptions): Promise<Result> {

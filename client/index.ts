@@ -18,6 +18,7 @@ export type { LoadEntries, LoadEntry, LoadOptions, LoadProgress } from './load/o
 export type { Leader, LeaderOptions } from './lock/election.ts'
 export type { Lock } from './lock/lock.ts'
 export type { LockOptions } from './lock/options.ts'
+export type { DryRunEntry, DryRunOption, DryRunResult, DryRunWrite } from './program/dry-run.ts'
 export type { ModuleOptions, ModuleProgram } from './program/named.ts'
 export type { NoteWarningsOption } from './program/note-warnings.ts'
 export { type Parameters, type Program, program, type RunOptions } from './program/program.ts'

@@ -76,6 +76,8 @@ export class TokenError extends Error {
   readonly at: number | undefined
   readonly limit: LimitDetails | undefined
   parameter: string | undefined
+  /** The calls between a module's programs that led to the error, outermost first. */
+  readonly calls: { readonly name: string; readonly at: number }[] = []
 
   constructor(code: LanguageErrorCode, sentence: string, at: number | undefined, limit?: LimitDetails) {
     super(sentence)

@@ -158,7 +158,7 @@ export class BoundProgram implements Program {
   }
 
   #toLanguageError(error: TokenError): LanguageError {
-    error.message = this.#compiled.entry?.prefixWithName(error.message, error.at) ?? error.message
+    error.message = this.#compiled.entry?.prefixWithName(error, this.text) ?? error.message
     return languageError(error, this.text, false)
   }
 

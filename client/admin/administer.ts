@@ -7,6 +7,7 @@ import type { CallOptions } from '../session/call.ts'
 import { type Backup, backUp, restoreInto } from './backup/backup.ts'
 import type { OnEntries } from './backup/restore.ts'
 import { cancellable } from './cancellable.ts'
+import { withCluster } from './diagnosis.ts'
 import { type Examination, examine } from './doctor/examine.ts'
 import type { ClusterAccess } from './fetch-status.ts'
 import { type HandOff, handOff } from './hand-off.ts'
@@ -14,13 +15,23 @@ import { fetchStatusAwaitingLeader } from './leader-client.ts'
 import { type MemberList, membersOf } from './member-list.ts'
 import type { RequestedChange } from './member-plan.ts'
 import { type ChangeMembersOptions, changeMembers, type MembersChange } from './members.ts'
+import { createMigrator, type Migrator } from './migration/migrate.ts'
 import { type AdminModules, administerModules } from './modules/modules.ts'
 import { sendToLeader } from './modules/transports.ts'
 import { withBulkRunner } from './prefix/programs.ts'
 import { type PrefixMode, type PrefixRestored, restorePrefixFrom } from './prefix/restore.ts'
 import { type Readiness, readyToStop } from './ready-to-stop.ts'
 import { type ClusterStatus, statusOf } from './status.ts'
-import { type AddedToken, addToken, listTokens, type NewToken, revokeToken, type Token } from './tokens.ts'
+import {
+  type AddedToken,
+  addToken,
+  listTokens,
+  type NewToken,
+  revokeToken,
+  type Token,
+  type TokenRights,
+  updateToken,
+} from './tokens.ts'
 
 /** Which cluster to administer, and how to reach it. */
 export interface AdminOptions extends AccessOptions {
@@ -82,7 +93,7 @@ export interface BackupOptions extends RestoreOptions {
  *
  * The error's `outcome` indicates whether the change may have been applied anyway.
  */
-export interface Admin {
+export interface Admin extends Migrator {
   /**
    * Describes the cluster and each node. Nodes that do not respond within `timeoutMs` (default 2,000) are reported as
    * unreachable.
@@ -143,6 +154,8 @@ export interface AdminTokens {
    * Adds a token and returns its secret. Once the first token is added, every request to the cluster requires a token.
    */
   add(token: NewToken, options?: CallOptions): Promise<AddedToken>
+  /** Replaces all rights of a token. Its secret and expiry time stay the same. */
+  update(name: string, rights: TokenRights, options?: CallOptions): Promise<Pick<AddedToken, 'unmatchedGrants'>>
   /** Revokes a token and closes the connections that use it. */
   revoke(name: string, options?: CallOptions): Promise<void>
 }
@@ -185,11 +198,13 @@ export function administer(...args: readonly ConnectArgument<AdminOptions>[]): A
     tokens: {
       list: (given) => call(given, (reach) => listTokens(reach, given?.timeoutMs)),
       add: (token, given) => call(given, (reach) => addToken(reach, token, given?.timeoutMs)),
+      update: (name, rights, given) => call(given, (reach) => updateToken(reach, name, rights, given?.timeoutMs)),
       revoke: (name, given) => call(given, (reach) => revokeToken(reach, name, given?.timeoutMs)),
     },
     modules: administerModules((request, given) =>
       call(given, (reach) => sendToLeader(reach, request, given.timeoutMs)),
     ),
+    migrate: createMigrator((given, act) => call(given, (reach) => withCluster(reach, given.timeoutMs, act))),
     backup: (to, given) => call(given, (reach) => backUp(reach, to, given)),
     restore: (file, given) => call(given, async (reach) => ({ entries: await restoreInto(reach, file, given) })),
     restorePrefix: (file, prefix, given) =>

@@ -1,10 +1,11 @@
 import type { TokensResponse } from '../../proto/gen/decree/v1/store.ts'
 import { hasToken } from '../../proto/transport/channel.ts'
 import { hashOfSecret, newSecret } from '../../proto/util/secret.ts'
-import { invalid } from '../arguments.ts'
+import { checkObject, invalid } from '../arguments.ts'
 import { DecreeError } from '../errors.ts'
 import type { ClusterAccess } from './fetch-status.ts'
 import { ADMIN_RETRY_MS_MAX, AdminRejection, type AdminRpc, callLeader } from './leader-client.ts'
+import type { ModuleSummary } from './modules/modules.ts'
 import { sendToLeader } from './modules/transports.ts'
 
 /** An access token. Only the token's holder knows its secret. */
@@ -29,6 +30,9 @@ export interface NewToken extends Partial<Omit<Token, 'name' | 'created'>> {
   readonly name: string
 }
 
+/** The rights of a token. An omitted right is not granted. */
+export type TokenRights = Pick<NewToken, 'read' | 'write' | 'call' | 'admin'>
+
 /** A token that was added. */
 export interface AddedToken {
   readonly name: string
@@ -41,9 +45,14 @@ export interface AddedToken {
 }
 
 export async function listTokens(access: ClusterAccess, timeoutMs = ADMIN_RETRY_MS_MAX): Promise<readonly Token[]> {
-  const { tokens } = await callLeader<TokensResponse>(access, timeoutMs, (client, ...rest) =>
-    client.listTokens({}, ...rest),
-  )
+  return tokensIn(await fetchTokens(access, timeoutMs))
+}
+
+function fetchTokens(access: ClusterAccess, timeoutMs: number): Promise<TokensResponse> {
+  return callLeader<TokensResponse>(access, timeoutMs, (client, ...rest) => client.listTokens({}, ...rest))
+}
+
+export function tokensIn({ tokens }: TokensResponse): readonly Token[] {
   return tokens.map(({ expiresMs, createdMs, ...rights }) => ({
     ...rights,
     expires: expiresMs === 0 ? null : new Date(expiresMs),
@@ -51,21 +60,51 @@ export async function listTokens(access: ClusterAccess, timeoutMs = ADMIN_RETRY_
   }))
 }
 
-/** Adds a token. The secret is generated locally, and the servers store only a hash of it. */
-export async function addToken(
-  access: ClusterAccess,
-  { name, read = [], write = [], call = [], admin = false, expires = null }: NewToken,
-  patienceMs = ADMIN_RETRY_MS_MAX,
-): Promise<AddedToken> {
+/** Builds the request that adds a token. The secret is generated here, and the servers store only a hash of it. */
+export function additionOf({ name, expires = null, ...rights }: NewToken) {
   if (expires !== null && !(expires instanceof Date && expires.getTime() > 0)) {
     throw invalid(`expires is ${String(expires)}; it must be a Date`)
   }
-  // Check the grants first, because a failure after the token was added would lose its secret.
-  const unmatchedGrants = call.length === 0 ? [] : await findUnmatchedGrants(access, call, patienceMs)
   const secret = newSecret()
-  const expiresMs = expires?.getTime() ?? 0
-  const token = { name, read: [...read], write: [...write], call: [...call], admin, expiresMs, createdMs: 0 }
-  const request = { token, hash: hashOfSecret(secret) }
+  const token = { name, ...encodeRights(rights), expiresMs: expires?.getTime() ?? 0, createdMs: 0 }
+  return { secret, request: { token, hash: hashOfSecret(secret) } }
+}
+
+/** Builds the request that replaces the rights of one of the listed tokens. */
+export function updateOf({ tokens }: TokensResponse, name: string, rights: TokenRights) {
+  const { read, write, call } = checkObject(rights, 'the rights')
+  // A string would be spread into its characters, each of which is a much wider prefix.
+  if ([read, write, call].some((list) => typeof list === 'string')) throw invalid('read, write and call must be lists')
+  const expected = tokens.find((token) => token.name === name)
+  if (expected === undefined) throw invalid(`There is no token ${JSON.stringify(name)}.`)
+  return { token: { ...expected, ...encodeRights(rights) }, expected }
+}
+
+function encodeRights({ read = [], write = [], call = [], admin = false }: TokenRights) {
+  return { read: [...read], write: [...write], call: [...call], admin }
+}
+
+export async function updateToken(
+  access: ClusterAccess,
+  name: string,
+  rights: TokenRights,
+  patienceMs = ADMIN_RETRY_MS_MAX,
+): Promise<Pick<AddedToken, 'unmatchedGrants'>> {
+  const request = updateOf(await fetchTokens(access, patienceMs), name, rights)
+  const unmatchedGrants = await findUnmatchedGrants(access, request.token.call, patienceMs)
+  await callLeader(access, patienceMs, (client, ...rest) => client.updateToken(request, ...rest))
+  return { unmatchedGrants }
+}
+
+export async function addToken(
+  access: ClusterAccess,
+  token: NewToken,
+  patienceMs = ADMIN_RETRY_MS_MAX,
+): Promise<AddedToken> {
+  const { secret, request } = additionOf(token)
+  const { name, call } = request.token
+  // Check the grants first, because a failure after the token was added would lose its secret.
+  const unmatchedGrants = await findUnmatchedGrants(access, call, patienceMs)
   // Use a separate RPC for a token with `call` grants, because an older leader would accept `addToken` and silently
   // drop those grants.
   const method = call.length === 0 ? 'addToken' : 'addTokenWithGrants'
@@ -91,17 +130,25 @@ async function findUnmatchedGrants(
   grants: readonly string[],
   patienceMs: number,
 ): Promise<readonly string[]> {
+  if (grants.length === 0) return []
   try {
-    const { modules } = await sendToLeader(access, { type: 'list' }, patienceMs)
-    const known = new Set(
-      modules.flatMap(({ name, programs }) => [`${name}.*`, ...programs.map((program) => `${name}.${program.name}`)]),
-    )
-    return grants.filter((grant) => !known.has(grant))
+    return unmatchedIn((await sendToLeader(access, { type: 'list' }, patienceMs)).modules, grants)
   } catch (error) {
     // The cluster rejects the listing if a module is damaged. That must not prevent adding a token.
     if (error instanceof AdminRejection) return []
     throw error
   }
+}
+
+/** Returns the grants that match none of the modules' programs. */
+export function unmatchedIn(
+  modules: readonly Pick<ModuleSummary, 'name' | 'programs'>[],
+  grants: readonly string[],
+): readonly string[] {
+  const known = new Set(
+    modules.flatMap(({ name, programs }) => [`${name}.*`, ...programs.map((program) => `${name}.${program.name}`)]),
+  )
+  return grants.filter((grant) => !known.has(grant))
 }
 
 export async function revokeToken(access: ClusterAccess, name: string, patienceMs = ADMIN_RETRY_MS_MAX): Promise<void> {

@@ -8,12 +8,14 @@ import { fetchStatusAwaitingLeader } from '../admin/leader-client.ts'
 import { statusOf } from '../admin/status.ts'
 import { misspelledVariable, VARIABLES } from '../environment.ts'
 import { answerJson } from '../json/answer.ts'
+import { requestText } from '../program/dry-run.ts'
 import { notesIn } from '../program/notes.ts'
 import { encodeProgram, mayWrite } from '../program/program.ts'
 import { readCredentials } from './access.ts'
 import { addBackupCommands } from './admin/backup.ts'
 import { addDoctorCommands } from './admin/doctor.ts'
 import { addMemberCommands } from './admin/members.ts'
+import { addMigrateCommand } from './admin/migrate.ts'
 import { addDeleteCommand } from './admin/prefix.ts'
 import { statusTable } from './admin/status-table.ts'
 import { addTokenCommands } from './admin/tokens.ts'
@@ -97,6 +99,7 @@ function defineClient(streams: Streams, exit: (status: number) => void): Command
       collect,
     )
     .option('--text <name=value>', 'a parameter that is always a string; repeatable', collect)
+    .option('--dry-run', 'show the writes that the program would make, and commit nothing')
     .option('--json', 'print the result as one line of JSON')
     .option(
       '--timeout <time>',
@@ -137,6 +140,7 @@ function defineClient(streams: Streams, exit: (status: number) => void): Command
   command.commandsGroup('Data commands:')
   addEntryCommands(defineWithoutText, streams)
   addDeleteCommand(define, streams)
+  addMigrateCommand(define, streams)
   addTransferCommands(define, streams)
   addWatchCommand(defineWithoutText, streams)
 
@@ -186,7 +190,7 @@ function defineClient(streams: Streams, exit: (status: number) => void): Command
     )
   }).argument('[address]', 'ip or ip:port of the member')
   addMemberCommands(group('member', 'lists the members of the cluster, and adds, removes or replaces one'), streams)
-  addTokenCommands(group('token', 'adds, lists and revokes access tokens'), streams)
+  addTokenCommands(group('token', 'adds, lists, updates and revokes access tokens'), streams)
   addBackupCommands(define, streams)
   addCopyCommand(defining(command, ...PROGRAM_OPTIONS, 'serverIp'), streams)
   const cert = 'creates a simple CA in the current directory, and certificates for nodes and clients'
@@ -213,6 +217,8 @@ async function run(given: SharedOptions, streams: Streams): Promise<0 | 1> {
   if (isInteractive && (given.json || given.encoding !== undefined)) {
     throw new UsageError('--json and --encoding need a program: pass it with -e, --file or standard input.')
   }
+  if (isInteractive && given.dryRun)
+    throw new UsageError('--dry-run needs a program: pass it with -e, --file or standard input.')
   const text = isInteractive ? undefined : await programText(given, stdin)
   const terminal = stdin.isTTY === true && stdout.isTTY === true
   // Validate `DECREE_HISTORY` now, so that an invalid path is reported before connecting.
@@ -224,8 +230,8 @@ async function run(given: SharedOptions, streams: Streams): Promise<0 | 1> {
       connection.session.close()
       return 0
     }
-    const program = encodeProgram(text, parameters)
-    const willWrite = mayWrite(text)
+    const program = encodeProgram(requestText(text, given.dryRun), parameters)
+    const willWrite = mayWrite(program.text)
     const answer = await withConnection(await connect(willWrite), (session) =>
       session.execute(program, willWrite, { timeoutMs }),
     )
@@ -280,7 +286,7 @@ function joinServers(args: readonly string[]): readonly string[] {
     const last = joined.length - 1
     const isFirst = joined[last] === '--server-ip'
     const isAddress: boolean = isList && (isFirst || (!hasOperands && /^[^-].*[.:]/.test(argument)))
-    hasOperands ||= !isAddress && /^(get|put|scan|call|deploy|check|types)$/.test(argument)
+    hasOperands ||= !isAddress && /^(get|put|scan|call|deploy|check|types|migrate)$/.test(argument)
     if (isAddress && !isFirst) joined[last] += `,${argument}`
     else joined.push(argument)
     isList = isAddress || /^--server-ip(=|$)/.test(argument)

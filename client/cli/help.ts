@@ -1,5 +1,6 @@
 import type { Command, Option } from 'commander'
 import { clientLine } from '../admin/command-lines.ts'
+import { DRY_RUN_COMMANDS } from './shared-options.ts'
 
 /**
  * The example arguments shown in the help text, by command. The help for a group such as `member` shows the examples of
@@ -11,6 +12,7 @@ const EXAMPLES: Readonly<Record<string, readonly string[]>> = {
   put: [`user/1 '{"name": "Ann"}'`, 'session/7f3a ann --ttl 30m', 'logo --type bytes < logo.png'],
   scan: ['order/ --reverse --limit 10', 'user/ --keys-only | wc -l'],
   delete: ['session/'],
+  migrate: ['sub/ add-currency.decree --dry-run'],
   watch: ['order/'],
   import: ['users.csv --key id --prefix user/'],
   export: ['user/ --format csv > users.csv'],
@@ -33,6 +35,7 @@ const EXAMPLES: Readonly<Record<string, readonly string[]>> = {
   'member remove': ['10.0.0.4'],
   'member replace': ['10.0.0.3 10.0.0.4'],
   'token add': ['ops --admin', 'shop --read shop/ --write shop/ --expires 90d'],
+  'token update': ['shop --read shop/ prices/ --write shop/'],
   'token list': [''],
   'token revoke': ['shop'],
   'cert init': [''],
@@ -91,8 +94,10 @@ function appliesTo(command: Command, option: Option): boolean {
     case 'param':
     case 'text':
       return isOneOf('call')
+    case 'dry-run':
+      return isOneOf(...DRY_RUN_COMMANDS)
     case 'encoding':
-      return isOneOf('call', 'check', 'deploy', 'explain', 'format', 'import', 'types')
+      return isOneOf('call', 'check', 'deploy', 'explain', 'format', 'import', 'migrate', 'types')
     case 'json':
       return !isOneOf('completion', 'help')
     case 'server-ip':

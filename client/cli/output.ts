@@ -1,8 +1,12 @@
 import { calledName } from '../../lang/module/names.ts'
 import { excerptAt, offsetAt } from '../../lang/source.ts'
+import { quoted } from '../../lang/tools/visible.ts'
+import type { KeyChange } from '../../proto/gen/decree/v1/store.ts'
+import { countText } from '../admin/words.ts'
 import { DecreeError, type Note, type Position } from '../errors.ts'
 import { errorJson } from '../json/answer.ts'
 import { formatEntries, formatValue } from '../json/value.ts'
+import { writesIn } from '../program/dry-run.ts'
 import type { ProgramResult } from '../session/call.ts'
 import { isNull } from '../wire/parts.ts'
 import type { Streams } from './shared-options.ts'
@@ -17,6 +21,8 @@ export function describeAnswer(answer: ProgramResult): readonly string[] {
   const result = `result: ${formatEntries(reads, 'spaced')}`
   if (answer.$case === 'aborted') return [result, after('aborted: ')]
   if (!answer.value.complete) return ['committed; the result is no longer available']
+  const writes = writesIn(answer)
+  if (writes !== undefined) return [...(isNull(value) ? [] : [after('value: ')]), ...describeWrites(writes)]
   return isNull(value) ? [result] : [result, after('value: ')]
 }
 
@@ -24,7 +30,26 @@ export function describeAnswer(answer: ProgramResult): readonly string[] {
  * Formats the result of a stored program call. Omits the `result:` line, because such calls do not report their reads.
  */
 export function describeCallResult(answer: ProgramResult): string {
-  return describeAnswer(answer).find((line) => !line.startsWith('result: ')) ?? 'committed'
+  return (
+    describeAnswer(answer)
+      .filter((line) => !line.startsWith('result: '))
+      .join('\n') || 'committed'
+  )
+}
+
+/** Formats the writes of a dry run as a diff. `count` includes the writes that are not shown. */
+export function describeWrites(changes: readonly KeyChange[], count = changes.length): readonly string[] {
+  const line = (sign: string, key: string, entry: KeyChange | undefined): readonly string[] => {
+    if (entry?.value === undefined) return []
+    const expiry = entry.expiresMs === 0 ? '' : ` (expires ${new Date(entry.expiresMs).toISOString()})`
+    const owner = entry.owner === '' ? '' : ` (owner ${quoted(entry.owner)})`
+    return [`${sign} ${quoted(key)} ${formatValue(entry.value, 'spaced')}${expiry}${owner}`]
+  }
+  const shown = count > changes.length ? `, of which ${changes.length} are shown` : ''
+  return [
+    ...changes.flatMap((change) => [...line('-', change.key, change.previous), ...line('+', change.key, change)]),
+    `dry run: ${countText(count, 'write')}${shown}; nothing was committed`,
+  ]
 }
 
 /** Formats an error, followed by any notes attached to it. `text` is the source of the program that failed. */

@@ -4,6 +4,7 @@ import { quoted } from '../../lang/tools/visible.ts'
 import type { WireValue } from '../../proto/wire/wire-value.ts'
 import { countText } from '../admin/words.ts'
 import { formatValue } from '../json/value.ts'
+import { writesIn } from '../program/dry-run.ts'
 import { callText } from '../program/named.ts'
 import type { ProgramResult } from '../session/call.ts'
 import { asList, asPairs, isNull, mapValue } from '../wire/parts.ts'
@@ -40,7 +41,7 @@ export function formatCallAnswer(answer: ProgramResult, name: string, output: Ou
 export function prettyAnswer(answer: ProgramResult, text: string, display: Display): string {
   const { value, reads } = answer.value
   if (answer.$case === 'aborted') return prettyJson(value, display, 'aborted: ')
-  if (!answer.value.complete) return describeAnswer(answer).join('\n')
+  if (!answer.value.complete || writesIn(answer) !== undefined) return describeAnswer(answer).join('\n')
   if (isNull(value) && !returnsValue(text)) {
     return calledName(text) === undefined ? prettyJson(mapValue(reads), display, 'result: ') : 'committed'
   }

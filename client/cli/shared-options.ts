@@ -20,6 +20,7 @@ export interface SharedOptions {
   readonly timeout?: string
   readonly verbose?: boolean
   readonly repl?: boolean
+  readonly dryRun?: boolean
   readonly ca?: string
   readonly cert?: string
   readonly key?: string | undefined
@@ -28,6 +29,8 @@ export interface SharedOptions {
   /** The gRPC credentials. They are built from the certificate and token options before a command runs. */
   readonly credentials?: ChannelCredentials
 }
+
+export const DRY_RUN_COMMANDS = ['call', 'migrate']
 
 /** An input stream that may be a terminal. */
 export type InputStream = Readable & { readonly isTTY?: boolean; setRawMode?(isRaw: boolean): unknown }
@@ -80,6 +83,8 @@ export function createCommandDefiner(
         const command = all.at(-1) as Command
         const given: SharedOptions = command.optsWithGlobals()
         const name = before + command.name()
+        if (given.dryRun && !DRY_RUN_COMMANDS.includes(name))
+          throw new UsageError(`--dry-run cannot be used with ${name}.`)
         rejectOptions(name, given, refused)
         end(await run(command.optsWithGlobals(), command.args))
       })

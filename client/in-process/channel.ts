@@ -1,4 +1,5 @@
 import type { InProcessServer } from '../../node/runtime/local.ts'
+import { createMigrator, type Migrator } from '../admin/migration/migrate.ts'
 import type { AdminModules } from '../admin/modules/modules.ts'
 import { type ConnectOptions, connectSession } from '../connect.ts'
 import { Database } from '../database.ts'
@@ -10,7 +11,7 @@ import { greetingOf, statusToEnding } from '../session/grpc.ts'
  * Connects a client to a server that runs in the same process. The server is either a node or a `PostgresEngine`.
  * `find` returns the server, or a string that explains why the server is unavailable.
  */
-export function localChannel(address: string, find: () => InProcessServer | string): Channel {
+export function localChannel(address: string, find: () => InProcessServer | string, token?: string): Channel {
   const connect = <Frame>(
     events: Pick<LineEvents, 'ended'>,
     open: (server: InProcessServer) => { send(frame: Frame): void; cancel(): void },
@@ -28,6 +29,7 @@ export function localChannel(address: string, find: () => InProcessServer | stri
     open: (events) =>
       connect(events, (server) =>
         server.open({
+          token,
           taken: (headers) => events.taken(greetingOf(headers)),
           received: (frame) => events.received(frame),
           ended: (why) => events.ended(statusToEnding(address, why ?? undefined)),
@@ -36,6 +38,7 @@ export function localChannel(address: string, find: () => InProcessServer | stri
     watch: (events) =>
       connect(events, (server) =>
         server.watch({
+          token,
           taken: () => {},
           received: (response) => events.received(response),
           ended: (why) => events.ended(statusToEnding(address, why ?? undefined)),
@@ -45,8 +48,8 @@ export function localChannel(address: string, find: () => InProcessServer | stri
   }
 }
 
-/** A database whose store runs in this process. Unlike a plain `Database`, it can also deploy modules. */
-export interface EmbeddedDatabase extends Database {
+/** A database whose store runs in this process. Unlike a plain `Database`, it can also deploy modules and migrate data. */
+export interface EmbeddedDatabase extends Database, Migrator {
   readonly modules: AdminModules
 }
 
@@ -54,9 +57,14 @@ export interface EmbeddedDatabase extends Database {
  * Connects a `Database` to a store that was started just for that `Database`. `close` must shut down the store. It is
  * called when the `Database` is closed, or if connecting fails.
  */
-export async function openOwned(options: ConnectOptions, dial: Dial, close: () => Promise<void>): Promise<Database> {
+export async function openOwned(
+  options: ConnectOptions,
+  dial: Dial,
+  close: () => Promise<void>,
+): Promise<Database & Migrator> {
   try {
-    return new Database(await connectSession(options, undefined, dial), close, options)
+    const session = await connectSession(options, undefined, dial)
+    return Object.assign(new Database(session, close, options), { migrate: createMigrator((_, act) => act(session)) })
   } catch (error) {
     await close()
     throw error

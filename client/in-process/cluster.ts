@@ -1,4 +1,6 @@
 import { LocalNode, type NodeStatus } from '../../node/runtime/local.ts'
+import type { AdminTokens } from '../admin/administer.ts'
+import type { Migrator } from '../admin/migration/migrate.ts'
 import type { AdminModules } from '../admin/modules/modules.ts'
 import type { ConnectOptions } from '../connect.ts'
 import type { Database } from '../database.ts'
@@ -46,11 +48,13 @@ export interface ClusterNode {
 export const ClusterNode: abstract new (...args: never) => ClusterNode = LocalNode
 
 /** An in-process cluster, created by `startCluster`. */
-export interface Cluster extends AsyncDisposable {
+export interface Cluster extends AsyncDisposable, Migrator {
   /** All nodes that have not been removed, whether running or stopped. */
   readonly nodes: readonly ClusterNode[]
   /** Deploys, lists and removes stored modules. The methods are the same as those in `decree/admin`. */
   readonly modules: AdminModules
+  /** Manages access tokens. They restrict only the connections that pass a `token` to `connect`. */
+  readonly tokens: AdminTokens
   /**
    * Connects to the cluster. Retries, redirects and exactly-once execution work as with `connect` over the network.
    *

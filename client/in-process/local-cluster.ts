@@ -7,6 +7,8 @@ import {
   type Log,
   type Network,
 } from '../../node/runtime/local.ts'
+import { tokenFrom } from '../access.ts'
+import { createMigrator } from '../admin/migration/migrate.ts'
 import type { AdminModules } from '../admin/modules/modules.ts'
 import { modulesInProcess } from '../admin/modules/transports.ts'
 import { describeArgument, invalid, validateCallOptions } from '../arguments.ts'
@@ -15,10 +17,12 @@ import { Database } from '../database.ts'
 import { DecreeError } from '../errors.ts'
 import { LIMITS } from '../limits.ts'
 import type { Dial } from '../session/channel.ts'
+import type { Session } from '../session/session.ts'
 import { addressOf, numberOf, SINGLE_NODE_ADDRESS } from './addresses.ts'
 import { localChannel } from './channel.ts'
 import type { Cluster, ClusterNode } from './cluster.ts'
 import { startError } from './start-error.ts'
+import { tokensInProcess } from './tokens.ts'
 
 /** Maximum number of nodes. */
 export const NODES_MAX = 9
@@ -90,15 +94,9 @@ export class LocalCluster implements Cluster {
   async connect(options: Omit<ConnectOptions, 'servers'> = {}): Promise<Database> {
     if (this.#closing !== null) throw closedError()
     const servers = [...this.#nodes.keys()]
-    const session = await connectSession({ ...options, servers }, undefined, this.dial)
-    const database: Database = new Database(
-      session,
-      async () => {
-        this.#databases.delete(database)
-      },
-      options,
-    )
-    this.#databases.add(database)
+    const token = typeof options.token === 'function' ? await tokenFrom(options.token) : options.token
+    const session = await connectSession({ ...options, servers }, undefined, this.#dialWith(token))
+    const database = this.#track(session, options)
     // The cluster may have been closed while we were connecting.
     if (this.#closing !== null) await database.close()
     return database
@@ -285,10 +283,30 @@ export class LocalCluster implements Cluster {
     return { leader: '', why: `${address} has stopped`, temporary: true, modules: [] }
   })
 
-  readonly dial: Dial = Object.assign(
-    (address: string) => localChannel(address, () => this.#nodes.get(address)?.server ?? 'it was removed'),
-    { timeMs: () => this.#timeMs() },
-  )
+  readonly tokens = tokensInProcess((timeoutMs) => this.leader({ timeoutMs }), this.modules)
+
+  readonly migrate = createMigrator(async (options, act) => {
+    if (this.#closing !== null) throw closedError()
+    const session = await connectSession({ ...options, servers: [...this.#nodes.keys()] }, undefined, this.dial)
+    const database = this.#track(session)
+    return act(session).finally(() => database.close())
+  })
+
+  readonly dial: Dial = this.#dialWith(undefined)
+
+  #dialWith(token: string | undefined): Dial {
+    return Object.assign(
+      (address: string) => localChannel(address, () => this.#nodes.get(address)?.server ?? 'it was removed', token),
+      { timeMs: () => this.#timeMs() },
+    )
+  }
+
+  /** Wraps a session in a database that is closed together with the cluster. */
+  #track(session: Session, options?: Omit<ConnectOptions, 'servers'>): Database {
+    const database: Database = new Database(session, async () => void this.#databases.delete(database), options)
+    this.#databases.add(database)
+    return database
+  }
 }
 
 interface SingleNodeOptions extends Partial<Pick<LocalClusterOptions, 'history' | 'log'>> {

@@ -1,6 +1,7 @@
 import { quoted } from '../../lang/tools/visible.ts'
 import type { KeyChange } from '../../proto/gen/decree/v1/store.ts'
 import type { DecreeError } from '../errors.ts'
+import { lifetimeOf, writesIn } from '../program/dry-run.ts'
 import { notesIn } from '../program/notes.ts'
 import type { ProgramResult } from '../session/call.ts'
 import type { WholeBatch } from '../watch/parts.ts'
@@ -37,7 +38,17 @@ export function answerJson(answer: ProgramResult): string {
   }
   const { revision, complete } = answer.value
   const result = complete ? `"value":${formatValue(value, 'compact')}` : '"value":null,"complete":false'
+  const writes = writesIn(answer)?.map(
+    (change) => `{"key":${quoted(change.key)},"before":${entryJson(change.previous)},"after":${entryJson(change)}}`,
+  )
+  if (writes !== undefined) return `{"status":"dry_run","reads":${reads},${result},"writes":[${writes.join()}]${notes}}`
   return `{"status":"committed","revision":${revision},"reads":${reads},${result}${notes}}`
+}
+
+function entryJson(change: KeyChange | undefined): string {
+  if (change?.value === undefined) return 'null'
+  const lifetime = Object.entries(lifetimeOf(change)).map(([name, value]) => `,"${name}":${JSON.stringify(value)}`)
+  return `{"value":${valueJson(change)}${lifetime.join('')}}`
 }
 
 export function errorJson({ code, message, outcome, notes, readable }: DecreeError): string {

@@ -1,6 +1,7 @@
 import { abbreviate } from '../../lang/diagnostics/abbreviate.ts'
 import { calledName } from '../../lang/module/names.ts'
 import type { Program as WireProgram } from '../../proto/gen/decree/v1/store.ts'
+import { DRY_RUN_PREFIX } from '../../proto/wire/modules.ts'
 import { checkObject, invalid } from '../arguments.ts'
 import { DecreeError } from '../errors.ts'
 import type { CallOptions } from '../session/call.ts'
@@ -96,7 +97,7 @@ export function encodeProgram(
  * any time.
  */
 export function mayWrite(text: string): boolean {
-  return WRITES.test(text) || calledName(text) !== undefined
+  return !text.startsWith(DRY_RUN_PREFIX) && (WRITES.test(text) || calledName(text) !== undefined)
 }
 
 /**

@@ -1,8 +1,10 @@
 import { calledName } from '../../lang/module/names.ts'
 import type { Failed, Membership, Redirect, Response } from '../../proto/gen/decree/v1/store.ts'
+import { DRY_RUN_PREFIX } from '../../proto/wire/modules.ts'
 import { checkTimeout } from '../arguments.ts'
 import { copyError, DecreeError, type ErrorCode, errorCode } from '../errors.ts'
 import { LIMITS } from '../limits.ts'
+import { requireDryRuns } from '../program/dry-run.ts'
 import { Backoff } from './backoff.ts'
 import {
   type CallOptions,
@@ -98,6 +100,7 @@ export class Session implements StreamOwner {
   /** Runs a program. Rejects with a `DecreeError` on failure. If the program aborts, the promise still resolves. */
   execute(program: Operation, mayWrite: boolean, options: CallOptions = {}): Promise<ProgramResult> {
     if ('$case' in program) return this.#execute(program, mayWrite, options)
+    if (program.text.startsWith(DRY_RUN_PREFIX)) return requireDryRuns(this.#execute(program, false, options))
     const name = calledName(program.text)
     return name === undefined ? this.#execute(program, mayWrite, options) : this.#stored.execute(name, program, options)
   }

@@ -11,6 +11,8 @@ export interface CallContext {
   readonly isStrict?: boolean
   /** Receives warnings about probable mistakes. */
   readonly notes?: { add(at: number, sentence: string): void }
+  /** The name of the request's access token, if any. */
+  readonly caller?: string | undefined
   /** Returns a new id with each call. */
   uuid(): string
   /** Returns a map that describes the key's entry, or null if the key does not exist. */

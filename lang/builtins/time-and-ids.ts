@@ -53,7 +53,14 @@ const time = define(
 
 const uuid = define('uuid()', '-> string', 'a new random identifier, as text', (_, { context }) => context.uuid())
 
-export const timeAndIds = [now, date, time, uuid]
+const caller = define(
+  'caller()',
+  '-> string|null',
+  "the name of the request's access token, or null",
+  (_, { context }) => context.caller ?? null,
+)
+
+export const timeAndIds = [now, date, time, uuid, caller]
 
 /** An RFC 3339 timestamp, or just its date. */
 const TIME = /^(\d{4}-\d\d-\d\d)(?:T(\d\d:\d\d:\d\d)(?:\.(\d{1,9}))?(?:Z|([+-])(\d\d):(\d\d)))?$/

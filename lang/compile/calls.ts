@@ -1,5 +1,6 @@
 import type { CallExpression, Declaration } from '../ast.ts'
 import { abbreviate } from '../diagnostics/abbreviate.ts'
+import { TokenError } from '../errors.ts'
 import { costs } from '../limits.ts'
 import { conform, type Expectation } from '../module/conform.ts'
 import type { Frame } from '../runtime/frame.ts'
@@ -26,7 +27,12 @@ export function compileRoutineCall({ args, at }: CallExpression, routine: Routin
     const values = compiled.map((arg) => arg(frame))
     frame.step(at, cost)
     const checked = expectations.map((expectation, index) => checkArgument(values[index] ?? null, expectation, frame))
-    return routine.run(frame, checked)
+    try {
+      return routine.run(frame, checked)
+    } catch (error) {
+      if (error instanceof TokenError) error.calls.unshift({ name, at })
+      throw error
+    }
   }
 }
 

@@ -32,14 +32,12 @@ export function languageError(fault: TokenError, text: string, withExcerpt: bool
  */
 function offsetOf(fault: TokenError, text: string): number | undefined {
   if (fault instanceof SourceTextError) return fault.offset
-  if (fault.at === undefined) return undefined
-  const { at } = fault
-  let offset = text.length
-  let count = 0
-  scan(text, {
-    token: (start) => {
-      if (count++ === at) offset = start
-    },
-  })
-  return offset
+  return fault.at === undefined ? undefined : (tokenOffsets(text)[fault.at] ?? text.length)
+}
+
+/** Returns the offset at which each token of `text` starts. */
+export function tokenOffsets(text: string): readonly number[] {
+  const offsets: number[] = []
+  scan(text, { token: (start) => offsets.push(start) })
+  return offsets
 }

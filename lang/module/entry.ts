@@ -4,9 +4,11 @@ import type { Facts } from '../compile/check.ts'
 import { compileBlock, END } from '../compile/compile.ts'
 import type { Routine } from '../compile/evaluate.ts'
 import { abbreviate } from '../diagnostics/abbreviate.ts'
+import { tokenOffsets } from '../diagnostics/blame.ts'
 import { suggestion } from '../diagnostics/suggestion.ts'
 import { TokenError } from '../errors.ts'
 import type { Frame } from '../runtime/frame.ts'
+import { positionAt } from '../source.ts'
 import type { Value } from '../value.ts'
 import type { Spend } from '../values.ts'
 import { type CheckedProgram, checkModule, transactionFacts } from './check.ts'
@@ -97,10 +99,17 @@ export class EntryPoint {
   }
 
   /**
-   * Prefixes a message with this program's name. If the token `at` is inside a helper program, the prefix also names
-   * that helper.
+   * Prefixes an error's message with this program's name and the chain of calls. A warning has no chain, so its prefix
+   * names only the helper program that contains the token.
    */
-  prefixWithName(message: string, at: number | undefined): string {
+  prefixWithName({ message, at, calls }: TokenError, text: string): string {
+    if (calls.length > 0) {
+      const offsets = tokenOffsets(text)
+      const chain = calls.map(
+        (call) => `, in ${call.name} (called at line ${positionAt(text, offsets[call.at] ?? 0).line})`,
+      )
+      return `${this.name}${chain.join('')}: ${message}`
+    }
     const helper = this.#helpers.find((each) => at !== undefined && each.at <= at && at <= each.end)
     return `${this.name}${helper === undefined ? '' : `, in ${helper.name}`}: ${message}`
   }

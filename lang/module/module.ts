@@ -25,6 +25,8 @@ export interface Module {
   readonly findings: readonly Note[]
   /** See `ResolvedModule.usesTypeSyntax`. */
   readonly usesTypeSyntax: boolean
+  /** Whether the module calls the built-in function `caller`, which 0.2.0 lacks. */
+  readonly usesCaller: boolean
   /** The named types. Each comes after the types that it refers to. `type` is the declaration's right-hand side. */
   readonly types: readonly { readonly name: string; readonly doc: string; readonly type: Type }[]
   readonly programs: readonly ExportedProgram[]
@@ -68,6 +70,11 @@ export function compileModule(text: string): Module {
       ),
       findings: source.locate(checkTypes(programs, literals)),
       usesTypeSyntax: module.usesTypeSyntax,
+      usesCaller:
+        module.programs.every(({ name }) => name !== 'caller') &&
+        module.programs.some(({ body }) =>
+          flatten(body).some((node) => node.type === 'call' && node.name === 'caller'),
+        ),
       types: Array.from(module.types, ([{ name, at }, type]) => ({
         name,
         doc: source.docBefore(at),

@@ -31,6 +31,7 @@ export class Frame implements CallContext {
   readonly isStrict: boolean
   readonly notes = new RunNotes()
   readonly nowMs: number
+  readonly caller: string | undefined
   readonly scanEntriesMax: number
   readonly writes = new Map<string, Written>()
   /**
@@ -103,6 +104,7 @@ export class Frame implements CallContext {
     this.#view = view
     this.nowMs = options.nowMs ?? 0
     this.scanEntriesMax = options.scanEntriesMax ?? limits.scanEntriesMax
+    this.caller = options.caller
     this.#uuid = options.uuid
     this.#guard = options.guard
     this.#costMax = options.costMax ?? limits.costMax

@@ -134,6 +134,8 @@ export interface RunOptions {
   readonly ownedMax?: number
   /** The result of `now()`, in milliseconds since 1970. Default: 0. */
   readonly nowMs?: number
+  /** The result of `caller()`. Default: null. */
+  readonly caller?: string | undefined
   /** Generates the result of each `uuid()` call. If this option is absent, calling `uuid()` is an error. */
   readonly uuid?: () => string
   /** Whether to leave `RunResult.reads` empty, so that reads do not count towards the result size. Default: false. */

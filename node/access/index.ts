@@ -9,5 +9,5 @@ export {
   UNRESTRICTED_HOLDER,
 } from './caller.ts'
 export { isGrant, isName } from './grants.ts'
-export { isValid, type Token, type TokenGuard } from './token.ts'
+export { isValid, type Rights, type Token, type TokenGuard } from './token.ts'
 export { ACCESS_KEY, Tokens } from './tokens.ts'

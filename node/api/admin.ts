@@ -1,6 +1,7 @@
 import { Metadata, type Server, type sendUnaryData, status } from '@grpc/grpc-js'
 import { limits } from '../../lang/limits.ts'
 import {
+  type AccessToken,
   type AddTokenRequest,
   type AdminServer,
   AdminService,
@@ -11,10 +12,11 @@ import {
   type RestoreRequest,
   type RestoreResponse,
   type TokensResponse,
+  type UpdateTokenRequest,
 } from '../../proto/gen/decree/v1/store.ts'
 import { SUBJECT_TRAILER } from '../../proto/wire/error-codes.ts'
 import type { ModuleRequest } from '../../proto/wire/modules.ts'
-import { type Caller, callerOf, isGrant, Tokens } from '../access/index.ts'
+import { type Caller, callerOf, isGrant, type Rights, Tokens } from '../access/index.ts'
 import { decodeModule } from '../codec/modules.ts'
 import { decodeNodeId } from '../codec/records.ts'
 import type { Failure } from '../codec/result.ts'
@@ -41,7 +43,7 @@ export interface AdminHandler extends BackupHandler {
   changeMembers(request: MemberRequest): ChangeMembersResponse
   restore(request: RestoreRequest): Promise<RestoreResponse>
   /** Handles a token management request. Rejects with `NotAllowed` if the caller lacks permission. */
-  changeTokens(request: TokenRequest, caller: Caller): Promise<TokensResponse>
+  changeTokens(request: TokenRequest, caller?: Caller): Promise<TokensResponse>
   /**
    * Handles a module management request. Rejects with `NotAllowed` if the caller lacks permission. `caller` is absent
    * for in-process requests.
@@ -59,6 +61,10 @@ export function serveAdmin(server: Server, handler: AdminHandler): void {
     restore: ({ request }, send) => reply(handler.restore(request), send),
     addToken: ({ request, metadata }, send) => {
       const wanted = decodeOrReject(() => decodeTokenRequest(request), send)
+      if (wanted !== null) reply(handler.changeTokens(wanted, callerOf(metadata)), send)
+    },
+    updateToken: ({ request, metadata }, send) => {
+      const wanted = decodeOrReject(() => decodeTokenUpdate(request), send)
       if (wanted !== null) reply(handler.changeTokens(wanted, callerOf(metadata)), send)
     },
     revokeToken: ({ request: { name }, metadata }, send) =>
@@ -111,12 +117,23 @@ function decodeMemberRequest({ add, replaces, remove }: ChangeMembersRequest): M
 /**
  * Validates and decodes a request to add a token. Throws an Error with a one-sentence message if the token is invalid.
  */
-function decodeTokenRequest({ token, hash }: AddTokenRequest): TokenRequest {
+export function decodeTokenRequest({ token, hash }: AddTokenRequest): TokenRequest {
   if (token === undefined || hash.length !== HASH_BYTES) throw new Error('The request contains no token or token hash.')
-  const { name, read, write, call, admin, expiresMs } = token
+  const { name, expiresMs } = token
   if (!TOKEN_NAME_PATTERN.test(name)) {
     throw new Error('The name of a token must consist of 1 to 64 letters, digits and characters of ".@:+-_".')
   }
+  const identity = { name, hash: Buffer.from(hash).toString('base64url') }
+  return { type: 'add', token: { ...identity, ...decodeRights(token), expiresMs: expiresMs === 0 ? null : expiresMs } }
+}
+
+/** Like `decodeTokenRequest`, for a change of rights. */
+export function decodeTokenUpdate({ token, expected }: UpdateTokenRequest): TokenRequest {
+  if (token === undefined || expected === undefined) throw new Error('The request needs the new and the old rights.')
+  return { type: 'update', name: token.name, rights: decodeRights(token), expected: decodeRights(expected) }
+}
+
+function decodeRights({ read, write, call, admin }: AccessToken): Rights {
   for (const prefixes of [read, write]) {
     if (prefixes.length > PREFIXES_MAX)
       throw new Error(`A token can have at most ${PREFIXES_MAX} prefixes of each kind.`)
@@ -125,18 +142,7 @@ function decodeTokenRequest({ token, hash }: AddTokenRequest): TokenRequest {
   if (call.length > GRANTS_MAX) throw new Error(`A token can have at most ${GRANTS_MAX} call grants.`)
   if (!call.every(isGrant))
     throw new Error('A call grant has the form MODULE.PROGRAM or MODULE.*, such as bank.transfer.')
-  return {
-    type: 'add',
-    token: {
-      name,
-      hash: Buffer.from(hash).toString('base64url'),
-      read,
-      write,
-      call,
-      isAdmin: admin,
-      expiresMs: expiresMs === 0 ? null : expiresMs,
-    },
-  }
+  return { read, write, call, isAdmin: admin }
 }
 
 function checkPrefix(prefix: string): void {

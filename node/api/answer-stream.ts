@@ -17,7 +17,7 @@ export interface Refusal {
  * that the server uses, so that in-process calls can implement it too.
  */
 export interface StreamCall {
-  /** The request headers. Absent for in-process calls. */
+  /** The request headers. Absent for in-process calls without an access token. */
   readonly metadata?: Metadata
   on(event: 'data', listener: (frame: Buffer) => void): unknown
   /** `end` means that the client will send no more requests. `cancelled` and `error` mean that it has disconnected. */

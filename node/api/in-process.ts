@@ -1,4 +1,4 @@
-import { type Metadata, status } from '@grpc/grpc-js'
+import { Metadata, status } from '@grpc/grpc-js'
 import { ClientFrame, ServerFrame, WatchRequest, WatchResponse } from '../../proto/gen/decree/v1/store.ts'
 import { setImmediate } from '../../proto/util/timers.ts'
 import { asBuffer } from '../codec/records.ts'
@@ -9,6 +9,8 @@ import { type Streams, serveStreams } from './streams.ts'
 
 /** The client side of an in-process call. The server side never invokes these methods synchronously. */
 export interface InProcessClient<Received = ServerFrame> {
+  /** The secret of an access token. Without one, the client is unrestricted. */
+  readonly token?: string | undefined
   /** Called with the response headers when the server accepts the call. */
   taken(headers: Metadata): void
   received(frame: Received): void
@@ -33,6 +35,7 @@ const WATCH = { sent: WatchRequest, received: WatchResponse }
 class InProcessStream<Sent, Received> extends PausableCall implements StreamCall {
   /** Resolves when the call is closed in both directions. */
   readonly over: Promise<void>
+  readonly metadata?: Metadata
   readonly #client: InProcessClient<Received>
   readonly #frames: FrameCodec<Sent, Received>
   #setOver: () => void = () => {}
@@ -41,6 +44,8 @@ class InProcessStream<Sent, Received> extends PausableCall implements StreamCall
     super()
     this.#frames = frames
     this.#client = client
+    if (client.token !== undefined)
+      this.metadata = Metadata.fromHttp2Headers({ authorization: `Bearer ${client.token}` })
     this.over = new Promise((resolve) => {
       this.#setOver = resolve
     })

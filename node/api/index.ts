@@ -1,5 +1,13 @@
 export type { LoadStatus } from '../../proto/gen/decree/v1/store.ts'
-export { type AdminHandler, modulesResponse, restoreResponse, serveAdmin, tokensResponse } from './admin.ts'
+export {
+  type AdminHandler,
+  decodeTokenRequest,
+  decodeTokenUpdate,
+  modulesResponse,
+  restoreResponse,
+  serveAdmin,
+  tokensResponse,
+} from './admin.ts'
 export { Gate } from './gate.ts'
 export type { ApiHandler, Membership, RequestForwarder } from './handler.ts'
 export { serveHealth } from './health.ts'

@@ -355,7 +355,7 @@ export class Engine {
    * Lists or changes the access tokens (see `Executor.changeTokens`). `respond` is called once, possibly before this
    * call returns.
    */
-  changeTokens(request: TokenRequest, caller: Caller, respond: Respond): void {
+  changeTokens(request: TokenRequest, caller: Caller | undefined, respond: Respond): void {
     this.#wake()
     this.#guarded(() => this.#executor.changeTokens(request, caller, respond, this.#host.nowMs()))
     this.#proposing.proposeSoon()

@@ -1,4 +1,4 @@
-import { ACCESS_KEY, type Caller, isValid, type Token, Tokens } from '../access/index.ts'
+import { ACCESS_KEY, type Caller, isValid, type Rights, type Token, Tokens } from '../access/index.ts'
 import { GRANTS_KEY } from '../codec/modules.ts'
 import { checkAdminAccess } from './access.ts'
 import { checkFeature } from './features.ts'
@@ -20,7 +20,7 @@ const TOKENS_BYTES_MAX = 256 * 1024
 const RETRY_DELAY_MS = 50
 
 /**
- * Lists, adds or revokes tokens, and responds with the resulting token list (see `Tokens.encode`). A change applies to
+ * Lists, adds, updates or revokes tokens, and responds with the resulting token list (see `Tokens.encode`). A change applies to
  * all requests executed afterwards.
  *
  * Adding an existing token (same name and hash) is a no-op. Revoking a token a second time fails with
@@ -37,15 +37,14 @@ export function changeTokens(
   const answer = (response: Response): void => term.reads.add(respond, response, layers.unsettled)
   const refusal = checkAdminAccess(tokens, caller, context)
   if (refusal !== null) return answer(refusal)
-  const all = tokens?.all ?? []
+  const all: readonly Token[] = tokens?.all ?? []
   if (request.type === 'list') return answer(tokenListResponse(tokens, layers.revision))
   const restoring = checkNotRestoring(term)
   if (restoring !== null) return answer(restoring)
-  const changed =
-    request.type === 'add' ? addToken(term, request.token, context) : revokeToken(all, request.name, context)
+  const changed = request.type === 'add' ? addToken(term, request.token, context) : replaceToken(all, request, context)
   if ('code' in changed) return answer(changed)
   if (changed === all) return answer(tokenListResponse(tokens, layers.revision))
-  const addsGrants = request.type === 'add' && (request.token.call ?? []).length > 0
+  const addsGrants = changed.some((token) => (token.call ?? []).length > 0 && !all.includes(token))
   const unsupported = addsGrants ? checkFeature('modules', layers.view, context.memberBelow) : null
   if (unsupported !== null) return answer(unsupported)
   const next = new Tokens(changed)
@@ -99,13 +98,30 @@ function addToken(
   return checkFeature('tokens', layers.view, context.memberBelow) ?? [{ ...token, createdMs }]
 }
 
-function revokeToken(all: readonly Token[], name: string, { timeMs }: Context): readonly Token[] | Failure {
+function replaceToken(
+  all: readonly Token[],
+  request: Extract<TokenRequest, { type: 'update' | 'revoke' }>,
+  { timeMs }: Context,
+): readonly Token[] | Failure {
+  const { name } = request
   const token = all.find((each) => each.name === name)
   if (token === undefined) return failed('invalid_argument', `There is no token ${JSON.stringify(name)}.`)
-  const left = all.filter((each) => each !== token)
+  if (request.type === 'update' && haveSameRights(token, request.rights)) return all
+  if (request.type === 'update' && !haveSameRights(token, request.expected))
+    return failed(
+      'invalid_argument',
+      `Another client has changed the rights of ${JSON.stringify(name)} in the meantime.`,
+    )
+  const replacement = request.type === 'update' ? [{ ...token, call: [], ...request.rights }] : []
+  const left = all.flatMap((each) => (each === token ? replacement : [each]))
   if (left.some((each) => each.isAdmin && isValid(each, timeMs))) return left
   return failed(
     'invalid_argument',
     `${JSON.stringify(name)} is the last token that allows administration; add another one first.`,
   )
+}
+
+function haveSameRights(a: Rights, b: Rights): boolean {
+  const textOf = ({ read, write, call = [], isAdmin }: Rights) => JSON.stringify([read, write, call, isAdmin])
+  return textOf(a) === textOf(b)
 }

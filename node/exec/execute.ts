@@ -4,6 +4,7 @@ import { withSubject } from '../codec/result.ts'
 import { isOfKind, sessionName } from '../codec/session-name.ts'
 import { withTraits } from '../store/index.ts'
 import { authorizeCaller } from './access.ts'
+import { dryRunGuard, dryRunResult } from './dry-run.ts'
 import { checkEntryFeatures, mayDeferDeletes, mayTrackCreation } from './features.ts'
 import type { ExecutionContext } from './host.ts'
 import { type Layers, resultBytes, sessionBytes } from './layers.ts'
@@ -206,7 +207,7 @@ function read(
   const { backing } = work.request
   layers.beginRead()
   const result =
-    call.type === 'rows' ? readRows(layers, call.query, guard) : runWork(term, work, call, guard, context).result
+    call.type === 'rows' ? readRows(layers, call.query, guard) : runReadOnly(term, work, call, guard, context)
   // A read normally waits for all pending writes. This improves batching: readers and writers get their responses
   // together, so they send their next requests together.
   //
@@ -218,6 +219,19 @@ function read(
   if (isCertain) context.answerRead(respond, response)
   else term.reads.add(respond, response, awaited, responseBytes(response))
   return true
+}
+
+function runReadOnly(
+  term: Term,
+  work: Work,
+  call: ProgramCall | NamedCall,
+  guard: TokenGuard | undefined,
+  context: ExecutionContext,
+): Result {
+  if (!call.isDryRun) return runWork(term, work, call, guard, context).result
+  const { layers } = term
+  const ran = runWork(term, work, call, guard && dryRunGuard(guard), context)
+  return checkEntryFeatures(ran.writes.values(), layers.view, context.memberBelow) ?? dryRunResult(ran, layers, guard)
 }
 
 /**
@@ -308,7 +322,7 @@ function runStored(
 
 /** Runs a compiled program. The time that `now()` returns is never later than the decree's timestamp. */
 function runCall(
-  { layers }: Term,
+  { layers, tokens }: Term,
   { caller }: Request,
   call: ProgramCall | NamedCall,
   program: Program,
@@ -320,6 +334,7 @@ function runCall(
   const given: { -readonly [name in keyof RunOptions]: RunOptions[name] } = {
     nowMs: timeMs(layers.building.timeMs),
     uuid,
+    caller: caller && tokens?.of(caller)?.name,
     omitsReads: call.type === 'call' || call.omitsReads === true,
     onCost: (cost) => context.ran(program, cost),
   }

@@ -13,6 +13,7 @@ export interface Work {
 
 /** Whether the request is guaranteed not to write, whatever the stored data. */
 export function isRead({ program, request: { kind } }: Work): boolean {
+  if ('isDryRun' in kind) return true
   return kind.type === 'call' ? kind.mode === 'readonly' : kind.type === 'rows' || program?.canWrite === false
 }
 

@@ -15,7 +15,7 @@ export interface Leader {
 export function validateRequest(work: Work): Failure | null {
   const { request, program } = work
   const { session, number, kind } = request
-  if (kind.type === 'call' && kind.mode === 'undeclared' && isOfKind('client', session)) {
+  if (kind.type === 'call' && kind.mode === 'undeclared' && !kind.isDryRun && isOfKind('client', session)) {
     return failed('version_mismatch', 'this client is too old to call stored programs safely; upgrade it')
   }
   const failure = kind.type === 'program' && program !== null ? parameterFailure(program, kind.parameters) : null

@@ -1,7 +1,7 @@
 import type { Value } from '../../lang/index.ts'
 import type { RowsQuery } from '../../proto/gen/decree/v1/store.ts'
 import { REQUEST_ID_SUBJECT } from '../../proto/wire/error-codes.ts'
-import type { Caller, Token } from '../access/index.ts'
+import type { Caller, Rights, Token } from '../access/index.ts'
 import { failed, type Result, withSubject } from '../codec/result.ts'
 import { sessionName } from '../codec/session-name.ts'
 import type { Backing } from '../core/index.ts'
@@ -46,6 +46,8 @@ export interface ProgramCall {
   readonly parameters: ReadonlyMap<string, Value>
   /** If true, the result omits the values that the program read. Default: false. */
   readonly omitsReads?: boolean | undefined
+  /** If set, the result lists the writes, and nothing is committed. */
+  readonly isDryRun?: true
 }
 
 /** A request to run a stored program. */
@@ -60,6 +62,8 @@ export interface NamedCall {
    * infer the mode from the program, which a deployment can replace between two attempts.
    */
   readonly mode: 'readonly' | 'write' | 'undeclared'
+  /** If set, the result lists the writes, and nothing is committed. */
+  readonly isDryRun?: true
 }
 
 /** See `Idempotent` in store.proto. */
@@ -107,4 +111,6 @@ export type Respond = (response: Response, encoded?: Uint8Array) => void
 export type TokenRequest =
   | { readonly type: 'list' }
   | { readonly type: 'add'; readonly token: Omit<Token, 'createdMs'> }
+  /** `expected` keeps a delayed retry from undoing a later change. */
+  | { readonly type: 'update'; readonly name: string; readonly rights: Rights; readonly expected: Rights }
   | { readonly type: 'revoke'; readonly name: string }

@@ -260,12 +260,13 @@ class Batch {
     }
   }
 
-  #explore({ layers }: Term, work: Work): void {
+  #explore({ layers, tokens }: Term, work: Work): void {
     const { request } = work
     const program = expectedProgram(work, this.#options.stored)
     if (program === null || !('parameters' in request.kind)) return
     this.#ids.begin(work)
-    const options = { nowMs: this.#view.timeMs, uuid: () => this.#ids.next() }
+    const caller = request.caller && tokens?.of(request.caller)?.name
+    const options = { nowMs: this.#view.timeMs, uuid: () => this.#ids.next(), caller }
     explore(program, layers, request.kind.parameters, options)
   }
 

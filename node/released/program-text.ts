@@ -1,5 +1,5 @@
 import { calledName } from '../../lang/module/names.ts'
-import { READ_ONLY_PREFIX, WRITE_PREFIX } from '../../proto/wire/modules.ts'
+import { DRY_RUN_PREFIX, READ_ONLY_PREFIX, WRITE_PREFIX } from '../../proto/wire/modules.ts'
 import type { NamedCall, ProgramCall } from '../exec/requests.ts'
 
 const PREFIXES = { readonly: READ_ONLY_PREFIX, write: WRITE_PREFIX, undeclared: '' }
@@ -10,6 +10,15 @@ export function kindOfText(
   parameters: ProgramCall['parameters'],
   omitsReads = false,
 ): ProgramCall | NamedCall {
+  if (!text.startsWith(DRY_RUN_PREFIX)) return plainKindOf(text, parameters, omitsReads)
+  return { ...plainKindOf(text.slice(DRY_RUN_PREFIX.length), parameters, omitsReads), isDryRun: true }
+}
+
+function plainKindOf(
+  text: string,
+  parameters: ProgramCall['parameters'],
+  omitsReads: boolean,
+): ProgramCall | NamedCall {
   const mode = text.startsWith(READ_ONLY_PREFIX) ? 'readonly' : text.startsWith(WRITE_PREFIX) ? 'write' : 'undeclared'
   const name = calledName(text.slice(PREFIXES[mode].length))
   if (name !== undefined) return { type: 'call', name, module: name.slice(0, name.indexOf('.')), parameters, mode }
@@ -17,7 +26,8 @@ export function kindOfText(
 }
 
 export function textOfKind(kind: ProgramCall | NamedCall): string {
-  return kind.type === 'program' ? kind.text : `${PREFIXES[kind.mode]}call ${kind.name}`
+  const text = kind.type === 'program' ? kind.text : `${PREFIXES[kind.mode]}call ${kind.name}`
+  return kind.isDryRun ? DRY_RUN_PREFIX + text : text
 }
 
 /** Identifies the two programs that the etcd frontend used before 0.2.0. Both start with this text. */

@@ -17,8 +17,9 @@ import {
 import { type Log, Node } from './node.ts'
 
 // Entry point for in-process nodes. This is the only module in `node/` that `client/local.ts` imports.
-export type { InProcessServer, NodeStatus } from '../api/index.ts'
+export { decodeTokenRequest, decodeTokenUpdate, type InProcessServer, type NodeStatus } from '../api/index.ts'
 export { salvageBackup } from '../backup.ts'
+export type { TokenRequest } from '../exec/index.ts'
 export { createMemoryNetwork, DividedNetwork, type Network } from '../peer/index.ts'
 export { type Storage, StoreError } from '../store/index.ts'
 export type { Log } from './node.ts'

@@ -21,7 +21,13 @@ export const FEATURES = {
   /** Drop a token's permission to call stored programs. */
   modules: { level: 4, entries: 5, disk: 8, postgres: 2, name: 'stored programs' },
   /** Fail every call of a stored program that uses this syntax. Backups keep format 5, because 0.2.0 rejects `TYPES_KEY`. */
-  types: { level: 5, entries: 6, disk: 9, postgres: 3, name: 'named types, string unions and typed variables' },
+  types: {
+    level: 5,
+    entries: 6,
+    disk: 9,
+    postgres: 3,
+    name: 'named types, string unions, typed variables and caller()',
+  },
 } as const
 
 export type FeatureName = keyof typeof FEATURES

@@ -36,3 +36,9 @@ export const READ_ONLY_PREFIX = 'readonly '
  * mistake a `call` for a read. They would retry it as a new request, and the program could write twice.
  */
 export const WRITE_PREFIX = 'write '
+
+/**
+ * The prefix that makes a program or call a dry run. No program can begin this way, so every older node rejects the
+ * request, whereas it would ignore a new field and commit.
+ */
+export const DRY_RUN_PREFIX = 'dry run '

@@ -466,5 +466,6 @@ export const naiveBuiltins: ReadonlyMap<string, NaiveBuiltin> = new Map<string, 
       },
     },
   ],
+  ['caller', { least: 0, most: 0, call: () => null }],
   ['uuid', { least: 0, most: 0, call: (_, __, { uuid }) => uuid() }],
 ])

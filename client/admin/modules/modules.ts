@@ -110,11 +110,8 @@ export function administerModules(send: Send): AdminModules {
   return {
     async deploy(text, options = {}) {
       checkString(text, 'the source of a module')
-      validateCallOptions(options, 'the options')
-      // Strip the byte order mark and normalize line endings, so that the module's hash and multi-line strings are the
-      // same on every platform.
-      const source = text.replace(/^\ufeff/, '').replaceAll('\r\n', '\n')
-      const module = await compile(source)
+      const source = normalizeSource(text)
+      const module = await compileChecked(source, 'deployed')
       const { name, findings } = module
       const found = findings.length > 0 && { warnings: findings }
       if (found && options.noteWarnings !== false) warn(`${name} contains probable mistakes:${listNotes(findings)}`)
@@ -126,7 +123,8 @@ export function administerModules(send: Send): AdminModules {
       // The conditions make the deployment fail if the stored module has changed since the checks above.
       const conditions = { expectedHash: previousHash ?? '', unchangedSince: revision }
       const stored = encode(module, source)
-      const content = module.usesTypeSyntax ? { module: undefined, typedModule: stored } : { module: stored }
+      const content =
+        module.usesTypeSyntax || module.usesCaller ? { module: undefined, typedModule: stored } : { module: stored }
       const [deployed] = (await send({ type: 'deploy', ...content, ...conditions }, options).catch(explainOldLeader))
         .modules
       if (deployed === undefined) throw unexpectedResponse('a deployment')
@@ -155,8 +153,16 @@ export function administerModules(send: Send): AdminModules {
   }
 }
 
-async function compile(source: string): Promise<Module> {
-  // Import the compiler lazily, because its parser is slow to load and only deployments need it.
+export function normalizeSource(text: string): string {
+  validateCallOptions(options, 'the options')
+  // Strip the byte order mark and normalize line endings, so that the module's hash and multi-line strings are the
+  // same on every platform.
+  return text.replace(/^\ufeff/, '').replaceAll('\r\n', '\n')
+}
+
+/** Compiles a module, and rejects it if it contains probable mistakes. `purpose` completes "… was not". */
+export async function compileChecked(source: string, purpose: 'deployed' | 'run'): Promise<Module> {
+  // Import the compiler lazily, because its parser is slow to load and most calls do not need it.
   const { compileModule } = await import('../../../lang/module/module.ts')
   const module = convertLanguageErrors(() => compileModule(source))
   const { name, findings, usesTypeSyntax } = module
@@ -164,7 +170,7 @@ async function compile(source: string): Promise<Module> {
   const problem = deploymentProblem(module, source)
   if (problem !== undefined) throw invalid(problem)
   if (notes.length === 0) return module
-  throw new DecreeError('invalid_argument', `${name} was not deployed, because it contains probable mistakes`, {
+  throw new DecreeError('invalid_argument', `${name} was not ${purpose}, because it contains probable mistakes`, {
     notes,
   })
 }

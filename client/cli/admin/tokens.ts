@@ -1,5 +1,6 @@
+import type { Command } from 'commander'
 import { quoted } from '../../../lang/tools/visible.ts'
-import { addToken, listTokens, parseValidity, revokeToken, type Token } from '../../admin/tokens.ts'
+import { addToken, listTokens, parseValidity, revokeToken, type Token, updateToken } from '../../admin/tokens.ts'
 import type { DecreeError } from '../../errors.ts'
 import { type CommandResult, runAndReport } from '../command-result.ts'
 import { clusterOf, type Define, explicitTimeoutOf, type SharedOptions, type Streams } from '../shared-options.ts'
@@ -17,7 +18,10 @@ interface AddTokenOptions extends SharedOptions {
 export function addTokenCommands(define: Define, streams: Streams): void {
   const report = (given: SharedOptions, act: () => Promise<CommandResult>) =>
     runAndReport(given, streams, act, refusalJson)
-  define<AddTokenOptions>(
+  const warnAbout = (grants: readonly string[]): void => {
+    for (const grant of grants) streams.stderr.write(`warning: no deployed program matches ${grant}\n`)
+  }
+  const add = define<AddTokenOptions>(
     'add <name>',
     'adds a token and prints its secret, which cannot be shown again',
     (given, args) => {
@@ -30,16 +34,26 @@ export function addTokenCommands(define: Define, streams: Streams): void {
         if (isFirst && !given.json) {
           streams.stderr.write('From now on, every request to the cluster needs an access token.\n')
         }
-        for (const grant of unmatchedGrants) streams.stderr.write(`warning: no deployed program matches ${grant}\n`)
+        warnAbout(unmatchedGrants)
         return { text: secret, fields: { name, secret } }
       })
     },
   )
-    .option('--read <prefix...>', 'allow reading keys with these prefixes ("" for all keys)')
-    .option('--write <prefix...>', 'allow writing keys with these prefixes ("" for all keys)')
-    .option('--call <program...>', 'allow calls of these stored programs, such as bank.transfer or "bank.*"')
-    .option('--admin', 'allow everything, including administration')
-    .option('--expires <time>', 'how long the token is valid, such as 12h or 90d (default: no expiry)')
+  withRightsOptions(add).option(
+    '--expires <time>',
+    'how long the token is valid, such as 12h or 90d (default: no expiry)',
+  )
+  withRightsOptions(
+    define<AddTokenOptions>(
+      'update <name>',
+      "replaces all of a token's rights, and keeps its secret",
+      (given, [name = '']) =>
+        report(given, async () => {
+          warnAbout((await updateToken(clusterOf(given), name, given, explicitTimeoutOf(given))).unmatchedGrants)
+          return { text: `the rights of ${name} are replaced`, fields: { name } }
+        }),
+    ),
+  )
   define('list', 'shows the tokens, without their secrets', (given) =>
     report(given, async () => {
       const tokens = await listTokens(clusterOf(given), explicitTimeoutOf(given))
@@ -53,6 +67,14 @@ export function addTokenCommands(define: Define, streams: Streams): void {
       return { text: `${name} is revoked`, fields: { name } }
     }),
   )
+}
+
+function withRightsOptions(command: Command): Command {
+  return command
+    .option('--read <prefix...>', 'allow reading keys with these prefixes ("" for all keys)')
+    .option('--write <prefix...>', 'allow writing keys with these prefixes ("" for all keys)')
+    .option('--call <program...>', 'allow calls of these stored programs, such as bank.transfer or "bank.*"')
+    .option('--admin', 'allow everything, including administration')
 }
 
 function refusalJson({ message }: DecreeError): string {

@@ -2,6 +2,7 @@ import { withConnection } from '../../admin/diagnosis.ts'
 import { DecreeError } from '../../errors.ts'
 import { answerJson } from '../../json/answer.ts'
 import { parseValue } from '../../json/value.ts'
+import { requestText } from '../../program/dry-run.ts'
 import { callText } from '../../program/named.ts'
 import { notesIn } from '../../program/notes.ts'
 import { encodeProgram } from '../../program/program.ts'
@@ -33,7 +34,7 @@ export function addCallCommand(define: Define, streams: Streams): void {
     const timeoutMs = timeoutOf(given)
     try {
       const answer = await withConnection(await connect(false), (session) =>
-        callProgram(session, name, args, { timeoutMs }),
+        callProgram(session, name, args, { timeoutMs, dryRun: given.dryRun }),
       )
       streams.stdout.write(`${given.json ? answerJson(answer) : formatCallAnswer(answer, name, streams.stdout)}\n`)
       if (!given.json) for (const note of describeNotes(notesIn(answer.value))) streams.stderr.write(`${note}\n`)
@@ -85,11 +86,11 @@ export async function callProgram(
   session: Session,
   name: string,
   args: Arguments,
-  options: CallOptions,
+  options: CallOptions & { readonly dryRun?: boolean | undefined },
 ): Promise<ProgramResult> {
   const parameters = Object.fromEntries([...args].map(([parameter, { value }]) => [parameter, value]))
   try {
-    return await session.execute(encodeProgram(callText(name), parameters), true, options)
+    return await session.execute(encodeProgram(requestText(callText(name), options.dryRun), parameters), true, options)
   } catch (error) {
     const parameter = mistypedParameter(error) ?? ''
     const text = args.get(parameter)?.text

@@ -1,12 +1,9 @@
 import type { ComponentChildren } from 'preact'
-import { countText } from '../ui/format.ts'
+import { DiffView } from '../ui/diff-view.tsx'
 import { diffLines } from './diff.ts'
 import type { WholeEntry } from './entries.ts'
 import { expiryText } from './expiry.ts'
 import { type EditorValue, toEditorValue, viewOf } from './value-text.ts'
-
-const LINES_MAX = 200
-const ELEMENTS = { same: 'span', gap: 'span', removed: 'del', added: 'ins' } as const
 
 interface ConflictProps {
   /** The entry that is now stored, or null if the key was deleted. */
@@ -41,14 +38,7 @@ function Differences({ theirs, mine }: Pick<ConflictProps, 'mine'> & { readonly 
         <del>theirs</del>
         <ins>yours</ins>
       </p>
-      {/* biome-ignore lint/a11y/noNoninteractiveTabindex: must be focusable to scroll by keyboard */}
-      <section class="panel code diff" aria-label="Differences" tabIndex={0}>
-        {lines.slice(0, LINES_MAX).map(({ type, text }, index) => {
-          const Line = ELEMENTS[type]
-          return <Line key={index}>{text}</Line>
-        })}
-        {lines.length > LINES_MAX && <span>{`… and ${countText(lines.length - LINES_MAX)} more lines`}</span>}
-      </section>
+      <DiffView label="Differences" lines={lines} />
     </>
   )
 }

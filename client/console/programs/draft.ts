@@ -6,7 +6,7 @@ import { askBeforeClosing } from '../forms.ts'
 import { callLanguageWorker } from '../language/language.ts'
 import type { Outcome, SourceError } from '../language/worker.ts'
 import type { ParameterInputs } from './parameters.ts'
-import { addToHistory, programHistory, run, start } from './run.ts'
+import { addToHistory, programHistory, type Route, run, start } from './run.ts'
 
 // The draft is the program in the editor, together with its parameter values. It survives navigation within the
 // console. The program text also survives a reload.
@@ -66,10 +66,13 @@ export function open(text: string, given: ParameterInputs = {}): void {
 }
 
 /** Runs the program with the entered parameters. */
-export function runDraft(): void {
+export const runDraft = (): void => sendDraft('v1/run')
+export const dryRunDraft = (): void => sendDraft('v1/dry-run')
+
+function sendDraft(route: Route): void {
   if (program.value.trim() === '') return
   baseline = { text: program.value, entered: entered.value }
-  start(program.value, entered.value)
+  start(program.value, entered.value, route)
 }
 
 /** Formats the draft. Silently does nothing if the program has errors, because the editor already shows them. */

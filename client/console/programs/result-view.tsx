@@ -1,8 +1,10 @@
 import { useState } from 'preact/hooks'
 import { Problem } from '../api/ask.ts'
-import { pretty } from '../api/json-text.ts'
+import { membersOf, pretty } from '../api/json-text.ts'
+import { diffLines } from '../keys/diff.ts'
 import { urlOf } from '../route.ts'
 import { Button } from '../ui/button.tsx'
+import { DiffView } from '../ui/diff-view.tsx'
 import { countText } from '../ui/format.ts'
 import { Empty, ProblemMessage } from '../ui/message.tsx'
 import { saveFile } from '../ui/save-file.ts'
@@ -54,12 +56,16 @@ function Failure({ error, repeat }: { readonly error: unknown; readonly repeat: 
 }
 
 function Done({ program, result, tookMs }: Extract<Run, { readonly is: 'done' }>) {
-  const { hasCommitted, revision, value, reads, isComplete } = result
+  const { hasCommitted, revision, value, reads, isComplete, writes } = result
   const scanned = /\bscan\b/.test(program) ? parseScanPairs(value) : undefined
   return (
     <>
       <p role="status">
-        {hasCommitted ? (
+        {writes !== undefined ? (
+          <>
+            <strong class="good">Dry run</strong>: nothing was written
+          </>
+        ) : hasCommitted ? (
           <>
             <strong class="good">Committed</strong> at revision {revision}
           </>
@@ -71,12 +77,13 @@ function Done({ program, result, tookMs }: Extract<Run, { readonly is: 'done' }>
         <span class="muted"> in {Math.ceil(tookMs)} ms</span>
       </p>
       {!isComplete && <p>The result is no longer available.</p>}
-      {(value !== 'null' || !hasCommitted) && (
+      {(value !== 'null' || (!hasCommitted && writes === undefined)) && (
         <div>
           <h2>Value</h2>
           {scanned === undefined ? <JsonText json={value} /> : <Entries caption="Value" entries={scanned} />}
         </div>
       )}
+      {writes !== undefined && <Writes writes={writes} />}
       {reads.size > 0 && (
         <div>
           <h2>Before the program ran</h2>
@@ -89,6 +96,40 @@ function Done({ program, result, tookMs }: Extract<Run, { readonly is: 'done' }>
 
 /** The table starts with at most this many rows. The user can then ask for more. */
 const ROWS = 100
+
+/** Shows how a dry run would change each entry. */
+function Writes({ writes }: { readonly writes: readonly string[] }) {
+  const [shown, setShown] = useState(ROWS)
+  return (
+    <div class="stack">
+      <h2>Writes: {countText(writes.length)}</h2>
+      {writes.slice(0, shown).map((json) => {
+        const fields = membersOf(json)
+        const key: string = JSON.parse(fields.get('key') ?? '""')
+        const textOf = (entry = 'null') =>
+          entry === 'null' ? '(no entry)' : entry.length > PRETTY_MAX ? entry : pretty(entry)
+        const lines = diffLines(textOf(fields.get('before')), textOf(fields.get('after')))
+        return (
+          <div key={key}>
+            <a class="code" href={urlOf('data', '', { key })}>
+              {key}
+            </a>
+            {lines.length === 0 ? (
+              <p class="muted">Written again with the same value.</p>
+            ) : (
+              <DiffView label={`Changes to ${key}`} lines={lines} />
+            )}
+          </div>
+        )
+      })}
+      {writes.length > shown && (
+        <Button kind="quiet" onClick={() => setShown(shown + ROWS)}>
+          Show more
+        </Button>
+      )}
+    </div>
+  )
+}
 
 interface EntriesProps {
   readonly caption: string

@@ -13,17 +13,21 @@ export interface Result {
    * Whether `value` and `reads` are available. False if the program committed but the cluster no longer has the result.
    */
   readonly isComplete: boolean
+  /** The writes of a dry run that did not abort. Each is a map with the fields `key`, `before` and `after`. */
+  readonly writes?: readonly string[]
 }
 
 /** Parses the node's JSON response into a program result. */
 export function parseResult(json: string): Result {
   const members = membersOf(json)
+  const writes = members.get('writes')
   return {
     hasCommitted: members.get('status') === '"committed"',
     revision: members.get('revision'),
     value: members.get('value') ?? 'null',
     reads: membersOf(members.get('reads') ?? '{}'),
     isComplete: members.get('complete') !== 'false',
+    ...(writes !== undefined && { writes: itemsOf(writes) }),
   }
 }
 

@@ -41,20 +41,22 @@ export type Run =
 
 export const run = signal<Run>({ is: 'none' })
 
+export type Route = 'v1/run' | 'v1/dry-run'
+
 /** Runs a program, and publishes its outcome in the `run` signal. */
-export function start(program: string, entered: ParameterInputs): void {
+export function start(program: string, entered: ParameterInputs, route: Route): void {
   if (run.value.is === 'running') return
   addToHistory(program)
-  send(program, runBody(program, entered), newIdempotencyKey())
+  send(route, program, runBody(program, entered), newIdempotencyKey())
 }
 
-async function send(program: string, body: string, key: string): Promise<void> {
+async function send(route: Route, program: string, body: string, key: string): Promise<void> {
   const stopping = new AbortController()
   run.value = { is: 'running', stop: () => stopping.abort() }
   const startedMs = performance.now()
   try {
     const headers = { 'idempotency-key': key }
-    const response = await fetchApi('v1/run', { method: 'POST', body, headers, signal: stopping.signal })
+    const response = await fetchApi(route, { method: 'POST', body, headers, signal: stopping.signal })
     const result = parseResult(await response.text())
     run.value = { is: 'done', program, result, startedMs, tookMs: performance.now() - startedMs }
   } catch (error) {
@@ -62,7 +64,7 @@ async function send(program: string, body: string, key: string): Promise<void> {
       ? new Error('You stopped waiting for the result. The program may have run.')
       : error
     // A retry reuses the idempotency key, so the program takes effect only once even if the first request did arrive.
-    run.value = { is: 'failed', program, error: shown, repeat: () => void send(program, body, key) }
+    run.value = { is: 'failed', program, error: shown, repeat: () => void send(route, program, body, key) }
   }
 }
 

@@ -5,7 +5,7 @@ import { onSubmitted } from '../ui/action.ts'
 import { Button } from '../ui/button.tsx'
 import { Field } from '../ui/field.tsx'
 import { StartingPoints } from './beginnings.tsx'
-import { analyse, entered, formatDraft, open, program, runDraft } from './draft.ts'
+import { analyse, dryRunDraft, entered, formatDraft, open, program, runDraft } from './draft.ts'
 import { ProgramEditor } from './editor/editor.tsx'
 import { ExplanationView } from './explanation-view.tsx'
 import { kindOf, type ParameterInputs } from './parameters.ts'
@@ -54,6 +54,9 @@ export function Workbench() {
           ) : (
             <Button onClick={running.stop}>Stop waiting</Button>
           )}
+          <Button onClick={dryRunDraft} disabled={text.trim() === '' || running !== undefined}>
+            Dry run
+          </Button>
           <Button onClick={formatDraft} disabled={text.trim() === ''} aria-keyshortcuts="Shift+Alt+F">
             Format
           </Button>

@@ -1,10 +1,20 @@
 import { answerJson } from '../../json/answer.ts'
+import { requestText } from '../../program/dry-run.ts'
 import { callText } from '../../program/named.ts'
 import { withoutReads } from '../../program/result.ts'
 import type { SessionPool } from '../shared/session-pool.ts'
 import { runCall } from './calls.ts'
 import type { Api } from './schema-types.ts'
-import { IDEMPOTENCY, jsonResponse, object, optionalFields, responses, TIMEOUT, text } from './schemas.ts'
+import {
+  DRY_RUN_RESULT,
+  IDEMPOTENCY,
+  jsonResponse,
+  object,
+  optionalFields,
+  responses,
+  TIMEOUT,
+  text,
+} from './schemas.ts'
 
 const PROGRAM = text('See docs/reference/language.md.')
 const PARAMETERS = {
@@ -50,6 +60,37 @@ export function addProgramRoutes(app: Api, sessions: SessionPool): void {
   } as const
   app.post('/v1/call/:name', { schema: calling, config: { valueDepth: 1 } }, async (request, reply) => {
     const program = { text: callText(request.params.name), parameters: request.body ?? {}, isOfClient: true }
+    return reply.type('application/json').send(answerJson(await runCall(sessions, request, reply, program)))
+  })
+
+  // Dry runs have separate routes, because an older node could ignore an option and commit.
+  const trying = {
+    querystring: schema.querystring,
+    response: responses({ 200: jsonResponse('The result, and the writes unless it aborted.', DRY_RUN_RESULT) }, [
+      '422',
+    ]),
+  }
+  const dryRun = { ...trying, operationId: 'dryRun', summary: 'Run a program without committing', body: BODY }
+  app.post('/v1/dry-run', { schema: dryRun, config: { valueDepth: 2 } }, async (request, reply) => {
+    const { parameters = {}, reads = true } = request.body
+    const program = { text: requestText(request.body.program, true), parameters, reads, isOfClient: true }
+    return reply.type('application/json').send(answerJson(await runCall(sessions, request, reply, program)))
+  })
+
+  const { params, body } = calling
+  const dryCall = {
+    ...trying,
+    operationId: 'dryRunCall',
+    summary: 'Call a stored program without committing',
+    params,
+    body,
+  }
+  app.post('/v1/dry-run/:name', { schema: dryCall, config: { valueDepth: 1 } }, async (request, reply) => {
+    const program = {
+      text: requestText(callText(request.params.name), true),
+      parameters: request.body ?? {},
+      isOfClient: true,
+    }
     return reply.type('application/json').send(answerJson(await runCall(sessions, request, reply, program)))
   })
 }

@@ -87,6 +87,24 @@ export const RESULT = {
   ),
 } as const
 
+const DRY_RUN_ENTRY = {
+  ...object({ value: { description: 'Any value.' } }, { expiresMs: { type: 'integer' }, owner: TEXT }),
+  type: ['object', 'null'],
+  description: 'Null if the key does not exist.',
+} as const
+
+export const DRY_RUN_RESULT = object(
+  {
+    status: { type: 'string', enum: ['dry_run', 'aborted'] },
+    reads: RESULT.properties.reads,
+    value: RESULT.properties.value,
+  },
+  {
+    writes: { type: 'array', items: object({ key: TEXT, before: DRY_RUN_ENTRY, after: DRY_RUN_ENTRY }) },
+    notes: NOTES,
+  },
+)
+
 /** The data of a watch event. */
 export const CHANGES = {
   $id: 'Changes',

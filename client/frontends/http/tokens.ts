@@ -1,4 +1,4 @@
-import { addToken, listTokens, parseValidity, revokeToken } from '../../admin/tokens.ts'
+import { addToken, listTokens, parseValidity, revokeToken, updateToken } from '../../admin/tokens.ts'
 import type { SessionPool } from '../shared/session-pool.ts'
 import { tokenOf } from './calls.ts'
 import { invalid } from './problem.ts'
@@ -67,6 +67,23 @@ export function addTokenRoutes(app: Api, sessions: SessionPool): void {
     const { name, secret, unmatchedGrants } = await addToken(access, wanted, request.query.timeoutMs)
     return reply.code(201).header('cache-control', 'no-store').send({ name, secret, unmatchedGrants })
   })
+
+  const updating = {
+    operationId: 'updateToken',
+    summary: 'Replace all rights of an access token, and keep its secret',
+    params: TOKEN_NAME_OBJECT,
+    querystring,
+    body: { ...optionalFields(RIGHTS), additionalProperties: false },
+    response: responses({
+      200: jsonResponse(
+        'The grants that match no deployed program.',
+        object({ unmatchedGrants: { type: 'array', items: TEXT } }),
+      ),
+    }),
+  } as const
+  app.put('/v1/tokens/:name', { schema: updating }, async (request) =>
+    updateToken(await sessions.accessOf(tokenOf(request)), request.params.name, request.body, request.query.timeoutMs),
+  )
 
   const revoking = {
     operationId: 'revokeToken',

@@ -1,0 +1,180 @@
+import { setTimeout as pause } from 'node:timers/promises'
+import type { KeyChange } from '../../../proto/gen/decree/v1/store.ts'
+import { checkFlag, checkObject, invalid } from '../../arguments.ts'
+import { DecreeError, isCompileError, isProgramError } from '../../errors.ts'
+import { countKeys } from '../../history/entries.ts'
+import { formatValue } from '../../json/value.ts'
+import { type DryRunWrite, decodeWrite, requestText, writesIn } from '../../program/dry-run.ts'
+import { encodeProgram, mayWrite, type Parameters } from '../../program/program.ts'
+import { createRequester, requireFeature } from '../../program/requests.ts'
+import { checkRange } from '../../program/scan.ts'
+import type { CallOptions, ProgramResult } from '../../session/call.ts'
+import type { Session } from '../../session/session.ts'
+import { decodeValue, type Value } from '../../value.ts'
+import { cancellable } from '../cancellable.ts'
+import { type BatchProgram, compileBatch, type MigrationState, PROGRESS_PREFIX } from './batch-program.ts'
+
+/** Options of `migrate`. `timeoutMs` (default 60,000) applies to each transaction. */
+export interface MigrateOptions extends CallOptions {
+  /** Runs the program for the remaining keys without committing. Default false. */
+  readonly dryRun?: boolean | undefined
+  /** The key that records the progress. Default: `migration/` followed by the module's name. */
+  readonly progressKey?: string | undefined
+  /** Called before the first batch and after each batch. */
+  readonly onProgress?: ((progress: Migration) => void) | undefined
+}
+
+/** What a migration has done. The numbers of keys include earlier and concurrent runs. */
+export interface Migration {
+  /** The number of keys for which the program was called. */
+  readonly keys: number
+  /** The number of keys that were skipped, because they were created after the migration started. */
+  readonly skipped: number
+  /** The number of keys from which the program removed an expiry time or owner. */
+  readonly madePermanent: number
+  /** Whether the migration had finished before this call, which therefore changed nothing. */
+  readonly wasFinished: boolean
+  /** Whether an earlier run used a different program text. */
+  readonly hasProgramChanged: boolean
+  /** For a dry run, the number of writes and the first 20 of them. */
+  readonly writes?: { readonly count: number; readonly first: readonly DryRunWrite[] }
+}
+
+export interface Migrator {
+  /**
+   * Calls the exported program of the module `source` exactly once for each key under `prefix`, while the store stays
+   * in use. Repeat an interrupted call to resume it. If the program fails or aborts, the `DecreeError` has the key as
+   * its `subject`, and all earlier keys are migrated.
+   */
+  migrate(prefix: string, source: string, options?: MigrateOptions): Promise<Migration>
+}
+
+/** What the command needs in addition. */
+interface Hooks {
+  /** Receives the expected total of visited and skipped keys. Counting takes time, so it is done only on request. */
+  readonly onCounted?: ((all: number) => void) | undefined
+  /** Receives the first writes of a dry run, in an encoding that distinguishes floats from ints. */
+  readonly onWrite?: (change: KeyChange) => void
+}
+
+type Executor = Pick<Session, 'execute'>
+
+const TIMEOUT_MS = 60_000
+const SHOWN_WRITES_MAX = 20
+/** The first batch is small, so that a warning appears before many keys have changed. */
+const FIRST_BATCH_KEYS = 16
+const BATCH_KEYS_MAX = 1_000
+/** Batches double until one fails. After that they grow slowly, in case the later entries are smaller. */
+const SLOW_GROWTH = 1.02
+/** After each batch, other clients have the leader to themselves for this share of the batch's duration. */
+const PAUSE_SHARE = 0.25
+const PAUSE_MS_MAX = 200
+
+/** Stores the first state, unless another copy was faster. The first `put` reveals the transaction's revision. */
+const START = `
+if get $at == $found { put $at 0; put $at set($state, "start", revision $at); }
+return get $at;`
+const NEXT_KEY = 'for pair in scan $prefix after $after limit 1 { return pair[0]; }'
+
+/** Implements `Migrator`. `withSession` lends a connection for the duration of a call. */
+export function createMigrator(
+  withSession: (options: CallOptions, act: (session: Executor) => Promise<Migration>) => Promise<Migration>,
+  hooks: Hooks = {},
+): Migrator['migrate'] {
+  return async (prefix, source, options = {}) => {
+    checkObject(options, 'the options')
+    const { dryRun = false, timeoutMs, signal } = options
+    checkFlag(dryRun, 'dryRun')
+    checkRange(prefix, {})
+    const program = await compileBatch(source, dryRun)
+    const act = (session: Executor) => migrate(session, prefix, program, { ...options, ...hooks })
+    return cancellable({ timeoutMs, signal }, () => withSession({ timeoutMs, signal }, act))
+  }
+}
+
+async function migrate(
+  session: Executor,
+  prefix: string,
+  program: BatchProgram,
+  options: MigrateOptions & Hooks,
+): Promise<Migration> {
+  const { dryRun, timeoutMs = TIMEOUT_MS, signal, progressKey: at = PROGRESS_PREFIX + program.module } = options
+  const waiting = { timeoutMs, signal }
+  const evaluate = async (text: string, parameters: Parameters) =>
+    resultOf(await createRequester(session)(encodeProgram(text, parameters, true), waiting))
+  const readState = (): Promise<Value> => evaluate('return get $at;', { at })
+  // Only a write can lose its result in a retry, and every write here returns the stored state.
+  const resultOf = async (answer: ProgramResult) =>
+    answer.$case === 'committed' && !answer.value.complete ? readState() : decodeValue(answer.value.value)
+
+  const { hash } = program
+  const first = { prefix, hash, start: null, after: null, finished: false, keys: 0, skipped: 0, madePermanent: 0 }
+  // Check the prefix, the token and the servers' version before anything is written.
+  await evaluate(NEXT_KEY, { prefix, after: null })
+  await requireFeature('migrations', evaluate('module m; export program p() {}', {}))
+  let found = program.canWrite ? await readState() : null
+  // A run with a mistyped prefix has visited no keys, and must not block the corrected command.
+  if (found === null || (isState(found) && found.keys === 0 && found.prefix !== prefix))
+    found = program.isStored ? await evaluate(START, { at, found, state: first }) : first
+  let state = checkState(found, prefix, at)
+
+  const writes = { count: 0, first: [] as DryRunWrite[] }
+  const before = { wasFinished: state.finished, hasProgramChanged: state.hash !== hash, ...(dryRun && { writes }) }
+  if (options.onCounted !== undefined && !state.finished) {
+    const left = await countKeys(session, prefix, { ...waiting, after: state.after ?? undefined })
+    options.onCounted(state.keys + state.skipped + left)
+  }
+  const text = requestText(program.text, dryRun)
+  for (let [size, growth] = [FIRST_BATCH_KEYS, 2]; ; ) {
+    const { keys, skipped, madePermanent, finished, after } = state
+    const progress = { keys, skipped, madePermanent, ...before }
+    options.onProgress?.(progress)
+    if (finished) return progress
+    const beganMs = performance.now()
+    const batch = encodeProgram(text, { at, state, hash, size: Math.floor(size) })
+    const answer = await resultOrFailure(session.execute(batch, mayWrite(text), waiting))
+    if (answer instanceof DecreeError) {
+      if (size < 2) throw program.failureAt(String((await evaluate(NEXT_KEY, { prefix, after })) ?? at), answer)
+      // Halving finds both a size that fits the limits and a key for which the program fails.
+      size /= 2
+      growth = SLOW_GROWTH
+    } else {
+      state = checkState(await resultOf(answer), prefix, at)
+      size = Math.min(BATCH_KEYS_MAX, size * growth)
+      const changes = writesIn(answer) ?? []
+      writes.count += changes.length
+      for (const change of changes.slice(0, SHOWN_WRITES_MAX - writes.first.length)) {
+        writes.first.push(decodeWrite(change))
+        options.onWrite?.(change)
+      }
+    }
+    await pause(Math.min(PAUSE_MS_MAX, PAUSE_SHARE * (performance.now() - beganMs)))
+  }
+}
+
+/** Returns the error of a batch that aborted or failed because of its keys. Throws any other error. */
+async function resultOrFailure(response: Promise<ProgramResult>): Promise<ProgramResult | DecreeError> {
+  try {
+    const answer = await response
+    if (answer.$case === 'committed') return answer
+    return invalid(`the program aborted with ${formatValue(answer.value.value, 'spaced')}`)
+  } catch (error) {
+    const isFinal = error instanceof DecreeError && error.outcome === 'none'
+    if (isFinal && isProgramError(error.code) && !isCompileError(error.code)) return error
+    throw error
+  }
+}
+
+function isState(value: unknown): value is MigrationState {
+  return typeof value === 'object' && value !== null && 'finished' in value && 'madePermanent' in value
+}
+
+function checkState(value: Value, prefix: string, at: string): MigrationState {
+  const name = JSON.stringify(at)
+  if (value === null) throw invalid(`the key ${name} was deleted while the migration was using it`)
+  if (isState(value) && value.prefix === prefix) return value
+  const content = isState(value) ? `the progress for the prefix ${JSON.stringify(value.prefix)}` : 'other data'
+  throw invalid(
+    `the key ${name} contains ${content}; choose another key with --progress-key, or the option progressKey`,
+  )
+}

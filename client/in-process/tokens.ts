@@ -1,0 +1,53 @@
+import { decodeTokenRequest, decodeTokenUpdate, type LocalNode, type TokenRequest } from '../../node/runtime/local.ts'
+import type { AdminTokens } from '../admin/administer.ts'
+import { cancellable } from '../admin/cancellable.ts'
+import { ADMIN_RETRY_MS_MAX, checkAdminResponse, retryTemporaryFailures } from '../admin/leader-client.ts'
+import type { AdminModules } from '../admin/modules/modules.ts'
+import { additionOf, tokensIn, unmatchedIn, updateOf } from '../admin/tokens.ts'
+import { invalid } from '../arguments.ts'
+import type { CallOptions } from '../session/call.ts'
+
+/** Manages the access tokens of an in-process cluster. No token is needed for that. */
+export function tokensInProcess(leader: (timeoutMs: number) => Promise<LocalNode>, modules: AdminModules): AdminTokens {
+  const send = (request: TokenRequest, options: CallOptions = {}) =>
+    cancellable(options, (signal) => {
+      const { timeoutMs = ADMIN_RETRY_MS_MAX } = options
+      const attempt = async () => {
+        const { address, running } = await leader(timeoutMs)
+        const stopped = { leader: '', why: `${address} has stopped`, temporary: true, tokens: [] }
+        const response = (await running?.administration.changeTokens(request)) ?? stopped
+        return checkAdminResponse(response, request.type === 'list' ? 'none' : 'unknown')
+      }
+      return retryTemporaryFailures(timeoutMs, attempt, signal)
+    })
+  return {
+    list: async (options) => tokensIn(await send({ type: 'list' }, options)),
+    async add(token, options) {
+      const { secret, request } = additionOf(token)
+      const unmatchedGrants = unmatchedIn(await modules.list(options), request.token.call)
+      const { tokens } = await send(
+        checked(() => decodeTokenRequest(request)),
+        options,
+      )
+      return { name: token.name, secret, isFirst: tokens.length === 1, unmatchedGrants }
+    },
+    async update(name, rights, options) {
+      const request = updateOf(await send({ type: 'list' }, options), name, rights)
+      const unmatchedGrants = unmatchedIn(await modules.list(options), request.token.call)
+      await send(
+        checked(() => decodeTokenUpdate(request)),
+        options,
+      )
+      return { unmatchedGrants }
+    },
+    revoke: async (name, options) => void (await send({ type: 'revoke', name }, options)),
+  }
+}
+
+function checked(decode: () => TokenRequest): TokenRequest {
+  try {
+    return decode()
+  } catch (error) {
+    throw error instanceof Error ? invalid(error.message) : error
+  }
+}

@@ -1,0 +1,78 @@
+import type { KeyChange } from '../../proto/gen/decree/v1/store.ts'
+import { DRY_RUN_PREFIX } from '../../proto/wire/modules.ts'
+import { DecreeError, type Note } from '../errors.ts'
+import type { ProgramResult } from '../session/call.ts'
+import { decodeValue, type Value } from '../value.ts'
+import { decodeAnswer, withJson } from './result.ts'
+
+/** Makes `run` or `call` return the program's writes instead of committing them. */
+export interface DryRunOption {
+  readonly dryRun: true
+}
+
+/** A key's value and lifetime. */
+export interface DryRunEntry {
+  readonly value: Value
+  /** The expiry time in ms since 1970. Absent if the key does not expire. */
+  readonly expiresMs?: number
+  readonly owner?: string
+}
+
+/** A write that a program would make. `before` is null for a new key, and `after` is null for a deletion. */
+export interface DryRunWrite {
+  readonly key: string
+  readonly before: DryRunEntry | null
+  readonly after: DryRunEntry | null
+}
+
+/** The result of a dry run. The status is `dry_run` if the program would have committed. */
+export interface DryRunResult {
+  readonly status: 'dry_run' | 'aborted'
+  /** The value of `return` or `abort`. */
+  readonly value: Value
+  readonly reads: ReadonlyMap<string, Value>
+  /** The writes in key order. Empty if the program aborted. */
+  readonly writes: readonly DryRunWrite[]
+  readonly notes?: readonly Note[]
+}
+
+/** Returns the text to send for a program or call. */
+export function requestText(text: string, isDryRun: boolean | undefined): string {
+  return isDryRun ? DRY_RUN_PREFIX + text : text
+}
+
+/** The writes in the response to a dry run. Undefined for an aborted program or an ordinary run. */
+export function writesIn(answer: ProgramResult): readonly KeyChange[] | undefined {
+  return answer.$case === 'committed' ? answer.value.rows?.entries : undefined
+}
+
+/** Awaits the response to a dry run. Throws `version_mismatch` if an older node rejected it or dropped its writes. */
+export async function requireDryRuns(response: Promise<ProgramResult>): Promise<ProgramResult> {
+  try {
+    const answer = await response
+    if (answer.$case === 'aborted' || writesIn(answer) !== undefined) return answer
+  } catch (error) {
+    // Only a node that takes the prefix for a part of the program quotes it.
+    const isOld = error instanceof DecreeError && error.code === 'syntax_error' && error.position?.line === 1
+    if (!isOld || !error.message.includes(DRY_RUN_PREFIX.trim())) throw error
+  }
+  throw new DecreeError('version_mismatch', 'the servers are too old for dry runs; upgrade all nodes')
+}
+
+export function decodeDryRun(answer: ProgramResult): DryRunResult {
+  const result = decodeAnswer(answer)
+  const writes = (writesIn(answer) ?? []).map(decodeWrite)
+  return withJson({ ...result, status: result.status === 'aborted' ? 'aborted' : 'dry_run', writes })
+}
+
+export function decodeWrite(change: KeyChange): DryRunWrite {
+  return withJson({ key: change.key, before: decodeEntry(change.previous), after: decodeEntry(change) })
+}
+
+function decodeEntry(change: KeyChange | undefined): DryRunEntry | null {
+  return change?.value === undefined ? null : { value: decodeValue(change.value), ...lifetimeOf(change) }
+}
+
+export function lifetimeOf({ expiresMs, owner }: KeyChange): Omit<DryRunEntry, 'value'> {
+  return { ...(expiresMs !== 0 && { expiresMs }), ...(owner !== '' && { owner }) }
+}
