@@ -13,7 +13,8 @@ export {
   type RestorePrefixOptions,
   type StatusOptions,
 } from './admin/administer.ts'
-export type { Backup } from './admin/backup/backup.ts'
+export type { Backup, Restored } from './admin/backup/backup.ts'
+export type { RecoveryPoint } from './admin/backup/recovery.ts'
 export type { EntriesProgress } from './admin/backup/restore.ts'
 export type { Examination } from './admin/doctor/examine.ts'
 export type { Finding, FindingCode, Severity } from './admin/doctor/finding.ts'

@@ -4,7 +4,8 @@ import { checkServers, describeArgument, invalid, parseAddresses } from '../argu
 import { type ConnectArgument, withServers } from '../environment.ts'
 import { checkRange } from '../program/scan.ts'
 import type { CallOptions } from '../session/call.ts'
-import { type Backup, backUp, restoreInto } from './backup/backup.ts'
+import { type Backup, backUp, type Restored, restoreInto } from './backup/backup.ts'
+import type { RecoveryPoint } from './backup/recovery.ts'
 import type { OnEntries } from './backup/restore.ts'
 import { cancellable } from './cancellable.ts'
 import { withCluster } from './diagnosis.ts'
@@ -61,18 +62,18 @@ export interface HandOffOptions extends CallOptions {
 }
 
 /** Options of `Admin.restore`. */
-export interface RestoreOptions extends CallOptions {
+export interface RestoreOptions extends CallOptions, RecoveryPoint {
   readonly onProgress?: OnEntries | undefined
 }
 
 /** Options of `Admin.restorePrefix`. */
-export interface RestorePrefixOptions extends CallOptions, PrefixMode {
+export interface RestorePrefixOptions extends CallOptions, PrefixMode, RecoveryPoint {
   /** Called with the number of keys compared so far. */
   readonly onProgress?: ((compared: number) => void) | undefined
 }
 
 /** Options of `Admin.backup`. */
-export interface BackupOptions extends RestoreOptions {
+export interface BackupOptions extends Omit<RestoreOptions, 'at'> {
   /**
    * Allows backing up a cluster that has no majority. The backup comes from the most up-to-date node and may be missing
    * the latest writes. Default false.
@@ -121,7 +122,7 @@ export interface Admin extends Migrator {
    * fails if the cluster has no leader for `timeoutMs` (default 30,000). To resume an interrupted restore, repeat the
    * call.
    */
-  restore(file: string, options?: RestoreOptions): Promise<{ readonly entries: number }>
+  restore(file: string, options?: RestoreOptions): Promise<Restored>
   /**
    * Restores missing entries under `prefix` from a backup file. The cluster can stay in use, and the restore does not
    * overwrite concurrent writes. The token needs only read and write access to the prefix. Safe to interrupt and
@@ -206,7 +207,7 @@ export function administer(...args: readonly ConnectArgument<AdminOptions>[]): A
     ),
     migrate: createMigrator((given, act) => call(given, (reach) => withCluster(reach, given.timeoutMs, act))),
     backup: (to, given) => call(given, (reach) => backUp(reach, to, given)),
-    restore: (file, given) => call(given, async (reach) => ({ entries: await restoreInto(reach, file, given) })),
+    restore: (file, given) => call(given, (reach) => restoreInto(reach, file, given)),
     restorePrefix: (file, prefix, given) =>
       call(given, (reach) => {
         checkRange(prefix, {})

@@ -5,6 +5,7 @@ import type { OnEntries } from '../admin/backup/restore.ts'
 import { entriesText } from '../admin/words.ts'
 import { invalid } from '../arguments.ts'
 import { DecreeError } from '../errors.ts'
+import { programOf, type Request, stateOf } from '../program/requests.ts'
 import { reportCommandFailure } from './output.ts'
 import type { SharedOptions, Streams } from './shared-options.ts'
 import { UsageError } from './usage.ts'
@@ -61,6 +62,19 @@ export async function runAndReport(
     if (thrown instanceof UsageError) throw thrown
     progress.clear()
     return reportCommandFailure(thrown, json, { stdout, stderr }, undefined, jsonOf)
+  }
+}
+
+/** Reads the revision that `restore --at` needs in order to undo the command that is about to run. */
+export async function readRevision(request: Request): Promise<number> {
+  return Number(stateOf(await request(programOf('', {}))).at)
+}
+
+export function withRevisionBefore({ text, fields }: CommandResult, revisionBefore: number | undefined): CommandResult {
+  if (revisionBefore === undefined) return { text, fields }
+  return {
+    text: `${text}\nthe revision before this change was ${revisionBefore}`,
+    fields: { ...fields, revisionBefore },
   }
 }
 

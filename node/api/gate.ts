@@ -1,6 +1,7 @@
 import { Metadata, ServerInterceptingCall, type ServerInterceptor, status } from '@grpc/grpc-js'
 import { SUBJECT_TRAILER, TOKEN_SUBJECT } from '../../proto/wire/error-codes.ts'
 import { ANONYMOUS, type Caller, callerOf, type Gatekeeper, type Holder } from '../access/index.ts'
+import { type AdminCall, DISCONNECTED, describeAdminCall } from './admin-log.ts'
 import type { Refusal } from './answer-stream.ts'
 
 /** The services that accept any valid token. All other services require an admin token. */
@@ -16,8 +17,7 @@ const FOR_ALL_TOKENS: ReadonlySet<string> = new Set([
 /** The node-to-node services, which need no access token. A forwarded request carries the original client's token. */
 const FOR_NODES: ReadonlySet<string> = new Set(['decree.v1.Forward', 'decree.v1.Peer'])
 
-/** The path of the Restore method. It is called once per backup chunk, so its log messages are rate-limited. */
-const RESTORE = '/decree.v1.Admin/Restore'
+const ADMIN_PATH = '/decree.v1.Admin/'
 
 /**
  * How long the gate waits before it rejects a call with an unknown token. The token may simply be too new to have
@@ -27,8 +27,6 @@ const TOKEN_WAIT_MS_MAX = 1_000
 const POLL_MS = 20
 /** The interval in ms at which the gate rechecks the tokens of open calls. */
 const CHECK_INTERVAL_MS = 400
-/** The minimum interval between log messages about Restore calls with the same token, in ms. */
-const RESTORE_LOG_INTERVAL_MS = 60_000
 
 interface AdminLog {
   info(fields: object, message: string): void
@@ -62,8 +60,6 @@ interface DirectCall extends Pick<TrackedCall, 'hasEnded' | 'refuse'> {
 export class Gate {
   readonly #log: AdminLog
   readonly #calls = new Set<TrackedCall>()
-  /** The time at which a Restore call was last logged, keyed by token name. */
-  readonly #restores = new Map<string, number>()
   #gatekeeper: Gatekeeper | null = null
   #timer: NodeJS.Timeout | undefined
   /** If true, the gate logs a warning when it finds that the cluster has no access tokens. */
@@ -99,7 +95,9 @@ export class Gate {
 
   readonly interceptor: ServerInterceptor = ({ path, responseStream }, call) => {
     const mayEnter = this.#ruleFor(path)
-    return mayEnter === null ? new ServerInterceptingCall(call) : new GuardedCall(this, call, responseStream, mayEnter)
+    return mayEnter === null
+      ? new ServerInterceptingCall(call)
+      : new GuardedCall(this, call, path, responseStream, mayEnter)
   }
 
   /**
@@ -134,10 +132,7 @@ export class Gate {
     const service = path.slice(1, path.lastIndexOf('/'))
     if (FOR_NODES.has(service)) return null
     const needsAdmin = !FOR_ALL_TOKENS.has(service)
-    return (holder) => {
-      if (needsAdmin && holder.isAdmin) this.#logAdminCall(path, holder)
-      return !needsAdmin || holder.isAdmin
-    }
+    return (holder) => !needsAdmin || holder.isAdmin
   }
 
   /**
@@ -166,14 +161,9 @@ export class Gate {
     setTimeout(() => this.#admit(call, untilMs, enter), POLL_MS)
   }
 
-  #logAdminCall(path: string, { name }: Holder): void {
-    if (name === '') return
-    if (path === RESTORE) {
-      const nowMs = performance.now()
-      if (nowMs - (this.#restores.get(name) ?? Number.NEGATIVE_INFINITY) < RESTORE_LOG_INTERVAL_MS) return
-      this.#restores.set(name, nowMs)
-    }
-    this.#log.info({ token: name, method: path.slice(path.lastIndexOf('/') + 1) }, 'administrative request')
+  logAdminCall(call: AdminCall, failure: string): void {
+    const fields = describeAdminCall(call, failure)
+    if (fields !== null) this.#log.info(fields, 'administrative request')
   }
 
   /**
@@ -213,6 +203,9 @@ class GuardedCall extends ServerInterceptingCall implements TrackedCall {
   readonly #gate: Gate
   readonly #mayEnter: (holder: Holder) => boolean
   #listener: Listener | null = null
+  readonly #path: string
+  /** Set from the admission of an administrative call until it has been logged. */
+  #admin: AdminCall | null = null
   caller = ANONYMOUS
   enteredAs: Holder | null = null
   hasEnded = false
@@ -221,6 +214,7 @@ class GuardedCall extends ServerInterceptingCall implements TrackedCall {
   constructor(
     gate: Gate,
     call: ConstructorParameters<typeof ServerInterceptingCall>[0],
+    path: string,
     isStream: boolean,
     mayEnter: (holder: Holder) => boolean,
   ) {
@@ -229,22 +223,25 @@ class GuardedCall extends ServerInterceptingCall implements TrackedCall {
         next({
           onReceiveMetadata: (metadata, go) => this.#arrived(metadata, go),
           onReceiveMessage: (message, go) => {
+            if (this.#admin !== null) this.#admin.request = message
             if (!this.hasEnded) go(message)
           },
           onReceiveHalfClose: (go) => go(),
-          onCancel: () => this.#end(),
+          onCancel: () => this.#end(DISCONNECTED),
         }),
       sendMessage: (message, next) => {
+        if (this.#admin !== null && !isStream) this.#admin.response = message
         // A handler may keep sending until it notices that the gate has rejected its call. Drop those messages.
         if (!this.hasEnded) next(message)
       },
       sendStatus: (ending, next) => {
         if (this.hasEnded) return
-        this.#end()
+        this.#end(ending.code === status.OK ? '' : ending.details)
         next(ending)
       },
     })
     this.#gate = gate
+    this.#path = path
     this.#mayEnter = mayEnter
     this.isStream = isStream
   }
@@ -264,13 +261,17 @@ class GuardedCall extends ServerInterceptingCall implements TrackedCall {
   #arrived(metadata: Metadata, go: (metadata: Metadata) => void): void {
     this.caller = callerOf(metadata)
     this.#gate.admit(this, (holder) => {
+      if (this.#path.startsWith(ADMIN_PATH))
+        this.#admin = { method: this.#path.slice(ADMIN_PATH.length), token: holder.name, from: this.getPeer() }
       if (!this.#mayEnter(holder)) return this.refuse(NOT_ADMIN)
       this.enteredAs = holder
       go(metadata)
     })
   }
 
-  #end(): void {
+  #end(failure: string): void {
+    if (this.#admin !== null) this.#gate.logAdminCall(this.#admin, failure)
+    this.#admin = null
     this.hasEnded = true
     this.#gate.ended(this)
   }

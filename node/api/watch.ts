@@ -4,6 +4,7 @@ import { WatchBeginTag, WatchRequestTag, WatchResponseTag } from '../../proto/ge
 import type { WatchBegin } from '../../proto/gen/decree/v1/store.ts'
 import { SlicedWork } from '../../proto/util/sliced-work.ts'
 import { encodedBy } from '../../proto/wire/encode.ts'
+import { ALL_ENTRIES } from '../../proto/wire/entries-format.ts'
 import type { WireReader } from '../../proto/wire/reader.ts'
 import { callerOf, type Gatekeeper, type Holder, UNRESTRICTED_HOLDER } from '../access/index.ts'
 import { asBuffer } from '../codec/records.ts'
@@ -119,7 +120,7 @@ export class WatchCalls {
 
   #mayWatch(call: StreamCall, prefix: string): boolean {
     const holder = this.#holderOf(call)
-    return holder !== null && holder.guard?.mayScan(prefix) !== false
+    return holder !== null && (prefix === ALL_ENTRIES ? holder.isAdmin : holder.guard?.mayScan(prefix) !== false)
   }
 
   /** Closes all calls, so that their clients fail over to other nodes. Idempotent. */
@@ -175,7 +176,9 @@ function* processRequest(
     if (problem !== null) return problem
     if (stream.size >= LIMITS.callWatchesMax)
       return `A call can have up to ${LIMITS.callWatchesMax} watches; open another one.`
-    if (mayWatch(prefix)) watches.begin(stream, id, prefix, after, { exact: exact && after === known, previous })
+    if (prefix === ALL_ENTRIES && !watches.servesBackups)
+      stream.deny(id, 'continuous backups are not available on PostgreSQL')
+    else if (mayWatch(prefix)) watches.begin(stream, id, prefix, after, { exact: exact && after === known, previous })
     else stream.deny(id, `the access token may not read all keys that start with ${JSON.stringify(prefix)}`)
     yield
   }
@@ -203,5 +206,5 @@ const PREFIX = 'The prefix of a watch'
 function validatePrefix(prefix: string): string | null {
   const bytes = Buffer.byteLength(prefix)
   if (bytes > limits.keyBytesMax) return `${PREFIX} must not exceed ${limits.keyBytesMax} bytes; this one has ${bytes}.`
-  return prefix.includes('\0') ? `${PREFIX} must not contain U+0000.` : null
+  return prefix !== ALL_ENTRIES && prefix.includes('\0') ? `${PREFIX} must not contain U+0000.` : null
 }

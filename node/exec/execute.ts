@@ -4,6 +4,7 @@ import { withSubject } from '../codec/result.ts'
 import { isOfKind, sessionName } from '../codec/session-name.ts'
 import { withTraits } from '../store/index.ts'
 import { authorizeCaller } from './access.ts'
+import { withAudit } from './audit.ts'
 import { dryRunGuard, dryRunResult } from './dry-run.ts'
 import { checkEntryFeatures, mayDeferDeletes, mayTrackCreation } from './features.ts'
 import type { ExecutionContext } from './host.ts'
@@ -155,7 +156,14 @@ function write(
     return rejectStorageFull(term, request, context.shortage, respond, context)
   }
   if (claim && claimed === 'new' && !recordClaim(term, request, claim, context)) return false
-  return record(term, request, number, withDeletionMarks(ran, term.layers, context.options), respond, context)
+  return record(
+    term,
+    request,
+    number,
+    withDeletionMarks(ran, term.layers, context.options),
+    withAudit(respond, term, work, ran, context),
+    context,
+  )
 }
 
 /** Compares a request's fingerprint with that of the first request with the same id. */

@@ -116,6 +116,8 @@ export interface ExecutorOptions {
    * are ignored.
    */
   readonly onRespondError: (error: unknown) => void
+  /** Receives each transaction of a client that wrote, just before its response is sent. */
+  readonly audit?: ((write: AuditedWrite) => void) | undefined
 }
 
 export const DEFAULT_EXECUTOR_OPTIONS: ExecutorOptions = {
@@ -143,4 +145,16 @@ export const DEFAULT_EXECUTOR_OPTIONS: ExecutorOptions = {
   programOwnedMax: Number.POSITIVE_INFINITY,
   renewalMs: 10_000,
   onRespondError: () => undefined,
+}
+
+/** A transaction that wrote. See "Audit log" in docs/operating/access.md. */
+export interface AuditedWrite {
+  readonly timeMs: number
+  readonly revision: number
+  readonly token: string | null
+  readonly program: string | null
+  readonly isStored: boolean
+  readonly keys: readonly string[]
+  /** Whether the leader was deposed before it learned the outcome. */
+  readonly isUnknown: boolean
 }

@@ -63,7 +63,9 @@ export interface Task {
   failed(why: string): void
 }
 
-export interface BatchOptions extends Pick<ExecutionContext, 'stored' | 'logRedacted'> {
+export interface BatchOptions
+  extends Pick<ExecutionContext, 'stored' | 'logRedacted'>,
+    Pick<ExecutionContext['options'], 'audit'> {
   readonly mayWrite: boolean
   /**
    * Whether to take a lock before running. Batches that take the lock run one at a time, so they cannot conflict with
@@ -274,7 +276,7 @@ class Batch {
     const answer = (respond: Respond, response: Response): void =>
       void this.#immediateResponses.push({ respond, response })
     return {
-      options: EXECUTOR_OPTIONS,
+      options: { ...EXECUTOR_OPTIONS, audit: this.#options.audit },
       stored: this.#options.stored,
       logRedacted: this.#options.logRedacted,
       answer,

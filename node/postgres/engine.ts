@@ -27,6 +27,7 @@ import {
 } from '../api/index.ts'
 import { decodeNodeId } from '../codec/records.ts'
 import {
+  type AuditedWrite,
   Compiler,
   DEFAULT_EXECUTOR_OPTIONS,
   type HeldResponse,
@@ -64,6 +65,7 @@ export interface EngineOptions extends ConnectorOptions {
   readonly onError?: (error: unknown) => void
   /** Logs failure details that were redacted from the response to the caller. */
   readonly logRedacted?: (failure: RedactedFailure) => void
+  readonly audit?: ((write: AuditedWrite) => void) | undefined
   /** For tests: maximum number of requests in a batch. */
   readonly batchMax?: number
 }
@@ -125,6 +127,7 @@ export class PostgresEngine implements ApiHandler, AdminHandler, Gatekeeper {
     const host: LaneHost = {
       connector,
       stored: new StoredPrograms(compiler, programCacheBytes),
+      audit: options.audit,
       logRedacted: (failure) => options.logRedacted?.(failure),
       room: this.#room,
       answer: (answer) => this.#answer(answer),

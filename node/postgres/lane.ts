@@ -25,7 +25,7 @@ import { describeDatabaseError, failureKindOf, PostgresRefusal } from './failure
 import { lazyConnection } from './lazy-connection.ts'
 import { batchMaxOf } from './statements.ts'
 
-export interface LaneHost extends Pick<BatchOptions, 'stored' | 'logRedacted'> {
+export interface LaneHost extends Pick<BatchOptions, 'stored' | 'logRedacted' | 'audit'> {
   readonly connector: Connector
   readonly room: WaitingRoom
   answer(answer: HeldResponse): void
@@ -115,6 +115,7 @@ export function openLane(
         const done = await transact(connection, works, tasks, {
           stored: host.stored,
           logRedacted: host.logRedacted,
+          audit: host.audit,
           mayWrite,
           inTurn: mayWrite && (tries > 0 || contention.isHigh),
           ended: host.connector.horizons.floor - 1,

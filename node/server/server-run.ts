@@ -13,6 +13,7 @@ import { postgresUrlOf, type Settings, type UsageError, usage } from '../setting
 import { reasonOf } from '../shared/reason.ts'
 import { VERSION } from '../shared/version.ts'
 import { damageIn, RewrittenError, type Store, StoreError, WriteError } from '../store/index.ts'
+import { type AuditLog, openAuditLog } from './audit-log.ts'
 import { ClientServer, type ListenOptions } from './client-server.ts'
 import type { Extensions } from './extensions.ts'
 import { type Frontends, startFrontends } from './http-thread.ts'
@@ -61,6 +62,7 @@ export class ServerRun {
   #hasLeader = () => true
   /** The node's id; null before its first start. */
   #id: string | null = null
+  #audit: AuditLog | undefined
 
   /**
    * Creates a `ServerRun` and starts its metrics server. Metrics start before the node so that health checks are
@@ -69,7 +71,9 @@ export class ServerRun {
    * `ended` is called when the server cannot continue. The caller must then exit the process or call `end`.
    */
   static async prepare(settings: Settings & Extensions, log: ServerLog, ended: OnEnd): Promise<ServerRun> {
+    const audit = settings.auditLog === undefined ? undefined : await openAuditLog(settings.auditLog, log)
     const run = new ServerRun(settings, log, ended, await openMetrics(settings, log))
+    run.#audit = audit
     log.info({ version: VERSION, address: settings.address, data: describeDataLocation(settings) }, 'starting')
     for (const warning of settings.warnings) log.warn({}, warning)
     return run
@@ -147,6 +151,7 @@ export class ServerRun {
       addresses: settings.addresses,
       joins: settings.joins,
       core: settings.core,
+      executor: { audit: this.#audit?.add },
       maxBytes: settings.maxBytes,
       history: settings.history,
       isPlacing: settings.isPlacing,
@@ -204,6 +209,7 @@ export class ServerRun {
       connectMs: DATABASE_CONNECT_TIMEOUT_MS,
       address: this.#settings.address,
       warn: (warning) => log.warn({}, warning),
+      audit: this.#audit?.add,
       logRedacted: (failure) => log.warn(failure, 'a stored program failed'),
       onError: (error) => log.error({ err: error }, 'a database transaction failed'),
     })
@@ -230,7 +236,7 @@ export class ServerRun {
    */
   stop(): Promise<void> {
     this.#metrics?.stops()
-    this.#stopping ??= this.#stopNode()
+    this.#stopping ??= this.#stopNode().finally(() => this.#audit?.flush())
     return this.#stopping
   }
 

@@ -65,6 +65,7 @@ export function parseSettings(args: readonly string[], environment: Environment 
     isForwarding: given.forward.value,
     logLevel: given['log-level'].value,
     logFormat: given['log-format'].value,
+    auditLog: given['audit-log'].value,
     /** Null if TLS is disabled. */
     tls: tlsOf(given),
     /** `host:port` for metrics and health checks, or null if disabled. */

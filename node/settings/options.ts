@@ -44,6 +44,8 @@ export interface SettingOptions {
    * `off` to disable rotation. Default 5,000.
    */
   readonly rotate?: number | string
+  /** A file that receives a JSON line for each write that this node executes. Default: none. */
+  readonly auditLog?: string
   /** Whether requests are forwarded to the leader instead of redirected. Default false. */
   readonly forward?: boolean
   /**

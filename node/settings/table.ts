@@ -89,6 +89,7 @@ export const SETTINGS = {
     'lowest level that is logged',
   ),
   'log-format': optional(choice('pretty', 'json'), 'pretty', 'human-readable lines, or one JSON object per line'),
+  'audit-log': derived(PATH, 'none', 'append a JSON line to this file for each write that this node executes'),
   'tls-cert': derived(PATH, 'none', "connect over TLS: the file with this node's certificate, which names its address"),
   'tls-key': derived(PATH, 'none', 'the file with the private key of the certificate'),
   'tls-ca': derived(PATH, 'none', 'the file with the certificate authorities for nodes and clients'),

@@ -1,5 +1,6 @@
 import { WatchBatchTag, WatchResponseTag } from '../../proto/gen/decree/v1/store.tags.ts'
 import { encodedBy } from '../../proto/wire/encode.ts'
+import { ALL_ENTRIES } from '../../proto/wire/entries-format.ts'
 import { WireReader } from '../../proto/wire/reader.ts'
 
 /** The contents of a `WatchBatch` message, except for the watch id, which `EncodedBatches.encodeFor` adds later. */
@@ -42,9 +43,9 @@ export class EncodedBatches {
 
   /**
    * Copies the batches into a new buffer. Otherwise each change would keep the whole decree that it came from in
-   * memory.
+   * memory. `timeMs` is sent only if the watch's `prefix` asks for it.
    */
-  constructor(batches: readonly Batch[]) {
+  constructor(batches: readonly Batch[], prefix = '', timeMs = 0) {
     this.count = batches.length
     this.revision = batches.at(-1)?.revision ?? 0
     this.more = batches.at(-1)?.more === true
@@ -56,6 +57,7 @@ export class EncodedBatches {
         if (reset) writer.uint32(WatchBatchTag.reset).bool(true)
         if (more) writer.uint32(WatchBatchTag.more).bool(true)
         if (again) writer.uint32(WatchBatchTag.again).bool(true)
+        if (prefix === ALL_ENTRIES) writer.uint32(WatchBatchTag.timeMs).uint64(timeMs)
         writer.join()
       }
     })

@@ -1,3 +1,4 @@
+import { ALL_ENTRIES } from '../../proto/wire/entries-format.ts'
 import { FIRST_USER_KEY, successorKey } from '../shared/sorted-keys.ts'
 import type { Batch, Progress } from './batch.ts'
 import { type ChangeBlock, KEY_COST_ROWS } from './change-block.ts'
@@ -110,7 +111,7 @@ export class CatchUp {
   #beginScan(after: number | null): void {
     const { recent } = this.#source
     this.#after = after
-    this.#from = FIRST_USER_KEY
+    this.#from = this.#prefix === ALL_ENTRIES ? '' : FIRST_USER_KEY
     this.slot = recent.slot
     this.#revision = Math.max(this.#revision, recent.revision)
     this.#block = 0
@@ -121,7 +122,7 @@ export class CatchUp {
     const changes: Uint8Array[] = []
     let [bytes, seen] = [0, 0]
     this.#visibleSlot = Math.max(this.#visibleSlot, this.#source.shown)
-    for (const [key, row] of this.#source.rows.entries(this.#prefix, from)) {
+    for (const [key, row] of this.#source.rows.entries(this.#prefix === ALL_ENTRIES ? '' : this.#prefix, from)) {
       const head = readRowHeader(row)
       this.#visibleSlot = Math.max(this.#visibleSlot, head.slot)
       if (this.#after === null ? !head.isDead : head.revision > this.#after) {

@@ -1,4 +1,5 @@
-import { partitionPoint } from '../shared/sorted-keys.ts'
+import { ALL_ENTRIES } from '../../proto/wire/entries-format.ts'
+import { isInternalKey, partitionPoint } from '../shared/sorted-keys.ts'
 
 /** A change to a key. The encoded `KeyChange` is in the body of the decree, from `start` to `end`. */
 export interface Change {
@@ -63,9 +64,8 @@ export class ChangeBlock {
   matching(prefix: string, work: { rows: number }): readonly number[] {
     const { keys } = this
     const found: number[] = []
-    if (keys.length <= SCANS_MAX || prefix === '' || this.#scans++ < SCANS_MAX) {
-      for (let index = 0; index < keys.length; index += 1)
-        if (keys[index]?.startsWith(prefix) === true) found.push(index)
+    if (keys.length <= SCANS_MAX || prefix === '' || prefix === ALL_ENTRIES || this.#scans++ < SCANS_MAX) {
+      for (let index = 0; index < keys.length; index += 1) if (isWatched(keys[index] ?? '', prefix)) found.push(index)
       work.rows += keys.length * KEY_COST_ROWS
       return found
     }
@@ -84,4 +84,8 @@ export class ChangeBlock {
     work.rows += 1 + found.length * KEY_COST_ROWS
     return found.sort((one, other) => one - other)
   }
+}
+
+function isWatched(key: string, prefix: string): boolean {
+  return prefix === ALL_ENTRIES || (key.startsWith(prefix) && !isInternalKey(key))
 }

@@ -2,7 +2,6 @@ import { PatchEntryTag, PatchTag } from '../../proto/gen/decree/v1/record.tags.t
 import { unshared } from '../../proto/wire/encode.ts'
 import { WireReader } from '../../proto/wire/reader.ts'
 import { LIMITS } from '../shared/limits.ts'
-import { isInternalKey } from '../shared/sorted-keys.ts'
 import type { Batch } from './batch.ts'
 import { type Change, ChangeBlock } from './change-block.ts'
 import type { WatchOptions } from './options.ts'
@@ -26,13 +25,14 @@ const DECREE_BYTES = 512
 const BODY_BYTES = 400
 const KEY_BYTES = 36
 
-/** The changes that a decree makes to user keys. Internal keys are left out. */
+/** The changes that a decree makes to entries. */
 export class DecreeChanges implements DecreePosition {
   readonly slot: number
   readonly before: number
   readonly tick: number
   /** The last revision of this slot. */
   readonly revision: number
+  readonly timeMs: number
   /**
    * Whether the decree can be split into its transactions. It cannot if, for example, two transactions wrote the same
    * key and the decree kept only the last write.
@@ -58,7 +58,7 @@ export class DecreeChanges implements DecreePosition {
     const batches = isWhole ? yield* groupByRevision([entries, replaced], bounds) : [entries]
     // Do not keep a much larger buffer alive, because only the body counts toward the cache's limit.
     const retained = body.buffer.byteLength > 1.25 * body.length ? unshared(body) : body
-    return new DecreeChanges(place, revision, isWhole, yield* splitIntoBlocks(retained, batches, bounds), body.length)
+    return new DecreeChanges(place, revision, isWhole, yield* splitIntoBlocks(retained, batches, bounds), body)
   }
 
   private constructor(
@@ -66,8 +66,9 @@ export class DecreeChanges implements DecreePosition {
     revision: number,
     isWhole: boolean,
     blocks: readonly ChangeBlock[],
-    bytes: number,
+    body: Uint8Array,
   ) {
+    this.timeMs = timeOf(body)
     this.slot = slot
     this.before = before
     this.tick = tick
@@ -77,7 +78,7 @@ export class DecreeChanges implements DecreePosition {
     this.blocks = blocks
     this.keyBytes = DECREE_BYTES
     for (const { keys } of blocks) for (const key of keys) this.keyBytes += KEY_BYTES + key.length
-    this.bytes = BODY_BYTES + bytes
+    this.bytes = BODY_BYTES + body.length
   }
 
   /** Drops the values to free memory. The changed keys and their revisions are kept. */
@@ -171,11 +172,14 @@ function* splitIntoBlocks(
 }
 
 /** Reads a decree's last revision from its encoded body. */
-export function revisionOf(body: Uint8Array): number {
+export const revisionOf = (body: Uint8Array): number => countIn(body, PatchTag.revision)
+export const timeOf = (body: Uint8Array): number => countIn(body, PatchTag.timeMs)
+
+function countIn(body: Uint8Array, wanted: number): number {
   const reader = new WireReader(body)
   while (reader.pos < body.length) {
     const tag = reader.uint32()
-    if (tag === PatchTag.revision) return reader.count()
+    if (tag === wanted) return reader.count()
     reader.skipUnknownField(tag, body.length)
   }
   return 0
@@ -192,8 +196,8 @@ function* readBody(body: Uint8Array, { rowsAtOnce }: Bounds) {
   const end = body.length
   for (let rows = 1; reader.pos < end; rows += 1) {
     const tag = reader.uint32()
-    if (tag === PatchTag.entries) addUnlessInternal(entries, readEntry(reader, reader.partEnd(end)))
-    else if (tag === PatchTag.replaced) addUnlessInternal(replaced, readEntry(reader, reader.partEnd(end)))
+    if (tag === PatchTag.entries) entries.push(readEntry(reader, reader.partEnd(end)))
+    else if (tag === PatchTag.replaced) replaced.push(readEntry(reader, reader.partEnd(end)))
     else if (tag === PatchTag.revision) revision = reader.count()
     else if (tag === PatchTag.whole) isWhole = reader.bool()
     else if (tag === PatchTag.sessions) reader.pos = reader.partEnd(end)
@@ -202,11 +206,6 @@ function* readBody(body: Uint8Array, { rowsAtOnce }: Bounds) {
   }
   reader.expectEnd(end)
   return { revision, isWhole, entries, replaced }
-}
-
-/** Adds the change to `changes`, unless its key is internal. Internal cluster records are hidden from clients. */
-function addUnlessInternal(changes: Change[], change: Change): void {
-  if (!isInternalKey(change.key)) changes.push(change)
 }
 
 function readEntry(reader: WireReader, end: number): Change {

@@ -1,7 +1,8 @@
+import { ALL_ENTRIES } from '../../proto/wire/entries-format.ts'
 import type { History } from '../history/index.ts'
 import { BatchCache } from './batch-cache.ts'
 import { KEY_COST_ROWS } from './change-block.ts'
-import { DecreeChanges, revisionOf, type Steps } from './decree-changes.ts'
+import { DecreeChanges, revisionOf, type Steps, timeOf } from './decree-changes.ts'
 import { MergedBatches } from './merged-batches.ts'
 import { DEFAULT_WATCH_OPTIONS, type WatchOptions } from './options.ts'
 import { RecentChanges } from './recent-changes.ts'
@@ -210,6 +211,7 @@ export class WatchHub {
       rows += group.size
     }
     if (decree.beginsRestore) return wake(this.#watches)
+    wake(this.#byPrefix.get(ALL_ENTRIES.length)?.get(ALL_ENTRIES))
     for (const { keys } of decree.blocks) {
       for (const key of keys) {
         for (const [length, groups] of this.#byPrefix) if (length <= key.length) wake(groups.get(key.slice(0, length)))
@@ -242,7 +244,12 @@ export class WatchHub {
       this.#pendingDecrees.delete(early)
     }
     if (this.isReady) {
-      this.recent = new RecentChanges(this.options, complete, body === null ? 0 : revisionOf(body))
+      this.recent = new RecentChanges(
+        this.options,
+        complete,
+        body === null ? 0 : revisionOf(body),
+        body === null ? 0 : timeOf(body),
+      )
       this.revision = this.recent.revision
     }
     if (wasReady) for (const watch of this.#watches) watch.continue(slot, revision)

@@ -186,9 +186,11 @@ class MergedBatch {
     }
     if (found.size === 0) return true
     const changes = [...found.values()].reverse()
-    const batches = new EncodedBatches([
-      { revision: this.empty.revision, changes, merged: true, more: this.parts.length > 0 },
-    ])
+    const batches = new EncodedBatches(
+      [{ revision: this.empty.revision, changes, merged: true, more: this.parts.length > 0 }],
+      this.prefix,
+      this.#hub.recent.timeMs,
+    )
     for (const key of found.keys()) this.#keys.add(key)
     this.parts.push({ position, batches })
     this.bytes += PART_BYTES + found.size * KEY_BYTES + batches.bytes

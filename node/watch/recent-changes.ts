@@ -19,9 +19,12 @@ export class RecentChanges {
   slot: number
   /** The store's revision as of the latest slot. */
   revision: number
+  /** The time of the latest slot's decree. */
+  timeMs: number
 
   /** Tracks the changes after `slot`. `revision` is the last revision assigned up to that slot. */
-  constructor(options: WatchOptions, slot = 0, revision = 0) {
+  constructor(options: WatchOptions, slot = 0, revision = 0, timeMs = 0) {
+    this.timeMs = timeMs
     this.#options = options
     this.slot = slot
     this.revision = revision
@@ -37,6 +40,7 @@ export class RecentChanges {
     this.#decrees.push(decree)
     this.slot += 1
     this.revision = decree.revision
+    this.timeMs = Math.max(this.timeMs, decree.timeMs)
     this.#valueBytes += decree.bytes
     this.#keyBytes += decree.keyBytes
     this.#trim()

@@ -1,3 +1,4 @@
+import { ALL_ENTRIES } from '../../proto/wire/entries-format.ts'
 import type { Cursor, History } from '../history/index.ts'
 import { EncodedBatches, type Progress } from './batch.ts'
 import type { BatchCache } from './batch-cache.ts'
@@ -78,7 +79,8 @@ export class Watch {
     this.#revision = after
     this.#unreadRevision = unreadRevision
     this.#wantsAll = after === 0
-    this.#detail = detail
+    // The history has no times.
+    this.#detail = prefix === ALL_ENTRIES ? {} : detail
     this.#openedTick = source.ticks
   }
 
@@ -209,7 +211,7 @@ export class Watch {
       const indexes = block.matching(this.prefix, this.#work)
       this.#work.rows += indexes.length
       const batches = decree.batchesOf(block, indexes, known, this.#isBatchOpen)
-      return batches.length === 0 ? null : new EncodedBatches(batches)
+      return batches.length === 0 ? null : new EncodedBatches(batches, this.prefix, decree.timeMs)
     }
     if (!this.#source.isShared(this.prefix)) return encode()
     return this.#source.cache.get(`${decree.slot} ${this.#block} ${known} ${this.#isBatchOpen} ${this.prefix}`, encode)
@@ -270,6 +272,6 @@ export class Watch {
       this.#block = 0
       this.#revision = progress.revision
     }
-    return new EncodedBatches([progress])
+    return new EncodedBatches([progress], this.prefix, this.#source.recent.timeMs)
   }
 }

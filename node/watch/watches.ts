@@ -31,6 +31,8 @@ export type ServedCall = Pick<WatchStream, 'size' | 'has' | 'remove' | 'deny' | 
 
 /** Serves clients that watch for changes. A client opens a streaming call, which can carry many watches. */
 export interface WatchService {
+  /** Whether a watch can have the prefix `ALL_ENTRIES`. */
+  readonly servesBackups?: true
   /** The id of the cluster being watched, if known. */
   readonly cluster?: string | undefined
   /**
@@ -49,6 +51,7 @@ export interface WatchService {
 
 /** All watches on a node. Does not access the clock, disk or network directly. */
 export class Watches implements WatchService {
+  readonly servesBackups = true
   readonly #host: WatchesHost
   readonly #hub: WatchHub
   readonly #work: SlicedWork

@@ -13,6 +13,12 @@ export const MODULE_KEY_PREFIX = '\0module'
 /** A marker key, written with each module that needs `FEATURES.types`. It sorts before the modules in a backup. */
 export const TYPES_KEY = `${MODULE_KEY_PREFIX} types`
 
+/**
+ * In place of a prefix, makes a watch include the hidden keys and report the time of each batch. It needs an
+ * administrator's token. Older nodes reject it, so they cannot cause an incomplete backup.
+ */
+export const ALL_ENTRIES = '\0'
+
 export function isModuleKey(key: string): boolean {
   return key.charCodeAt(0) === 0 && key.startsWith(MODULE_KEY_PREFIX)
 }

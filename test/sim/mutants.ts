@@ -1061,6 +1061,20 @@ export const MUTANTS: readonly Mutant[] = [
       ),
     ],
   },
+  mutant('a dry run commits', 'node/exec/queue.ts', "if ('isDryRun' in kind) return true", ''),
+  mutant(
+    'an updated token keeps its rights',
+    'node/exec/change-tokens.ts',
+    'call: [], ...request.rights }',
+    'call: [] }',
+  ),
+  mutant(
+    'a backup catches up without hidden keys',
+    'node/watch/catch-up.ts',
+    "? '' : FIRST_USER_KEY",
+    '? FIRST_USER_KEY : FIRST_USER_KEY',
+  ),
+  mutant('watches see hidden keys', 'node/watch/change-block.ts', '!isInternalKey(key)', "!isInternalKey('k')"),
   ...DAMAGE_MUTANTS,
 ]
 

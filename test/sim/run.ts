@@ -1,3 +1,4 @@
+import { ALL_ENTRIES } from '../../proto/wire/entries-format.ts'
 import { historyOf } from '../check/history.ts'
 import { judge } from '../check/judge.ts'
 import type { Random as Randomness } from '../support/random.ts'
@@ -107,7 +108,10 @@ class Run {
     this.#watchers = this.#swarm.watchers.map((how, n) => {
       const name = `w${n + 1}`
       const previous = this.#swarm.hasHistory && random.stream(`${name} previous`).chance(0.6)
-      return new Watcher(name, this.#world, how, random.stream(name), { previous })
+      const isBackup = (hasTenants || hasModules) && random.stream(`${name} backup`).chance(0.4)
+      return new Watcher(name, this.#world, isBackup ? { ...how, prefix: ALL_ENTRIES } : how, random.stream(name), {
+        previous,
+      })
     })
     this.#historyReader = new HistoryReader(this.#world, random.stream('history reader'))
     const patient = {

@@ -99,9 +99,19 @@ export class Tenants {
         revoke(end)
       })
     }
+    const update = (): void => {
+      tenant.state = 'asked'
+      const rights = { read: keys, write: [], isAdmin: false }
+      this.#operator.changeTokens({ type: 'update', name, rights, expected: token }, () => {
+        this.#world.witness.record('rights of a token updated')
+        tenant.state = 'reader'
+        revoke(end)
+      })
+    }
     this.#operator.changeTokens({ type: 'add', token }, () => {
       tenant.state = 'valid'
-      revoke(this.#random.chance(0.5) ? narrow : end)
+      if (this.#tenants.length % 3 === 1) this.#world.schedule.after(this.#random.between(50, 1_500), update)
+      else revoke(this.#random.chance(0.5) ? narrow : end)
     })
   }
 
@@ -117,16 +127,25 @@ export class Tenants {
     const { allowed, text: textFor } = this.#random.pick(REQUESTS)
     const text = textFor(keyOf(tenant.name), keyOf('nobody'))
     this.#requests += 1
+    const isDryRun = this.#requests % 4 === 0
+    // `AccessTruth` rejects a value that is not the hash of the writer's token.
+    const who = isDryRun ? 'a dry run' : tenant.caller.hash
     const request: TenantRequest = {
       session: `x${tenant.name} ${this.#requests}`,
       number: 1,
       acked: 1,
       caller: tenant.caller,
-      kind: { type: 'program', text, parameters: new Map(text.includes('$who') ? [['who', tenant.caller.hash]] : []) },
+      kind: {
+        type: 'program',
+        text,
+        parameters: new Map(text.includes('$who') ? [['who', who]] : []),
+        ...(isDryRun && { isDryRun }),
+      },
     }
     this.#send(request, (response) => {
       if (response.type === 'committed' && text.startsWith('put')) {
-        tenant.written = { request, revision: response.revision }
+        if (isDryRun) this.#world.witness.record('dry run listed a write')
+        else tenant.written = { request, revision: response.revision }
       }
       this.#check(tenant, state, allowed, text, response)
     })

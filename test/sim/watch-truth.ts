@@ -3,6 +3,7 @@ import { trustedValue } from '../../node/codec/encoded-value.ts'
 import { isInternalKey } from '../../node/shared/sorted-keys.ts'
 import type { Patch, PatchEntry } from '../../node/store/index.ts'
 import type { KeyChange } from '../../proto/gen/decree/v1/store.ts'
+import { ALL_ENTRIES } from '../../proto/wire/entries-format.ts'
 import { Failure } from './failure.ts'
 
 /**
@@ -11,6 +12,7 @@ import { Failure } from './failure.ts'
  */
 interface Step {
   readonly revision: number
+  readonly timeMs: number
   readonly isWhole: boolean
   /** Maps each changed key to its new entry, formatted by `textOf`. A deleted key maps to null. */
   readonly changes: ReadonlyMap<string, string | null>
@@ -23,9 +25,11 @@ export class WatchTruth {
   readonly #byKey = new Map<string, number[]>()
   /** The store's revision after all decrees that have been added so far. */
   revision = 0
+  #timeMs = 0
 
   /** Records the changes that a chosen decree makes. Decrees must be added in slot order. */
-  add({ revision, entries, sessions, replaced = [], isWhole = false }: Patch): void {
+  add({ revision, entries, sessions, replaced = [], isWhole = false, timeMs }: Patch): void {
+    this.#timeMs = timeMs
     const before = this.revision
     this.revision = Math.max(this.revision, revision)
     if (!isWhole) return this.#addStep(revision, false, entries)
@@ -44,7 +48,7 @@ export class WatchTruth {
   }
 
   #addStep(revision: number, isWhole: boolean, entries: ReadonlyMap<string, PatchEntry>): void {
-    const named = [...entries].filter(([key]) => !isInternalKey(key))
+    const named = [...entries]
     if (named.length === 0) return
     const changes = new Map(named.map(([key, entry]) => [key, textOf(entry)]))
     for (const key of changes.keys()) {
@@ -52,7 +56,7 @@ export class WatchTruth {
       steps.push(this.#steps.length)
       this.#byKey.set(key, steps)
     }
-    this.#steps.push({ revision, isWhole, changes })
+    this.#steps.push({ revision, isWhole, changes, timeMs: this.#timeMs })
   }
 
   /**
@@ -74,7 +78,7 @@ export class WatchTruth {
    */
   next(prefix: string, from: number, to = this.#steps.length): number {
     for (let index = from; index < to; index += 1) {
-      for (const key of this.#steps[index]?.changes.keys() ?? []) if (key.startsWith(prefix)) return index
+      for (const key of this.#steps[index]?.changes.keys() ?? []) if (isWatched(key, prefix)) return index
     }
     return -1
   }
@@ -87,7 +91,7 @@ export class WatchTruth {
   stateAfter(prefix: string, count: number): ReadonlyMap<string, string> {
     const state = new Map<string, string>()
     for (const [key, steps] of this.#byKey) {
-      if (!key.startsWith(prefix)) continue
+      if (!isWatched(key, prefix)) continue
       const last = steps.findLast((step) => step < count)
       const text = last === undefined ? null : this.#steps[last]?.changes.get(key)
       if (typeof text === 'string') state.set(key, text)
@@ -138,4 +142,9 @@ function canonicalText(value: unknown): string {
     .sort()
     .join()
   return isMap ? `map{${fields}}` : `{${fields}}`
+}
+
+/** Only the watch of a backup may see internal keys. */
+export function isWatched(key: string, prefix: string): boolean {
+  return prefix === ALL_ENTRIES || (!isInternalKey(key) && key.startsWith(prefix))
 }

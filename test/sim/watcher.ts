@@ -1,10 +1,11 @@
 import { isDeepStrictEqual } from 'node:util'
 import type { WatchCall, WatchDetail } from '../../node/watch/index.ts'
 import { type KeyChange, type WatchBatch, WatchResponse } from '../../proto/gen/decree/v1/store.ts'
+import { ALL_ENTRIES } from '../../proto/wire/entries-format.ts'
 import type { Random } from '../support/random.ts'
 import { Failure } from './failure.ts'
 import type { Machine } from './machine.ts'
-import { textOfChange } from './watch-truth.ts'
+import { isWatched, textOfChange } from './watch-truth.ts'
 import type { World } from './world.ts'
 
 /** The behaviour of a simulated watch client. Numeric fields without a unit are probabilities. */
@@ -223,6 +224,12 @@ export class Watcher {
     const changes = parts.flatMap((part) => part.changes)
     if (revision > watches.revision) this.#fail(`received revision ${revision}; ${watches.revision} is chosen`)
     if (before !== null && revision < before) this.#fail(`received revision ${revision} after ${before}`)
+    if (this.#options.prefix === ALL_ENTRIES && changes.length > 0) {
+      const { timeMs = 0 } = watches.step(watches.countUpTo(revision) - 1) ?? {}
+      if ((batch.timeMs ?? 0) < timeMs) this.#fail(`received the time ${batch.timeMs} for a change at ${timeMs}`)
+      if (merged && changes.some(({ key }) => key.startsWith('\0')))
+        this.#world.witness.record('backup caught up on tokens or modules')
+    }
     this.#recordCoverage(parts, before)
     this.#revision = revision
     const from = this.#steps
@@ -238,7 +245,7 @@ export class Watcher {
     if (reset) this.#state.clear()
     const state = new Map(changes.map((change) => [change.key, textOfChange(change)]))
     for (const [key, text] of state) {
-      if (!key.startsWith(this.#options.prefix)) this.#fail(`received ${key}`)
+      if (!isWatched(key, this.#options.prefix)) this.#fail(`received ${key}`)
       if (text === null) this.#state.delete(key)
       else this.#state.set(key, text)
     }
@@ -262,7 +269,7 @@ export class Watcher {
     const step = watches.step(next)
     if (step?.revision !== revision) this.#fail(`received revision ${revision} instead of ${step?.revision}`)
     if (!step.isWhole) this.#fail(`received revision ${revision} as if it were one transaction`)
-    const expected = new Map([...step.changes].filter(([key]) => key.startsWith(prefix)))
+    const expected = new Map([...step.changes].filter(([key]) => isWatched(key, prefix)))
     if (!isDeepStrictEqual(changes, expected)) this.#fail(`received only part of revision ${revision}`)
     this.#steps = next + 1
   }

@@ -10,7 +10,8 @@ import { withLeader } from '../leader-client.ts'
 import { timeAheadMs } from '../remarks.ts'
 import { systemReason } from '../words.ts'
 import { formatEntry, formatHead, formatTrailer } from './format.ts'
-import { openBackup } from './reader.ts'
+import type { BackupFile } from './reader.ts'
+import { openBackupAt, type RecoveryPoint } from './recovery.ts'
 import {
   checkFitsPostgres,
   createRestoreSender,
@@ -38,6 +39,11 @@ export interface Backup {
     /** Sentences that describe any further consequences. */
     readonly warnings: readonly string[]
   }
+}
+
+/** A completed restore. `revision` and `time` identify the state if it came from a directory of backups. */
+export interface Restored extends Partial<Pick<Backup, 'revision' | 'time'>> {
+  readonly entries: number
 }
 
 /** How a backup is saved. */
@@ -100,39 +106,49 @@ function summaryOf({ entries, revision, slot, timeMs, cluster, damage }: Written
 }
 
 /**
- * Restores a backup file into an empty cluster, or resumes an interrupted restore. Returns the number of entries.
+ * Restores a backup file into an empty cluster, or resumes an interrupted restore.
  * Throws a DecreeError on failure.
  */
 export async function restoreInto(
   access: ClusterAccess,
   path: string,
-  { timeoutMs, onProgress }: { readonly timeoutMs?: number | undefined } & Pick<SaveOptions, 'onProgress'> = {},
-): Promise<number> {
+  {
+    timeoutMs,
+    onProgress,
+    at,
+  }: { readonly timeoutMs?: number | undefined } & Pick<SaveOptions, 'onProgress'> & RecoveryPoint = {},
+): Promise<Restored> {
   const servers = await fetchClusterStatus(access)
+  const backup = await openBackupAt(path, { at })
   return withLeader(access, (leader) =>
-    restoreFile(path, createRestoreSender(leader, timeoutMs), onProgress, timeAheadMs(servers), usesPostgres(servers)),
+    restoreFile(
+      backup,
+      createRestoreSender(leader, timeoutMs),
+      onProgress,
+      timeAheadMs(servers),
+      usesPostgres(servers),
+    ),
   )
 }
 
 /**
- * Restores the backup file at `path`, sending each chunk through `send`. If the target uses PostgreSQL (`isPostgres`),
+ * Restores a backup and closes it, sending each chunk through `send`. If the target uses PostgreSQL (`isPostgres`),
  * we first check that PostgreSQL can store the entries.
  */
 export async function restoreFile(
-  path: string,
+  backup: BackupFile,
   send: SendRestoreChunk,
   onProgress: OnEntries = () => {},
   aheadMs = 0,
   isPostgres = false,
-): Promise<number> {
-  const backup = await openBackup(path)
+): Promise<Restored> {
   try {
     if (isPostgres && backup.head.tracked) await checkFitsPostgres(backup.read())
     await restoreBackup(backup, send, onProgress, aheadMs)
   } finally {
     await backup.close()
   }
-  return backup.trailer.entries
+  return { entries: backup.trailer.entries, ...backup.recovered }
 }
 
 /**

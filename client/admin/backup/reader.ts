@@ -20,6 +20,8 @@ const LINE_BREAK = 10
 export interface BackupFile {
   readonly head: BackupHead
   readonly trailer: BackupTrailer
+  /** Identifies the state if it was selected from a directory of backups. */
+  readonly recovered?: { readonly revision: number; readonly time: Date }
   /** Rereads and revalidates the entries, in key order. Throws the same errors as `openBackup`. */
   read(): AsyncIterable<readonly PatchEntry[]>
   close(): Promise<void>
@@ -30,12 +32,7 @@ export interface BackupFile {
  * read or is not an intact backup in a supported format.
  */
 export async function openBackup(path: string): Promise<BackupFile> {
-  let file: FileHandle
-  try {
-    file = await open(path, 'r')
-  } catch (error) {
-    throw unusableBackupError(path, `cannot be read: ${systemReason(error)}`)
-  }
+  const file = await openFile(path)
   try {
     const entries = read(path, file)
     let next = await entries.next()
@@ -45,6 +42,23 @@ export async function openBackup(path: string): Promise<BackupFile> {
     await file.close()
     throw error
   }
+}
+
+/** Reads only the header of a backup. Throws the same errors as `openBackup`. */
+export async function readBackupHead(path: string): Promise<BackupHead> {
+  const file = await openFile(path)
+  try {
+    for await (const [line] of linesOf(path, file)) if (line !== undefined) return headOf(path, line.toString())
+    throw unusableBackupError(path, TRUNCATED)
+  } finally {
+    await file.close()
+  }
+}
+
+function openFile(path: string): Promise<FileHandle> {
+  return open(path, 'r').catch((error: unknown) => {
+    throw unusableBackupError(path, `cannot be read: ${systemReason(error)}`)
+  })
 }
 
 type Checked = Pick<BackupFile, 'head' | 'trailer'>

@@ -20,6 +20,8 @@ const RETENTION_TIERS = [
 ] as const
 
 const NAME = /^decree-(\d{4})(\d\d)(\d\d)T(\d\d)(\d\d)(\d\d)Z\.gz$/
+/** The suffix that turns a backup's name into that of one of its change files. */
+const CHANGES = /\.changes-(\d+)$/
 /** Matches files left by a process that was killed while writing a backup. */
 const PARTIAL = /^decree-\d{8}T\d{6}Z\.gz\.partial-/
 /** The name of the metrics file. node_exporter collects files that end in `.prom`. */
@@ -36,6 +38,8 @@ export interface Series {
   readonly future: number
   /** The interval between backups, or null if no scheduled backup was made. */
   readonly everyMs: number | null
+  /** For a continuous backup, the age of the latest recorded state, and the first problem in its files. */
+  readonly changes?: { readonly lagMs: number; readonly problem: string | undefined } | undefined
 }
 
 /** Returns the file name for a backup taken at time `ms`. A name looks like `decree-20261221T030000Z.gz`. */
@@ -48,7 +52,31 @@ export function backupName(ms: number): string {
  * read.
  */
 export function backupTimes(directory: string): readonly number[] {
-  const times = filesOf(directory).flatMap((name) => {
+  return timesIn(filesOf(directory))
+}
+
+/** Like `backupTimes`, but includes backups of which only the change files are left. */
+export function recordedTimes(directory: string): readonly number[] {
+  return [...new Set(timesIn(filesOf(directory).map((name) => name.replace(CHANGES, ''))))]
+}
+
+/** The paths of the files with the changes after a backup, in order. */
+export function changeFiles(directory: string, ms: number): readonly string[] {
+  const backup = backupName(ms)
+  const names = filesOf(directory).filter((name) => name !== backup && name.replace(CHANGES, '') === backup)
+  return names.sort((a, b) => numberOf(a) - numberOf(b)).map((name) => join(directory, name))
+}
+
+export function nextChangeFile(directory: string, ms: number): string {
+  return join(directory, `${backupName(ms)}.changes-${numberOf(changeFiles(directory, ms).at(-1)) + 1}`)
+}
+
+function numberOf(changeFile = ''): number {
+  return Number(CHANGES.exec(changeFile)?.[1] ?? 0)
+}
+
+function timesIn(names: readonly string[]): readonly number[] {
+  const times = names.flatMap((name) => {
     const [, year, month, day, hour, minute, second] = NAME.exec(name) ?? []
     const ms = Date.parse(`${year}-${month}-${day}T${hour}:${minute}:${second}Z`)
     // Skip names with an invalid date, such as month 13. Decree did not create those files.

@@ -72,3 +72,18 @@ export const oldBackups: Rule = (view) => {
     commands: isEmpty ? [clientLine(addressesOf(view), `backup --every 1h ${quoteForShell(directory)}`)] : [],
   }
 }
+
+const CHANGES_LAG_MS_MAX = 60_000
+
+export const oldChanges: Rule = ({ backups }) => {
+  const { lagMs = 0, problem } = backups?.changes ?? {}
+  if (lagMs <= CHANGES_LAG_MS_MAX && problem === undefined) return []
+  return {
+    code: 'backup-old',
+    nodes: [],
+    observed: `The continuous backup in ${backups?.directory} is ${durationText(lagMs)} behind${problem === undefined ? '' : `: ${problem}`}.`,
+    effect: 'The changes since then cannot be restored.',
+    remedy:
+      'Check the output of the service that runs `backup --continuous`, and restart it with its original options.',
+  }
+}

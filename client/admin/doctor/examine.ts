@@ -1,4 +1,5 @@
 import { setTimeout as pause } from 'node:timers/promises'
+import { changeLagOf } from '../backup/recovery.ts'
 import { readSeries } from '../backup/series.ts'
 import type { ClusterAccess, FetchStatusOptions, ServerStatus } from '../fetch-status.ts'
 import { assessHealth } from '../health.ts'
@@ -24,6 +25,8 @@ export interface Examination {
   readonly status: Severity | 'healthy'
   /** A human-readable summary of the cluster's state. */
   readonly summary: string
+  /** How far the continuous backup in `backups` is behind, if there is one. */
+  readonly backupLagMs?: number
   /** The findings, most severe first. */
   readonly findings: readonly (Finding & { readonly severity: Severity })[]
 }
@@ -39,12 +42,14 @@ export async function examine(
   access: ClusterAccess,
   { backups: directory, ...options }: FetchStatusOptions & { readonly backups?: string | undefined } = {},
 ): Promise<Examination> {
-  const backups = directory === undefined ? undefined : readSeries(directory)
+  const series = directory === undefined ? undefined : readSeries(directory)
+  const backups = series && { ...series, changes: await changeLagOf(series) }
+  const lag = backups?.changes && { backupLagMs: backups.changes.lagMs }
   const before = await fetchStatusAwaitingLeader(access, options)
-  if (findingsOf({ servers: before, before, backups }).length === 0) return examinationOf(before, [])
+  if (findingsOf({ servers: before, before, backups }).length === 0) return { ...examinationOf(before, []), ...lag }
   await pause(SAMPLE_INTERVAL_MS)
   const servers = await fetchStatusAwaitingLeader(access, options)
-  return examinationOf(servers, findingsOf({ servers, before, backups }))
+  return { ...examinationOf(servers, findingsOf({ servers, before, backups })), ...lag }
 }
 
 /** Builds an `Examination` from the findings and the server statuses. */

@@ -34,6 +34,9 @@ function describeEmptyNodes(servers: readonly ServerStatus[]): string {
   return ` ${listText(empty)} ${empty.length === 1 ? 'is' : 'are'} running without data, outside the cluster.`
 }
 
+const IF_GONE =
+  'If they are gone for good, save the remaining data with `backup --survivors`, and restore it in a new cluster.'
+
 const EXPLAIN: Readonly<Record<Standstill, (view: View) => FindingDraft>> = {
   'no-answer': ({ servers }) => {
     const empty = describeEmptyNodes(servers)
@@ -155,7 +158,7 @@ const EXPLAIN: Readonly<Record<Standstill, (view: View) => FindingDraft>> = {
           'off from them, they may work without it. Nothing that was written is lost.',
         remedy:
           'Log in to the other machines. If their nodes are running, repair the network between the machines. If not, start ' +
-          `${lacking === 1 ? 'at least one' : `${lacking} or more`} of them with their existing data. The cluster then recovers immediately.`,
+          `${lacking === 1 ? 'at least one' : `${lacking} or more`} of them with their existing data. The cluster then recovers immediately. ${IF_GONE}`,
       }
     }
     return {
@@ -163,7 +166,7 @@ const EXPLAIN: Readonly<Record<Standstill, (view: View) => FindingDraft>> = {
       effect: 'The cluster is unavailable: calls fail with `timeout`. Nothing that was written is lost.',
       remedy:
         `Start ${lacking === 1 ? 'at least one' : `${lacking} or more`} of the missing nodes with their existing data. ` +
-        'The cluster then recovers immediately.',
+        `The cluster then recovers immediately. ${IF_GONE}`,
     }
   },
   'no-leader': (view) => ({

@@ -36,6 +36,8 @@ export interface Migration {
   readonly wasFinished: boolean
   /** Whether an earlier run used a different program text. */
   readonly hasProgramChanged: boolean
+  /** The revision before the migration's first write. Absent for a dry run or a program that only reads. */
+  readonly revisionBefore?: number
   /** For a dry run, the number of writes and the first 20 of them. */
   readonly writes?: { readonly count: number; readonly first: readonly DryRunWrite[] }
 }
@@ -119,7 +121,12 @@ async function migrate(
   let state = checkState(found, prefix, at)
 
   const writes = { count: 0, first: [] as DryRunWrite[] }
-  const before = { wasFinished: state.finished, hasProgramChanged: state.hash !== hash, ...(dryRun && { writes }) }
+  const before = {
+    wasFinished: state.finished,
+    hasProgramChanged: state.hash !== hash,
+    ...(dryRun && { writes }),
+    ...(program.isStored && { revisionBefore: Number(state.start) - 1 }),
+  }
   if (options.onCounted !== undefined && !state.finished) {
     const left = await countKeys(session, prefix, { ...waiting, after: state.after ?? undefined })
     options.onCounted(state.keys + state.skipped + left)

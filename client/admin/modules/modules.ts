@@ -109,8 +109,8 @@ export function administerModules(send: Send): AdminModules {
   }
   return {
     async deploy(text, options = {}) {
-      checkString(text, 'the source of a module')
       const source = normalizeSource(text)
+      validateCallOptions(options, 'the options')
       const module = await compileChecked(source, 'deployed')
       const { name, findings } = module
       const found = findings.length > 0 && { warnings: findings }
@@ -154,7 +154,7 @@ export function administerModules(send: Send): AdminModules {
 }
 
 export function normalizeSource(text: string): string {
-  validateCallOptions(options, 'the options')
+  checkString(text, 'the source of a module')
   // Strip the byte order mark and normalize line endings, so that the module's hash and multi-line strings are the
   // same on every platform.
   return text.replace(/^\ufeff/, '').replaceAll('\r\n', '\n')

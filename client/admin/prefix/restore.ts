@@ -2,7 +2,8 @@ import { quoted } from '../../../lang/tools/visible.ts'
 import { invalid } from '../../arguments.ts'
 import { supportsOwners } from '../../released/scan.ts'
 import { liveEntriesOf } from '../backup/entries.ts'
-import { type BackupFile, openBackup } from '../backup/reader.ts'
+import type { BackupFile } from '../backup/reader.ts'
+import { openBackupAt, type RecoveryPoint } from '../backup/recovery.ts'
 import { entriesText } from '../words.ts'
 import { comparePrefix } from './differences.ts'
 import type { BulkRunner } from './programs.ts'
@@ -58,6 +59,8 @@ export interface PrefixMode {
 export interface PrefixRestored extends PrefixRestore {
   /** The time of the backup's snapshot. */
   readonly time: Date
+  /** The revision of the restored state, if it came from a directory of backups. */
+  readonly revision?: number
 }
 
 /**
@@ -68,19 +71,19 @@ export interface PrefixRestored extends PrefixRestore {
 export async function restorePrefixFrom(
   path: string,
   prefix: string,
-  options: PrefixMode & { readonly onProgress?: ((compared: number) => void) | undefined },
+  options: PrefixMode & RecoveryPoint & { readonly onProgress?: ((compared: number) => void) | undefined },
   use: (act: (programs: BulkRunner) => Promise<PrefixRestore>) => Promise<PrefixRestore>,
 ): Promise<PrefixRestored> {
   if (prefix === '' && options.exact) {
     const why = 'cannot overwrite an entire live cluster; specify a prefix, or restore into a new cluster'
     throw invalid(why)
   }
-  const backup = await openBackup(path)
+  const backup = await openBackupAt(path, options)
   const act = async (programs: BulkRunner) => {
     if (options.exact && !options.check) await confirmSuspiciousBackup(programs, backup, prefix, options)
     return restorePrefix(programs, backup, prefix, options, options.onProgress)
   }
-  return { ...(await use(act).finally(backup.close)), time: new Date(backup.head.timeMs) }
+  return { ...(await use(act).finally(backup.close)), time: new Date(backup.head.timeMs), ...backup.recovered }
 }
 
 /**

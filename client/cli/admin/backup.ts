@@ -1,5 +1,6 @@
 import { quoted } from '../../../lang/tools/visible.ts'
 import { backUp, restoreFile, saveBackup } from '../../admin/backup/backup.ts'
+import { openBackupAt } from '../../admin/backup/recovery.ts'
 import { backUpRegularly } from '../../admin/backup/regular.ts'
 import { undoRestore } from '../../admin/backup/restore.ts'
 import type { ClusterAccess } from '../../admin/fetch-status.ts'
@@ -23,6 +24,7 @@ import {
 import { removeOnSignal } from '../signals.ts'
 import { parseCount, UsageError } from '../usage.ts'
 import { type RestoreCommandOptions, restorePrefix } from './prefix.ts'
+import { AT_OPTION, addChangesCommand } from './recovery.ts'
 import { withStoredData } from './stored-data.ts'
 
 interface BackupCommandOptions extends SharedOptions {
@@ -31,6 +33,7 @@ interface BackupCommandOptions extends SharedOptions {
   readonly skipDamaged?: boolean
   readonly every?: string
   readonly keep?: string
+  readonly continuous?: boolean
 }
 
 /** Default number of recent backups to keep. */
@@ -47,6 +50,7 @@ export function addBackupCommands(define: Define, streams: Streams): void {
     async (given, [file = '']) => {
       if (given.every !== undefined) return runScheduledBackups(given, file, streams)
       if (given.keep !== undefined) throw new UsageError('--keep needs --every.')
+      if (given.continuous) throw new UsageError('--continuous needs --every.')
       validateLocation(given)
       // If the backup is written to standard output, print the summary to standard error instead.
       const output = file === '-' ? streams.stderr : streams.stdout
@@ -65,6 +69,7 @@ export function addBackupCommands(define: Define, streams: Streams): void {
       '--keep <number>',
       `number of backups to keep, besides the last one of each day and week (default: ${KEEP_DEFAULT})`,
     )
+    .option('--continuous', 'with --every: also record all changes between the backups')
     .option('--survivors', 'back up the most up-to-date node of a cluster that has no majority')
     .option('--skip-damaged', `save what is readable; exit with ${INCOMPLETE_STATUS} if anything may be missing`)
     .option(
@@ -75,7 +80,11 @@ export function addBackupCommands(define: Define, streams: Streams): void {
     'restore',
     'restores a backup into an empty cluster, or resumes a restore; with PREFIX, restores ' +
       'missing entries into a live cluster',
-    async (given, [file, prefix]) => {
+    async ({ before, ...options }, [file, prefix]) => {
+      if (before !== undefined && options.at !== undefined)
+        throw new UsageError('--at and --before cannot be used together.')
+      const given = before === undefined ? options : { ...options, at: before - 1 }
+      if (given.undo && given.at !== undefined) throw new UsageError('--undo takes neither --at nor --before.')
       validateLocation(given)
       return runAndReport(given, streams, async (progress) => {
         if (prefix !== undefined && given.undo) throw new UsageError('--undo takes neither a file nor a prefix.')
@@ -85,13 +94,18 @@ export function addBackupCommands(define: Define, streams: Streams): void {
       })
     },
   )
-    .argument('[file]', 'the backup')
+    .argument('[file]', 'the backup, or the directory that backup --every writes to')
     .argument('[prefix]', 'restore only the keys with this prefix')
+    .option(...AT_OPTION)
+    .option('--before <revision>', 'use the state just before this revision', (text) =>
+      parseCount(text, '--before', Number.MAX_SAFE_INTEGER),
+    )
     .option('--check', 'with PREFIX: only count the entries that are missing, changed or new')
     .option('--exact', 'with PREFIX: also overwrite changed entries and delete new ones')
     .option('--yes', 'with --exact: do not ask, even if the backup is from a different cluster or lacks the prefix')
     .option('--undo', 'delete what an unfinished restore has written')
     .option('--directory <path>', 'restore into an openLocal data directory instead of a cluster')
+  addChangesCommand(define, streams)
 }
 
 function validateLocation({ directory, serverIp }: BackupCommandOptions): void {
@@ -165,6 +179,7 @@ async function runScheduledBackups(
   }
   const options = {
     everyMs,
+    continuous: given.continuous,
     keep: parseCount(given.keep ?? String(KEEP_DEFAULT), '--keep', KEEP_MAX),
     guard: removeOnSignal,
   }
@@ -217,14 +232,10 @@ async function restore(
       return { text: 'the restore was undone, and the cluster has no entries', fields: { entries: 0 } }
     }
     const onProgress = entryProgressReporter(progress, 'restored')
-    const entries = await restoreFile(
-      file,
-      target.write,
-      onProgress,
-      await target.timeAheadMs?.(),
-      await target.isPostgres?.(),
-    )
-    return { text: `${entriesText(entries)} restored from ${file}`, fields: { entries } }
+    const [aheadMs, isPostgres] = [await target.timeAheadMs?.(), await target.isPostgres?.()]
+    const fields = await restoreFile(await openBackupAt(file, given), target.write, onProgress, aheadMs, isPostgres)
+    const state = fields.time === undefined ? '' : ` as of ${fields.time.toISOString()}, revision ${fields.revision}`
+    return { text: `${entriesText(fields.entries)} restored from ${file}${state}`, fields }
   }
   return act().finally(target.close)
 }

@@ -20,9 +20,10 @@ const SUMMARY: Readonly<Record<Severity, string>> = {
 }
 
 /** Formats the findings as numbered paragraphs followed by a summary. */
-export function examinationText({ status, summary, findings }: Examination): string {
-  if (status === 'healthy') return `Nothing is wrong: ${summary}. Checked: ${CHECKED}.`
-  return [...findings.map(paragraph), SUMMARY[status]].join('\n\n')
+export function examinationText({ status, summary, findings, backupLagMs }: Examination): string {
+  const lag = backupLagMs === undefined ? '' : ` The continuous backup is ${(backupLagMs / 1_000).toFixed(1)} s behind.`
+  if (status === 'healthy') return `Nothing is wrong: ${summary}. Checked: ${CHECKED}.${lag}`
+  return [...findings.map(paragraph), SUMMARY[status] + lag].join('\n\n')
 }
 
 function paragraph({ observed, effect, remedy, commands }: Finding, index: number): string {
@@ -34,8 +35,8 @@ function paragraph({ observed, effect, remedy, commands }: Finding, index: numbe
 }
 
 /** Formats the findings as one line of JSON. */
-export function examinationJson({ status, findings }: Examination): string {
-  return JSON.stringify({ status, findings })
+export function examinationJson({ status, findings, backupLagMs }: Examination): string {
+  return JSON.stringify({ status, findings, backupLagMs })
 }
 
 /** The exit status for each diagnosis. 2 is skipped because all commands reserve it for usage errors. */

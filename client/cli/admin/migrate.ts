@@ -3,7 +3,7 @@ import type { KeyChange } from '../../../proto/gen/decree/v1/store.ts'
 import { withCluster } from '../../admin/diagnosis.ts'
 import { createMigrator, type Migration } from '../../admin/migration/migrate.ts'
 import { countText } from '../../admin/words.ts'
-import { NO_PROGRESS, type Progress, runAndReport } from '../command-result.ts'
+import { NO_PROGRESS, type Progress, runAndReport, withRevisionBefore } from '../command-result.ts'
 import { readSource } from '../modules/check-file.ts'
 import { describeWrites } from '../output.ts'
 import { clusterOf, type Define, explicitTimeoutOf, type SharedOptions, type Streams } from '../shared-options.ts'
@@ -34,7 +34,8 @@ export function addMigrateCommand(define: Define, streams: Streams): void {
           timeoutMs: explicitTimeoutOf(given),
         })
         const diff = done.writes === undefined ? [] : describeWrites(changes, done.writes.count)
-        return { text: [summaryOf(done, prefix), ...diff].join('\n'), fields: done }
+        const result = { text: [summaryOf(done, prefix), ...diff].join('\n'), fields: done }
+        return withRevisionBefore(result, done.wasFinished ? undefined : done.revisionBefore)
       })
     },
   ).option('--progress-key <key>', 'the key that records the progress (default: migration/MODULE)')

@@ -1,17 +1,26 @@
 import { quoted } from '../../../lang/tools/visible.ts'
+import type { RecoveryPoint } from '../../admin/backup/recovery.ts'
 import { countPrefix, deletePrefix, OWNED_KEYS_MAX, type PrefixExtent } from '../../admin/prefix/delete.ts'
 import { createThrottledRequest, withBulkRunner } from '../../admin/prefix/programs.ts'
 import { type PrefixMode, type PrefixRestored, restorePrefixFrom } from '../../admin/prefix/restore.ts'
 import { countText, entriesText } from '../../admin/words.ts'
 import type { LocalData } from '../../local-data.ts'
-import { type CommandResult, confirm, type Progress, runAndReport } from '../command-result.ts'
+import {
+  type CommandResult,
+  confirm,
+  type Progress,
+  readRevision,
+  runAndReport,
+  withRevisionBefore,
+} from '../command-result.ts'
 import { clusterOf, type Define, explicitTimeoutOf, type SharedOptions, type Streams } from '../shared-options.ts'
 import { checkArgument } from '../text-input.ts'
 import { UsageError } from '../usage.ts'
 import { withStoredData } from './stored-data.ts'
 
 /** The options of `restore`. */
-export interface RestoreCommandOptions extends SharedOptions {
+export interface RestoreCommandOptions extends SharedOptions, RecoveryPoint {
+  readonly before?: number
   readonly directory?: string
   readonly check?: boolean
   readonly exact?: boolean
@@ -27,7 +36,7 @@ export async function restorePrefix(
   progress: Progress,
   streams: Streams,
 ): Promise<CommandResult> {
-  const { directory, check = false, exact = false } = given
+  const { directory, check = false, exact = false, at } = given
   if (check && exact) throw new UsageError('--check and --exact cannot be used together.')
   const prefix = checkArgument(text, 'the prefix')
   const timeoutMs = explicitTimeoutOf(given)
@@ -37,9 +46,13 @@ export async function restorePrefix(
     progress.clear()
     return given.yes ?? confirm(warning, 'restore it', given.json ?? false, streams)
   }
-  const found = await restorePrefixFrom(file, prefix, { check, exact, onProgress, confirm: ask }, async (act) =>
+  let revisionBefore: number | undefined
+  const found = await restorePrefixFrom(file, prefix, { check, exact, at, onProgress, confirm: ask }, async (act) =>
     directory === undefined
-      ? withBulkRunner(clusterOf(given), timeoutMs, act)
+      ? withBulkRunner(clusterOf(given), timeoutMs, async (runner) => {
+          if (exact) revisionBefore = await readRevision(runner.request)
+          return act(runner)
+        })
       : withStoredData(directory, async (data) => {
           const cluster = await clusterIdOf(data)
           const session = await data.connect()
@@ -48,7 +61,8 @@ export async function restorePrefix(
           )
         }),
   )
-  return { text: describePrefixRestore(found, prefix, { check, exact }), fields: found }
+  const result = { text: describePrefixRestore(found, prefix, { check, exact }), fields: found }
+  return withRevisionBefore(result, found.written > 0 ? revisionBefore : undefined)
 }
 
 async function clusterIdOf(data: LocalData): Promise<string | undefined> {
@@ -74,6 +88,7 @@ export function addDeleteCommand(define: Define, streams: Streams): void {
           const warning = `This deletes ${entriesText(count.entries)} of ${quoted(prefix)}${ownedText(count)}.`
           await confirm(warning, 'delete them', given.json ?? false, streams)
         }
+        const revisionBefore = count.entries > 0 ? await readRevision(request) : undefined
         const { entries, ...owned } = await deletePrefix(request, prefix, count, (now) =>
           progress.show(`${entriesText(now)} deleted`),
         )
@@ -81,10 +96,11 @@ export function addDeleteCommand(define: Define, streams: Streams): void {
         const rest =
           left > 0 ? `; ${entriesText(left)} written, deleted or given owned keys by other clients in the meantime` : ''
         const more = ownedText({ ...owned, example: owned.outside === count.outside ? count.example : undefined })
-        return {
+        const result = {
           text: `${entriesText(entries)} of ${quoted(prefix)} deleted${more}${rest}`,
           fields: { deleted: entries, ...(more !== '' && owned) },
         }
+        return withRevisionBefore(result, revisionBefore)
       }),
     )
   }).option('--yes', 'do not ask for confirmation')
@@ -108,11 +124,11 @@ function ownedText({
 }
 
 function describePrefixRestore(
-  { saved, missing, different, added, owned, written, kept, time }: PrefixRestored,
+  { saved, missing, different, added, owned, written, kept, time, revision }: PrefixRestored,
   prefix: string,
   { check, exact }: PrefixMode,
 ): string {
-  const [name, since] = [quoted(prefix), time.toISOString()]
+  const [name, since] = [quoted(prefix), time.toISOString() + (revision === undefined ? '' : `, revision ${revision}`)]
   if (saved === 0 && written + kept === 0) {
     const present = `the cluster contains ${entriesText(added)} with this prefix`
     return `nothing to restore: the backup of ${since} contains no entries of ${name}, and ${present}; check the prefix and the file`

@@ -1,24 +1,33 @@
 import { Option } from 'commander'
 import { quoted } from '../../../lang/tools/visible.ts'
+import type { RecoveryPoint } from '../../admin/backup/recovery.ts'
 import { withConnection } from '../../admin/diagnosis.ts'
+import { scanPages } from '../../history/entries.ts'
 import { formatValue } from '../../json/value.ts'
-import { createRequester, programOf, type Request, readKey, stateOf } from '../../program/requests.ts'
+import { createRequester, programOf, type Request, readKey, type StoredValue, stateOf } from '../../program/requests.ts'
 import { requireTtlSupport } from '../../program/ttl.ts'
 import { encodeValue } from '../../value.ts'
 import { asBytes, asString, NULL_VALUE } from '../../wire/parts.ts'
+import { AT_OPTION, withBackup } from '../admin/recovery.ts'
 import { createConnector } from '../connect-with-progress.ts'
 import { reportCommandFailure } from '../output.ts'
 import { displayOf, prettyJson } from '../pretty.ts'
 import { type Define, type SharedOptions, type Streams, timeoutOf } from '../shared-options.ts'
 import { checkArgument } from '../text-input.ts'
 import { parseCount, UsageError } from '../usage.ts'
-import { entryJson, printScan, type ScanOptions, TERMINAL_ROWS } from './scan.ts'
+import { entryJson, printScan, type Scan, type ScanOptions, scanOfBackup, TERMINAL_ROWS } from './scan.ts'
 import { readPutValue, VALUE_TYPES, type ValueType } from './value-input.ts'
 
 /** The exit status of `get` for a key that does not exist. */
 const EXIT_MISSING_KEY = 4
 
 const QUOTED = ['--quoted', 'read keys as scan prints them: a key that begins with " is a JSON string'] as const
+
+const FROM = ['--from <file>', 'read this backup or directory of backups, instead of a cluster'] as const
+
+interface SourceOptions extends SharedOptions, RecoveryPoint {
+  readonly from?: string
+}
 
 interface KeyOptions extends SharedOptions {
   readonly quoted?: true
@@ -34,9 +43,10 @@ interface PutOptions extends KeyOptions {
 /** Registers the `get`, `put` and `scan` commands. */
 export function addEntryCommands(define: Define, streams: Streams): void {
   const description = `prints the value of a key; exits with ${EXIT_MISSING_KEY} if the key does not exist`
-  define('get <key>', description, (given, [key = '']) =>
-    get(readKeyArgument(key, 'the key', given), given, streams),
-  ).option(...QUOTED)
+  define('get <key>', description, (given, [key = '']) => get(readKeyArgument(key, 'the key', given), given, streams))
+    .option(...QUOTED)
+    .option(...FROM)
+    .option(...AT_OPTION)
 
   define<PutOptions>(
     'put <key> [value]',
@@ -58,7 +68,7 @@ export function addEntryCommands(define: Define, streams: Streams): void {
   define<ScanOptions>('scan [prefix]', 'lists the entries whose keys start with PREFIX', (given, [text = '']) => {
     const prefix = readKeyArgument(text, 'the prefix', given)
     const options = given.after === undefined ? given : { ...given, after: unquote(given.after, '--after', given) }
-    return withRequests(given, streams, false, (request) => printScan(request, prefix, options, streams).then(() => 0))
+    return withScan(given, streams, (scan) => printScan(scan, prefix, options, streams).then(() => 0))
   })
     .option('--keys-only', 'omit the values')
     .option('--limit <number>', `list at most this many (default: all, or ${TERMINAL_ROWS} on a terminal)`, (text) =>
@@ -66,6 +76,8 @@ export function addEntryCommands(define: Define, streams: Streams): void {
     )
     .option('--after <key>', 'continue after this key')
     .option('--reverse', 'list the last keys first')
+    .option(...FROM)
+    .option(...AT_OPTION)
     .option(...QUOTED)
 }
 
@@ -84,17 +96,38 @@ function unquote(text: string, from: string, given: KeyOptions): string {
   }
 }
 
-function get(key: string, given: SharedOptions, streams: Streams): Promise<number> {
+function get(key: string, given: SourceOptions, streams: Streams): Promise<number> {
   const { stdout, stderr } = streams
-  return withRequests(given, streams, false, async (request) => {
-    const { value, revision } = await readKey(request, encodeValue(key, 'the key'))
+  const print = ({ value, revision }: Pick<StoredValue, 'value' | 'revision'>): number => {
     const display = displayOf(stdout)
     if (given.json) stdout.write(`${entryJson(key, value ?? NULL_VALUE, revision)}\n`)
     else if (value === undefined) stderr.write(`the key ${quoted(key)} does not exist\n`)
     else if (display !== undefined) stdout.write(`${prettyJson(value, display)}\n`)
     else stdout.write(asBytes(value) ?? asString(value) ?? `${formatValue(value, 'compact')}\n`)
     return value === undefined ? EXIT_MISSING_KEY : 0
+  }
+  if ((given.from ?? given.at) === undefined)
+    return withRequests(given, streams, false, async (request) =>
+      print(await readKey(request, encodeValue(key, 'the key'))),
+    )
+  return withScan(given, streams, async (scan) => {
+    for await (const { entries } of scan(key, { limit: 1 })) if (entries[0]?.key === key) return print(entries[0])
+    return print({ value: undefined, revision: 0n })
   })
+}
+
+/** Like `withRequests`, but reads the state that `--from` and `--at` select. */
+function withScan(given: SourceOptions, streams: Streams, act: (scan: Scan) => Promise<number>): Promise<number> {
+  const { from, at, json } = given
+  if (from !== undefined) {
+    return withBackup(from, given, streams, (backup) => act(scanOfBackup(backup))).catch((error: unknown) =>
+      reportCommandFailure(error, json, streams),
+    )
+  }
+  if (at instanceof Date) throw new UsageError('--at with a time needs --from, the directory of a continuous backup.')
+  return withRequests(given, streams, false, (request) =>
+    act((prefix, options) => scanPages(request, prefix, { ...options, at })),
+  )
 }
 
 async function put(key: string, argument: string | undefined, given: PutOptions, streams: Streams): Promise<number> {

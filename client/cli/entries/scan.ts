@@ -1,12 +1,13 @@
 import { once } from 'node:events'
 import { quoted } from '../../../lang/tools/visible.ts'
+import { compareKeys } from '../../../lang/values.ts'
 import type { WireValue } from '../../../proto/wire/wire-value.ts'
+import { liveEntriesOf } from '../../admin/backup/entries.ts'
+import type { BackupFile } from '../../admin/backup/reader.ts'
 import { countText } from '../../admin/words.ts'
-import { scanPages } from '../../history/entries.ts'
 import { formatValue } from '../../json/value.ts'
-import type { Request } from '../../program/requests.ts'
-import type { Bounds, FoundEntry } from '../../program/scan.ts'
-import { asString } from '../../wire/parts.ts'
+import type { Bounds, FoundEntry, PageOptions } from '../../program/scan.ts'
+import { asString, NULL_VALUE } from '../../wire/parts.ts'
 import { displayOf } from '../pretty.ts'
 import type { SharedOptions, Streams } from '../shared-options.ts'
 import { entriesTable, quotedIfNeeded } from '../value-table.ts'
@@ -14,25 +15,44 @@ import { entriesTable, quotedIfNeeded } from '../value-table.ts'
 /** The default row limit for `scan` when the output is a terminal. */
 export const TERMINAL_ROWS = 100
 
-export interface ScanOptions extends SharedOptions, Bounds {
+export interface ScanOptions extends SharedOptions, Omit<Bounds, 'from' | 'to'> {
   readonly keysOnly?: true
 }
 
+/** Reads the pages of a range, from a cluster or a backup. */
+export type Scan = (prefix: string, options: PageOptions) => AsyncIterable<{ readonly entries: readonly FoundEntry[] }>
+
+export function scanOfBackup(backup: BackupFile): Scan {
+  return async function* (prefix, { after, reverse, limit = Number.POSITIVE_INFINITY }) {
+    const isWanted = (key: string) => after === undefined || compareKeys(key, after) * (reverse ? -1 : 1) > 0
+    // A backup can only be read forwards, so a reverse scan keeps the last pages.
+    const kept: FoundEntry[][] = []
+    let count = 0
+    for await (const page of liveEntriesOf(backup, prefix)) {
+      const entries = page
+        .filter(({ key }) => isWanted(key))
+        .map(({ key, value = NULL_VALUE, revision }) => ({ key, value, revision: BigInt(revision) }))
+      if (entries.length === 0) continue
+      count += entries.length
+      if (reverse) kept.push(entries.reverse())
+      else yield { entries }
+      if (!reverse && count >= limit) return
+      while (count - (kept[0]?.length ?? count) >= limit) count -= kept.shift()?.length ?? 0
+    }
+    for (const entries of kept.reverse()) yield { entries }
+  }
+}
+
 /** Scans a prefix and prints the entries page by page. Pauses whenever the output buffer is full. */
-export async function printScan(
-  request: Request,
-  prefix: string,
-  given: ScanOptions,
-  { stdout }: Streams,
-): Promise<void> {
+export async function printScan(scan: Scan, prefix: string, given: ScanOptions, { stdout }: Streams): Promise<void> {
   const { after, reverse, keysOnly } = given
   const display = given.json ? undefined : displayOf(stdout)
   const limit = given.limit ?? (display === undefined ? Number.POSITIVE_INFINITY : TERMINAL_ROWS)
   // On a terminal, fetch one extra entry to find out whether the output is truncated.
   const bounds = { after, reverse, limit: display === undefined ? limit : limit + 1 }
   let count = 0
-  for await (const page of scanPages(request, prefix, { ...bounds, keysOnly })) {
-    const entries = page.entries.slice(0, limit - count)
+  for await (const page of scan(prefix, { ...bounds, keysOnly })) {
+    const entries = page.entries.slice(0, Math.max(0, limit - count))
     count += page.entries.length
     if (entries.length === 0) break
     const isTable = display !== undefined && !keysOnly

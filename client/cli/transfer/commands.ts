@@ -1,4 +1,6 @@
 import { Option } from 'commander'
+import type { RecoveryPoint } from '../../admin/backup/recovery.ts'
+import { AT_OPTION } from '../admin/recovery.ts'
 import { createConnector } from '../connect-with-progress.ts'
 import { type Define, explicitTimeoutOf, rejectOptions, type Streams, timeoutOf } from '../shared-options.ts'
 import { checkArgument } from '../text-input.ts'
@@ -40,7 +42,7 @@ export function addTransferCommands(define: Define, streams: Streams): void {
     .option('--decimal-comma', 'read 12,5 in a table as a number')
     .option('--rejects <file>', 'save the lines that are not imported')
     .option('--resume', 'continue an import of the same files that was interrupted')
-  define<ExportCommandOptions>(
+  define<ExportCommandOptions & RecoveryPoint>(
     'export [prefix]',
     'prints all entries, or those whose keys start with PREFIX, in a form that import reads',
     async (given, [prefix = '']) => {
@@ -52,18 +54,22 @@ export function addTransferCommands(define: Define, streams: Streams): void {
       if (from !== undefined && (given.serverIp ?? given.timeout) !== undefined) {
         throw new UsageError(`--from and --${given.serverIp ? 'server-ip' : 'timeout'} cannot be used together.`)
       }
+      if (from === undefined && given.at !== undefined) throw new UsageError('--at needs --from.')
       if ((columns !== undefined || plain) && format !== 'csv' && format !== 'tsv') {
         throw new UsageError(`--${plain ? 'plain' : 'columns'} needs --format csv or tsv.`)
       }
       const { exportEntries } = await import('./export.ts')
       const { fromBackup, fromCluster } = await import('./export-source.ts')
       const source =
-        from === undefined ? fromCluster(createConnector(given, streams), timeoutOf(given)) : fromBackup(from)
+        from === undefined
+          ? fromCluster(createConnector(given, streams), timeoutOf(given))
+          : fromBackup(from, given, streams)
       return exportEntries(checkArgument(prefix, 'the prefix'), given, source, streams)
     },
   )
     .addOption(new Option('--format <name>', 'output format').choices(EXPORT_FORMATS).default('jsonl'))
-    .option('--from <file>', 'read this backup, instead of a cluster')
+    .option('--from <file>', 'read this backup or directory of backups, instead of a cluster')
+    .option(...AT_OPTION)
     .option('--columns <names>', 'CSV and TSV: fields to export as separate columns, separated by commas', names)
     .option('--plain', 'CSV and TSV: do not quote text that spreadsheets would run as formulas')
 }

@@ -1,14 +1,16 @@
 import type { KeyChange } from '../../../proto/gen/decree/v1/store.ts'
 import type { WireValue } from '../../../proto/wire/wire-value.ts'
 import { liveEntriesOf } from '../../admin/backup/entries.ts'
-import { openBackup } from '../../admin/backup/reader.ts'
+import type { RecoveryPoint } from '../../admin/backup/recovery.ts'
 import { withConnection } from '../../admin/diagnosis.ts'
 import { DecreeError } from '../../errors.ts'
 import { requestOf, scanPages } from '../../history/entries.ts'
 import type { Request } from '../../program/requests.ts'
 import type { FoundEntry } from '../../program/scan.ts'
 import { snapshotEntries } from '../../watch/moment.ts'
+import { withBackup } from '../admin/recovery.ts'
 import type { Connect } from '../connect-with-progress.ts'
+import type { Streams } from '../shared-options.ts'
 
 /** An entry to export. It never expires if `expiresMs` is 0 or absent. */
 export interface ExportedEntry extends Pick<FoundEntry, 'key' | 'expiresMs' | 'owner'> {
@@ -76,15 +78,15 @@ function pagedSource(request: Request, prefix: string, why: DecreeError): Export
   }
 }
 
-export function fromBackup(path: string): WithSource {
-  return async (prefix, act) => {
-    const backup = await openBackup(path)
-    const entries = () => liveEntriesOf(backup, prefix)
-    const hasExpiring = async () => {
-      if (!backup.head.expires) return false
-      for await (const found of entries()) if (found.some(({ expiresMs }) => expiresMs !== 0)) return true
-      return false
-    }
-    return act({ hasExpiring, entries }).finally(backup.close)
-  }
+export function fromBackup(path: string, point: RecoveryPoint, streams: Streams): WithSource {
+  return (prefix, act) =>
+    withBackup(path, point, streams, (backup) => {
+      const entries = () => liveEntriesOf(backup, prefix)
+      const hasExpiring = async () => {
+        if (!backup.head.expires) return false
+        for await (const found of entries()) if (found.some(({ expiresMs }) => expiresMs !== 0)) return true
+        return false
+      }
+      return act({ hasExpiring, entries })
+    })
 }

@@ -7,7 +7,7 @@ import { DecreeError } from '../../errors.ts'
 import { load } from '../../load/load.ts'
 import type { LoadProgress } from '../../load/options.ts'
 import { createRequester } from '../../program/requests.ts'
-import { createProgress, NO_PROGRESS } from '../command-result.ts'
+import { createProgress, NO_PROGRESS, readRevision, withRevisionBefore } from '../command-result.ts'
 import type { Connect } from '../connect-with-progress.ts'
 import { reportCommandFailure } from '../output.ts'
 import type { Streams } from '../shared-options.ts'
@@ -56,6 +56,8 @@ export async function importFiles(
     connection = await connect(true)
     const progressKey = known && `${PROGRESS_PREFIX}${known.hash.slice(0, 16)}`
     if (progressKey !== undefined) await beginProgress(new Database(connection.session), progressKey, options, notify)
+    const send = createRequester(connection.session)
+    const revisionBefore = await readRevision((program) => send(program, { timeoutMs: options.timeoutMs }))
     const pace = new Pace(known?.bytes ?? null, performance.now())
     const result = await transfer(connection, source, progressKey, options, {
       notify,
@@ -66,9 +68,11 @@ export async function importFiles(
     })
     progress.clear()
     const { error, rejected } = result
-    if (options.json) stdout.write(`${resultJson(result)}\n`)
-    else if (error === null) stdout.write(`${resultText(result)}\n`)
-    else notify(resultText(result))
+    const summary = { text: resultText(result), fields: resultFields(result) }
+    const { text, fields } = withRevisionBefore(summary, result.stored > 0 ? revisionBefore : undefined)
+    if (options.json) stdout.write(`${JSON.stringify(fields)}\n`)
+    else if (error === null) stdout.write(`${text}\n`)
+    else notify(text)
     return error === null && rejected === 0 ? 0 : 1
   } catch (thrown) {
     if (thrown instanceof UsageError) throw thrown
@@ -167,11 +171,11 @@ function resultText({ stored, resumed, rejected, seconds, error, isResumable }: 
   return `imported ${formatCount(stored)} entries in ${seconds.toFixed(1)} s${earlier}${others}`
 }
 
-function resultJson({ stored, resumed, rejected, error }: ImportResult): string {
+function resultFields({ stored, resumed, rejected, error }: ImportResult): object {
   const numbers = { stored, resumed, rejected }
-  if (error === null) return JSON.stringify({ status: 'imported', ...numbers })
+  if (error === null) return { status: 'imported', ...numbers }
   const { code, outcome } = error instanceof DecreeError ? error : { code: 'invalid_argument', outcome: 'unknown' }
-  return JSON.stringify({ status: 'error', code, message: error.message, outcome, ...numbers })
+  return { status: 'error', code, message: error.message, outcome, ...numbers }
 }
 
 /** The maximum number of rejected lines that are reported individually. */

@@ -100,6 +100,14 @@ export async function createApp(
   if (tls !== null) setUpTls(app, tls, log)
   addConnectionCleanup(app)
   app.addHook('onClose', async () => sessions.close())
+  // The node's own log line for these requests shows this frontend's address instead of the client's.
+  app.addHook('onRoute', (route) => {
+    const isChange =
+      /^\/v1\/(tokens|members|handoff)/.test(route.url) && !['GET', 'HEAD'].includes(String(route.method))
+    if (!isChange && route.url !== '/v1/backup') return
+    route.onSend = async ({ ip: from, method, url }, { statusCode: status }) =>
+      void log.info({ from, method, path: url.split('?')[0], status }, 'administrative HTTP request')
+  })
 
   app.setValidatorCompiler(schemaCompiler)
   // Do not use the response schemas for serialization. They only document what the handlers send.

@@ -1,0 +1,63 @@
+import { hash } from 'node:crypto'
+import type {
+  AddTokenRequest,
+  ChangeMembersRequest,
+  DeployModuleRequest,
+  HandOffRequest,
+  RemoveModuleRequest,
+  RestoreRequest,
+  RestoreResponse,
+} from '../../proto/gen/decree/v1/store.ts'
+
+/** What the gate has seen of a call to the `Admin` service. */
+export interface AdminCall {
+  readonly method: string
+  /** The name of the caller's token. Empty if the cluster has no tokens. */
+  readonly token: string
+  readonly from: string
+  request?: Partial<
+    AddTokenRequest & ChangeMembersRequest & DeployModuleRequest & HandOffRequest & RemoveModuleRequest & RestoreRequest
+  >
+  response?: Partial<RestoreResponse>
+}
+
+/** Longer texts from a request are cut, because the request may have been invalid. */
+const TEXT_LENGTH_MAX = 256
+
+/** Returns the fields of a finished call's log line, or null if it needs none. `failure` is empty unless the call failed. */
+export function describeAdminCall(
+  { method, token, from, request = {}, response = {} }: AdminCall,
+  failure: string,
+): object | null {
+  const why = failure || response.why || undefined
+  if (token === '' && /^(List|Get)/.test(method)) return null
+  // A restore takes many calls. Its first and last ones are enough.
+  const isLast = response.restored === request.entries
+  if (method === 'Restore' && why === undefined && !isLast && (request.undo || request.from !== 0)) return null
+  const module = request.module ?? request.typedModule
+  const { read, write, call, admin } = request.token ?? {}
+  const texts = {
+    [method.includes('Module') ? 'module' : 'name']: module?.name ?? request.token?.name ?? request.name,
+    previousHash: request.expectedHash === '' ? 'none' : request.expectedHash,
+    hash: module && hash('sha256', module.source),
+    add: request.add?.address,
+    remove: request.remove || request.replaces,
+    to: request.to,
+    backup: request.backup,
+  }
+  return {
+    token: token || undefined,
+    from,
+    method,
+    ...Object.fromEntries(
+      Object.entries(texts).flatMap(([name, text]) => (text ? [[name, text.slice(0, TEXT_LENGTH_MAX)]] : [])),
+    ),
+    rights: request.token && { read, write, call, admin },
+    undo: request.undo || undefined,
+    restored: response.restored,
+    outcome: why === undefined ? 'done' : response.temporary || failure === DISCONNECTED ? 'unknown' : 'failed',
+    why,
+  }
+}
+
+export const DISCONNECTED = 'The client disconnected.'

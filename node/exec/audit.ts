@@ -1,0 +1,30 @@
+import type { ExecutionContext } from './host.ts'
+import type { Work } from './queue.ts'
+import type { Respond } from './requests.ts'
+import type { Execution } from './run.ts'
+import type { Term } from './term.ts'
+
+/** Wraps `respond` so that it reports a write to the audit log. A retry is answered without this wrapper. */
+export function withAudit(
+  respond: Respond,
+  { layers, tokens }: Term,
+  work: Work,
+  { writes }: Execution,
+  context: ExecutionContext,
+): Respond {
+  const { audit } = context.options
+  if (audit === undefined || writes.size === 0) return respond
+  const { caller, kind } = work.request
+  const [timeMs, revision] = [context.timeMs(layers.building.timeMs), layers.revision + 1]
+  const token = caller === undefined || tokens === null ? null : (tokens.of(caller)?.name ?? 'a data directory')
+  const isStored = kind.type === 'call'
+  const program = isStored ? kind.name : (work.program?.name ?? null)
+  const keys = [...writes.keys()]
+  return (response, encoded) => {
+    // If this node loses the leadership after proposing the write, the next leader may still commit it.
+    const isUnknown = response.type === 'redirect' && response.proposed
+    if (isUnknown || response.type === 'committed')
+      audit({ timeMs, revision, token, program, isStored, keys, isUnknown })
+    respond(response, encoded)
+  }
+}
