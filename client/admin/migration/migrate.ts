@@ -13,6 +13,7 @@ import type { Session } from '../../session/session.ts'
 import { decodeValue, type Value } from '../../value.ts'
 import { cancellable } from '../cancellable.ts'
 import { type BatchProgram, compileBatch, type MigrationState, PROGRESS_PREFIX } from './batch-program.ts'
+import { BatchSize } from './batch-size.ts'
 
 /** Options of `migrate`. `timeoutMs` (default 60,000) applies to each transaction. */
 export interface MigrateOptions extends CallOptions {
@@ -63,13 +64,8 @@ type Executor = Pick<Session, 'execute'>
 
 const TIMEOUT_MS = 60_000
 const SHOWN_WRITES_MAX = 20
-/** The first batch is small, so that a warning appears before many keys have changed. */
-const FIRST_BATCH_KEYS = 16
-const BATCH_KEYS_MAX = 1_000
-/** Batches double until one fails. After that they grow slowly, in case the later entries are smaller. */
-const SLOW_GROWTH = 1.02
 /** After each batch, other clients have the leader to themselves for this share of the batch's duration. */
-const PAUSE_SHARE = 0.25
+const PAUSE_SHARE = 0.5
 const PAUSE_MS_MAX = 200
 
 /** Stores the first state, unless another copy was faster. The first `put` reveals the transaction's revision. */
@@ -132,22 +128,20 @@ async function migrate(
     options.onCounted(state.keys + state.skipped + left)
   }
   const text = requestText(program.text, dryRun)
-  for (let [size, growth] = [FIRST_BATCH_KEYS, 2]; ; ) {
+  for (const size = new BatchSize(); ; ) {
     const { keys, skipped, madePermanent, finished, after } = state
     const progress = { keys, skipped, madePermanent, ...before }
     options.onProgress?.(progress)
     if (finished) return progress
     const beganMs = performance.now()
-    const batch = encodeProgram(text, { at, state, hash, size: Math.floor(size) })
+    const batch = encodeProgram(text, { at, state, hash, size: size.keys })
     const answer = await resultOrFailure(session.execute(batch, mayWrite(text), waiting))
     if (answer instanceof DecreeError) {
-      if (size < 2) throw program.failureAt(String((await evaluate(NEXT_KEY, { prefix, after })) ?? at), answer)
-      // Halving finds both a size that fits the limits and a key for which the program fails.
-      size /= 2
-      growth = SLOW_GROWTH
+      if (size.keys === 1) throw program.failureAt(String((await evaluate(NEXT_KEY, { prefix, after })) ?? at), answer)
+      size.failed()
     } else {
       state = checkState(await resultOf(answer), prefix, at)
-      size = Math.min(BATCH_KEYS_MAX, size * growth)
+      size.succeeded(performance.now() - beganMs)
       const changes = writesIn(answer) ?? []
       writes.count += changes.length
       for (const change of changes.slice(0, SHOWN_WRITES_MAX - writes.first.length)) {

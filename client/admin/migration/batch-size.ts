@@ -1,0 +1,31 @@
+/** A slow batch does not shrink below this size, because a busy cluster makes every batch slow. */
+const KEYS_USUAL_MIN = 48
+const KEYS_MAX = 1_000
+/** A batch may take this many times as long as the fastest one, whose time is mostly a round trip. */
+const SLOWDOWN_MAX = 1.5
+const STEP = 1.1
+/** The step after a batch has failed. Batches still grow, in case the later entries are smaller. */
+const CAREFUL_STEP = 1.02
+
+/** Sizes a migration's batches so that they fit the limits, and delay other clients by only a few milliseconds. */
+export class BatchSize {
+  #keys = KEYS_USUAL_MIN
+  #step = STEP
+  #fastestMs = Number.POSITIVE_INFINITY
+
+  get keys(): number {
+    return Math.floor(this.#keys)
+  }
+
+  succeeded(tookMs: number): void {
+    this.#fastestMs = Math.min(this.#fastestMs, tookMs)
+    const isSlow = tookMs > SLOWDOWN_MAX * this.#fastestMs && this.#keys > KEYS_USUAL_MIN
+    this.#keys = isSlow ? this.#keys / this.#step : Math.min(KEYS_MAX, this.#keys * this.#step)
+  }
+
+  /** Halving finds both a size that fits the limits and a key for which the program fails. */
+  failed(): void {
+    this.#keys /= 2
+    this.#step = CAREFUL_STEP
+  }
+}
