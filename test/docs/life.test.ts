@@ -8,6 +8,7 @@ import { afterEach, beforeEach, expect, it } from 'vitest'
 import { connect } from '../../client/index.ts'
 import { RELEASED, unpackServer } from '../released/released.ts'
 import { runCommand, SERVER } from '../support/commands.ts'
+import { IS_SHORT } from '../support/rounds.ts'
 import { waitFor } from '../support/wait.ts'
 import { pages } from './blocks.ts'
 import { commandsOf, withCompiledScripts } from './shell.ts'
@@ -87,7 +88,7 @@ async function runShell(command: string): Promise<string> {
   return stdout.trim()
 }
 
-it.each(RELEASED)(
+it.each(IS_SHORT ? RELEASED.filter((version) => version !== '78228cdf') : RELEASED)(
   'a cluster on release %s keeps serving during a rolling upgrade',
   async (version) => {
     const command = documentedCommand('docs/start.md', 'npm run server -- --my-ip 127.0.0.2')

@@ -1,20 +1,20 @@
 // Bundles a released version of the server into a file in this directory, for use by the upgrade tests. Dependencies
 // are not bundled. They are loaded from the current checkout.
 //
-// Usage: node test/released/pack.mjs CHECKOUT START
+// Usage: node test/released/pack.mjs CHECKOUT START NAME
 //
 // CHECKOUT is a built checkout of the release. START is JavaScript code that starts the server, with import paths
-// relative to CHECKOUT. Use the following values for START:
+// relative to CHECKOUT. Use the following values for NAME and START:
 // - 0.1.0: import { serve } from './dist/node/server.js'; await serve()
-// - 0.2.0-dev: import { serve } from './dist/node/server.js'; import { StopSignals } from
+// - 0.2.0-dev (efdb706): import { serve } from './dist/node/server.js'; import { StopSignals } from
 //   './dist/node/stop-signals.js'; await serve(new StopSignals())
+// - 78228cdf and 0.2.0: the same, but both files are in ./dist/node/server/
 import { readFileSync, writeFileSync } from 'node:fs'
 import { join, resolve } from 'node:path'
 import { brotliCompressSync } from 'node:zlib'
 import { build } from 'rolldown'
 
-const [checkout = '', start = ''] = process.argv.slice(2)
-const { version } = JSON.parse(readFileSync(join(checkout, 'package.json'), 'utf8'))
+const [checkout = '', start = '', version = ''] = process.argv.slice(2)
 const entry = join(resolve(checkout), 'start.js')
 const { output } = await build({
   input: entry,

@@ -6,7 +6,7 @@ import { brotliDecompressSync } from 'node:zlib'
 const ROOT = fileURLToPath(new URL('../..', import.meta.url))
 
 /** The released versions from which upgrades are supported. */
-export const RELEASED = ['0.1.0', '0.2.0-dev'] as const
+export const RELEASED = ['0.1.0', '0.2.0-dev', '78228cdf', '0.2.0'] as const
 
 /** Unpacks a released version of the server (see pack.mjs) into an empty directory. Returns the script to run. */
 export function unpackServer(version: (typeof RELEASED)[number], directory: string): string {
