@@ -111,13 +111,10 @@ export class Database implements AsyncDisposable {
    * `run<number, string>(…)`, types the `value` of an aborted result.
    *
    * With `dryRun: true`, nothing is committed, and the result lists the writes that the program would make.
+   * `Tried` is a type parameter only so that mocks of this method need not support dry runs.
    */
-  run(program: Program, options: RunOptions & DryRunOption): Promise<DryRunResult>
-  run<P extends object>(
-    text: string,
-    parameters: StorableParameters<P>,
-    options: RunOptions & DryRunOption,
-  ): Promise<DryRunResult>
+  run<Tried extends DryRunResult>(program: Program, options: RunOptions & DryRunOption): Promise<Tried>
+  run<Tried extends DryRunResult>(text: string, parameters: object, options: RunOptions & DryRunOption): Promise<Tried>
   run<Returned extends Value = Value, Aborted extends Value = Returned>(
     program: Program,
     options?: RunOptions,
@@ -153,7 +150,11 @@ export class Database implements AsyncDisposable {
    * Throws `DecreeError` on failure. An `abort` in the program is not a failure: it produces a result with the status
    * `aborted`.
    */
-  call(program: string | ModuleProgram, args: object, options: CallOptions & DryRunOption): Promise<DryRunResult>
+  call<Tried extends DryRunResult>(
+    program: string | ModuleProgram,
+    args: object,
+    options: CallOptions & DryRunOption,
+  ): Promise<Tried>
   call<Returned = Value>(
     program: string | ModuleProgram,
     args?: object,

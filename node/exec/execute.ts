@@ -156,14 +156,8 @@ function write(
     return rejectStorageFull(term, request, context.shortage, respond, context)
   }
   if (claim && claimed === 'new' && !recordClaim(term, request, claim, context)) return false
-  return record(
-    term,
-    request,
-    number,
-    withDeletionMarks(ran, term.layers, context.options),
-    withAudit(respond, term, work, ran, context),
-    context,
-  )
+  const audited = withAudit(respond, term, work, ran, context)
+  return record(term, request, number, withDeletionMarks(ran, term.layers, context.options), audited, context)
 }
 
 /** Compares a request's fingerprint with that of the first request with the same id. */

@@ -49,8 +49,8 @@ async function recover(directory: string, at: RecoveryPoint['at']): Promise<Back
   const problems: string[] = []
   let best: BackupFile | undefined
   let cluster: string | undefined
-  // The changes after one backup overlap with those after the next, and may be the more detailed of the two.
-  let candidates = at === undefined ? 1 : 2
+  // The changes after one backup overlap with those after the next, and may be more detailed or reach further.
+  let candidates = 2
   for (const ms of recordedTimes(directory)) {
     if (candidates === 0) break
     try {
@@ -66,7 +66,7 @@ async function recover(directory: string, at: RecoveryPoint['at']): Promise<Back
       const found = await withChanges(await openBackup(path), changes, reached)
       await best?.close()
       best = found
-      if (next?.merged !== true) break
+      if (at !== undefined && next?.merged !== true) break
     } catch (error) {
       if (!(error instanceof DecreeError)) throw error
       problems.push(error.message)
