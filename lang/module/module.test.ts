@@ -57,7 +57,7 @@ describe('a module', () => {
     const store = new Memory()
     store.run('put "account/ann" "much"')
     expect(() => store.run(transfer, PAYMENT)).toThrow(
-      'bank.transfer, in balance: the result must be int, not string (line 16, column 11)',
+      'bank.transfer, in balance (called at line 9): the result must be int, not string (line 16, column 11)',
     )
   })
 

@@ -291,3 +291,14 @@ describe('a cluster with tokens', () => {
     expect(await run('get "secret/1";')).toMatchObject({ type: 'committed' })
   })
 })
+
+it('a delayed retry of a token update does not undo a later update', async () => {
+  const rights = (prefix: string) => ({ read: [prefix], write: [], isAdmin: false })
+  const update = (from: string, to: string) =>
+    change({ type: 'update', name: 'late', expected: rights(from), rights: rights(to) })
+  await change(token('ops', ADMIN, { isAdmin: true }))
+  await change(token('late', OTHER, rights('a')))
+  const outcomes = [await update('a', 'b'), await update('a', 'b'), await update('b', 'c'), await update('a', 'b')]
+  expect(outcomes.map((response) => response?.type)).toEqual(['committed', 'committed', 'committed', 'failed'])
+  expect(await run('get "b";', OTHER)).toMatchObject(REFUSED)
+})

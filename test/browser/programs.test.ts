@@ -52,6 +52,16 @@ it('marks a result as coming from an earlier program, and links keys to their va
   await page.getByRole('textbox', { name: 'Value' }).getByText('the value').waitFor()
 })
 
+it('shows the writes of a dry run as a diff, without committing', async () => {
+  await stage.db.put('tried', 'old')
+  const page = await openWithProgram('put "tried" "new";')
+  await page.getByRole('button', { name: 'Dry run' }).press('Enter')
+  const diff = page.getByRole('region', { name: 'Changes to tried' })
+  expect(await diff.locator('del').textContent()).toContain('old')
+  expect(await diff.locator('ins').textContent()).toContain('new')
+  expect(await stage.db.get('tried')).toBe('old')
+})
+
 it('explains a program as it is typed, and highlights errors', async () => {
   const page = await openWithProgram('put "a" get "b";')
   await page.getByText('can write').waitFor()

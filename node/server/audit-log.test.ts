@@ -1,0 +1,40 @@
+import { expect, it, vi } from 'vitest'
+import { AuditLog } from './audit-log.ts'
+
+const WRITE = { timeMs: 0, revision: 1, token: 'a', program: null, isStored: false, keys: ['k'], isUnknown: false }
+
+function open() {
+  const [append, warn] = [vi.fn(async (_text: string) => {}), vi.fn()]
+  const lastLines = () =>
+    append.mock
+      .lastCall![0].trim()
+      .split(/[\n\r\u0085\u2028]/)
+      .map((line) => JSON.parse(line))
+  return { log: new AuditLog(append, { warn }), append, warn, lastLines }
+}
+
+it('a key cannot forge a line', async () => {
+  const { log, lastLines } = open()
+  const keys = ['"]}\n{"token":"ops"}\r\u0085\u2028']
+  log.add({ ...WRITE, keys })
+  await log.flush()
+  expect(lastLines()).toEqual([{ time: '1970-01-01T00:00:00.000Z', revision: 1, token: 'a', program: null, keys }])
+})
+
+it('counts the lines that a full disk has lost', async () => {
+  const { log, append, warn, lastLines } = open()
+  append.mockRejectedValueOnce(new Error('full'))
+  for (const revision of [1, 2]) {
+    log.add({ ...WRITE, revision })
+    await log.flush()
+  }
+  expect(lastLines()).toMatchObject([{ lost: 1 }, { revision: 2 }])
+  expect(warn).toHaveBeenCalledOnce()
+})
+
+it('drops the lines that exceed its memory limit', async () => {
+  const { log, lastLines } = open()
+  for (let n = 0; n < 20; n += 1) log.add({ ...WRITE, keys: ['k'.repeat(2 ** 20)] })
+  await log.flush()
+  expect(lastLines()[0]).toMatchObject({ lost: 4 })
+})
