@@ -78,7 +78,7 @@ export async function fetchClusterStatus(
   }
   const servers = deduplicateNodes([...found.values()]).sort((a, b) => (a.address < b.address ? -1 : 1))
   if (!hash) return servers
-  // Request all hashes concurrently, so that the nodes are likely to be at the same log slot. Hashes from different
+  // Request all hashes concurrently, so that the nodes are likely to be at the same slot. Hashes from different
   // slots cannot be compared.
   return Promise.all(
     servers.map(async (server) => {

@@ -36,7 +36,7 @@ export interface NodeStatus extends Pick<OwnStatus, CopiedField> {
   readonly id: string
   /** The id of the leader according to this node, or empty if it knows of no leader. */
   readonly leader: string
-  /** The node's replication lag, in log slots. */
+  /** The node's replication lag, in slots. */
   readonly lag: number
   /** Statistics of the compiled-program cache since the node started, or null if unknown. */
   readonly programs: OwnStatus['programs'] | null

@@ -198,7 +198,7 @@ export class LocalCluster implements Cluster {
 
   /**
    * Waits until the node at `address` has joined the cluster (if `isMember` is true) or left it. The change counts as
-   * complete once the new set of members has decided at least one log slot.
+   * complete once the new set of members has decided at least one slot.
    */
   #waitForMembership(end: OperationDeadline, address: string, isMember: boolean): Promise<void> {
     return this.#pollUntil(end, 'the membership change is not complete', async (leader) => {

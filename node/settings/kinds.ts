@@ -41,7 +41,7 @@ export const ADDRESS: Kind<string> = {
 export const ADDRESS_WITH_PORT: Kind<string> = {
   ...KIND_DEFAULTS,
   argument: '<ip:port>',
-  range: 'one address with its port, such as 127.0.0.1:9464',
+  range: 'one address with its port, as IP:PORT or HOST:PORT',
   read: (texts) => {
     const address = ADDRESS.read(texts)
     // `ADDRESS.read` fills in a missing port, so reject any address that it changed.
