@@ -65,6 +65,8 @@ const MAY_IMPORT = {
     ...NODE_BASICS,
     'node',
     'node/{access,api,connections,forward,metrics,peer,postgres,runtime,settings,store,tls}',
+    'lang/tools/visible.ts',
+    'type node/exec/index.ts',
     `type ${FRONTENDS}`,
   ],
 
@@ -72,7 +74,9 @@ const MAY_IMPORT = {
   client: LIBRARY,
   [IN_PROCESS]: [
     ...LIBRARY,
-    'client/admin/modules',
+    'client/admin/{modules,migration}',
+    'client/admin/{cancellable,leader-client,tokens}.ts',
+    'type client/admin/administer.ts',
     'node/{runtime/local,server/embedded}.ts',
     'node/{conformance,peer,store}/index.ts',
   ],
