@@ -152,7 +152,9 @@ describe('with many entries', () => {
     await db.put('u/699', 'new')
     expect(await deletePrefix(request, 'u/', count)).toMatchObject({ entries: 699 })
     session.close()
-    expect(await client('delete', 'u/', '--yes', '--json')).toMatchObject({ stdout: '{"status":"done","deleted":1}\n' })
+    expect((await client('delete', 'u/', '--yes', '--json')).stdout).toMatch(
+      /^{"status":"done","deleted":1,"revisionBefore":\d+}\n$/,
+    )
     expect((await db.run('return scan "";')).value).toEqual([['v', 1]])
     await expect(client('delete', '', '--yes')).rejects.toThrow(/unset variable/)
     const { status, stderr } = await client('ready-to-stop', address)
@@ -171,7 +173,7 @@ describe('with many entries', () => {
     await db.run('put "s/1" 1; put "s/0" 1 ttl "s/1"; put "s/2" 1 ttl "s/1"; put "o/1" 1 ttl "s/1";')
     const owned = ', and 1 owned key outside the prefix, such as "o/1"'
     expect((await client('delete', 's/')).stderr).toContain(`This deletes 3 entries of "s/"${owned}.`)
-    expect((await client('delete', 's/', '--yes')).stdout).toBe(`3 entries of "s/" deleted${owned}\n`)
+    expect((await client('delete', 's/', '--yes')).stdout.split('\n')[0]).toBe(`3 entries of "s/" deleted${owned}`)
     expect(await keysOf('o/')).toEqual([])
   })
 
@@ -199,7 +201,7 @@ describe('with many entries', () => {
     expect(restored).toMatchObject({ added: 2, written: 0, kept: 2 })
     expect((await client('delete', 'big/')).stderr).toMatch(/1,000 keys that "big\/1" owns, .* that "big\/2" owns\./)
     expect(JSON.parse((await client('delete', 'big/2', '--yes', '--json')).stdout)).toMatchObject({
-      ...{ deleted: 1, largeOwners: ['big/2'] },
+      ...{ deleted: 1, revisionBefore: expect.any(Number), largeOwners: ['big/2'] },
     })
     expect(await db.get('of/4800')).toBeNull()
   })

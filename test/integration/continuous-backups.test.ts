@@ -10,6 +10,7 @@ import { openChanges } from '../../client/admin/backup/recovery.ts'
 import { backupName } from '../../client/admin/backup/series.ts'
 import { administer } from '../../client/admin.ts'
 import { runClient } from '../../client/testing/run-client.ts'
+import { WatchBatch } from '../../proto/gen/decree/v1/store.ts'
 import { type NodeWithFrontends, startWithFrontends } from '../support/frontends.ts'
 import { waitFor } from '../support/wait.ts'
 
@@ -35,6 +36,8 @@ beforeAll(async () => {
   }
   const [first, resumed] = [open(), open()]
   const backUp = (ms: number) => first.startWith(ms, () => node.admin.backup(join(backups, backupName(ms))))
+  // A watch cannot resume from revision 0, so the first backup must follow a write.
+  await node.db.put('a', 0)
   await backUp(FIRST_MS)
   await node.db.load([
     ['a', 1],
@@ -124,4 +127,35 @@ it('a different cluster needs a new backup, and only an administrator may record
   const { secret: token } = await other.admin.tokens.add({ name: 'ops', admin: true })
   const reader = await administer({ servers: other.address, token }).tokens.add({ name: 'reader', read: [''] })
   expect(await failureOf(reader.secret)).toMatchObject({ code: 'not_allowed' })
+})
+
+it('the backup of an empty replacement cluster does not hide the lost cluster', async () => {
+  const [directory, other] = [newDirectory(), await startWithFrontends()]
+  onTestFinished(other.stop)
+  cpSync(backups, directory, { recursive: true })
+  await other.admin.backup(join(directory, backupName(Date.now() + 1_000)))
+  const { timeMs } = [...(await openChanges(directory, SECOND_MS)).reader.batches()].at(-1)!
+  expect((await runClient(['get', 'k', '--from', directory, '--at', new Date(timeMs).toISOString()])).stdout).toBe(
+    '3\n',
+  )
+  expect((await getAt(directory, 2)).stdout).toBe('2\n')
+  expect((await getAt(join(directory, backupName(SECOND_MS)), 2)).stdout).toBe('2\n')
+  expect((await runClient(['get', 'k', '--from', directory])).stderr).toContain('several clusters')
+})
+
+it('an exact restore asks before it falls back to a much earlier state', async () => {
+  const directory = newDirectory()
+  const file = join(directory, backupName(FIRST_MS))
+  const { cluster, revision, time } = await node.admin.backup(file)
+  const later = { revision: revision + 100, timeMs: time.getTime() + 3_600_000 }
+  const changes = [
+    { key: 'k', value: undefined, revision: later.revision, version: 0, expiresMs: 0, created: 0, owner: '' },
+  ]
+  const writer = new ChangeWriter(`${file}.changes-1`, { cluster, revision, timeMs: time.getTime() })
+  writer.append([{ ...WatchBatch.decode(new Uint8Array()), ...later, changes, merged: true }], later)
+  writer.close()
+  await node.db.put('k', 'newer')
+  const args = ['--server-ip', node.address, 'restore', directory, 'k', '--exact', '--before', String(later.revision)]
+  expect((await runClient(args)).stderr).toContain(`no closer state than that of ${time.toISOString()}`)
+  expect(await node.db.get('k')).toBe('newer')
 })

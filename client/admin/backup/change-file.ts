@@ -1,4 +1,4 @@
-import { appendFileSync, closeSync, fdatasyncSync, openSync, readSync } from 'node:fs'
+import { appendFileSync, closeSync, fdatasyncSync, openSync, readSync, rmSync } from 'node:fs'
 import { dirname } from 'node:path'
 import { crc32 } from 'node:zlib'
 import { type KeyChange, type WatchBatch, WatchResponse } from '../../../proto/gen/decree/v1/store.ts'
@@ -32,6 +32,7 @@ export class ChangeWriter {
   readonly #origin: Origin
   #descriptor: number | undefined
   #checksum = 0
+  #hasContent = false
 
   constructor(path: string, origin: Origin) {
     this.#path = path
@@ -47,10 +48,14 @@ export class ChangeWriter {
     }
     appendFileSync(this.#descriptor, this.#frame(WatchResponse.encode({ batches, revision: 0 }).finish(), coverage))
     fdatasyncSync(this.#descriptor)
+    this.#hasContent = true
   }
 
   close(): void {
-    if (this.#descriptor !== undefined) closeSync(this.#descriptor)
+    if (this.#descriptor === undefined) return
+    closeSync(this.#descriptor)
+    // On a full disk, every retry would otherwise leave another file behind.
+    if (!this.#hasContent) rmSync(this.#path, { force: true })
   }
 
   #frame(body: Uint8Array, { revision, timeMs }: Coverage): Buffer {

@@ -1,6 +1,6 @@
 import { hash } from 'node:crypto'
 import { stat } from 'node:fs/promises'
-import { join } from 'node:path'
+import { basename, dirname, join } from 'node:path'
 import { compareKeys } from '../../../lang/values.ts'
 import type { PatchEntry } from '../../../proto/gen/decree/v1/record.ts'
 import type { KeyChange } from '../../../proto/gen/decree/v1/store.ts'
@@ -19,11 +19,17 @@ export interface RecoveryPoint {
 }
 
 const PAGE_ENTRIES = 1_000
+/** The changes after one backup overlap with those after the next, and may be more detailed or reach further. */
+const ATTEMPTS_MAX = 2
+/** If the transactions of a longer period were recorded as one, the operator should know before restoring. */
+const UNRECORDED_MS_MAX = 10_000
 
 /** Opens the backup that is named after `ms` for reading its changes. Throws a `DecreeError` if it is unreadable. */
 export async function openChanges(directory: string, ms: number) {
   const path = join(directory, backupName(ms))
-  const head = await readBackupHead(path)
+  const stored = await readBackupHead(path)
+  // A cluster without decrees has no time yet. Its backup must not stand for the time before it existed.
+  const head = { ...stored, timeMs: stored.timeMs || ms }
   return { path, head, reader: new ChangeReader(head, changeFiles(directory, ms)) }
 }
 
@@ -38,43 +44,50 @@ export async function openBackupAt(path: string, { at }: RecoveryPoint = {}): Pr
       () => false,
     )
   )
-    return recover(path, at)
+    return recover(path, recordedTimes(path), at)
   if (at === undefined) return openBackup(path)
-  throw invalid(`${path} is not a directory; a time or revision needs the directory of a continuous backup`)
+  const times = recordedTimes(dirname(path)).filter((ms) => backupName(ms) === basename(path))
+  if (times.length > 0) return recover(dirname(path), times, at)
+  throw invalid(`a time or revision needs the directory of a continuous backup, or one of its backups, but not ${path}`)
 }
 
-async function recover(directory: string, at: RecoveryPoint['at']): Promise<BackupFile> {
+/** Searches the backups that are named after `times`, newest first. */
+async function recover(directory: string, times: readonly number[], at: RecoveryPoint['at']): Promise<BackupFile> {
   const limit = at === undefined ? Number.POSITIVE_INFINITY : Number(at)
   const positionOf = ({ revision, timeMs }: Coverage): number => (at instanceof Date ? timeMs : revision)
   const problems: string[] = []
-  let best: BackupFile | undefined
-  let cluster: string | undefined
-  // The changes after one backup overlap with those after the next, and may be more detailed or reach further.
-  let candidates = 2
-  for (const ms of recordedTimes(directory)) {
-    if (candidates === 0) break
+  // The directory may contain the backups of several clusters, whose revisions are unrelated.
+  const best = new Map<string, BackupFile>()
+  const attempts = new Map<string, number>()
+  for (const ms of times) {
     try {
       const { path, head, reader } = await openChanges(directory, ms)
-      if (positionOf(head) > limit) continue
-      cluster ??= head.cluster
-      if (head.cluster !== cluster) break
-      candidates -= 1
+      const [known, attempt = 0] = [best.get(head.cluster), attempts.get(head.cluster)]
+      if (positionOf(head) > limit || attempt === ATTEMPTS_MAX) continue
+      attempts.set(head.cluster, attempt + 1)
       const { changes, reached, next } = replay(reader, (batch) => positionOf(batch) <= limit)
       if (reader.problem !== undefined) problems.push(reader.problem)
       const isCovered = at === undefined ? problems.length === 0 : positionOf(next ?? reader.coverage) >= limit
-      if (!isCovered || reached.revision <= (best?.head.revision ?? -1)) continue
-      const found = await withChanges(await openBackup(path), changes, reached)
-      await best?.close()
-      best = found
-      if (at !== undefined && next?.merged !== true) break
+      if (!isCovered || reached.revision <= (known?.head.revision ?? -1)) continue
+      const isExact = next?.merged !== true || positionOf(reader.coverage) >= limit
+      const isMuchEarlier = !isExact && next.timeMs - reader.coverage.timeMs > UNRECORDED_MS_MAX
+      best.set(head.cluster, { ...(await withChanges(await openBackup(path), changes, reached)), isMuchEarlier })
+      await known?.close()
+      if (at !== undefined && isExact) attempts.set(head.cluster, ATTEMPTS_MAX)
     } catch (error) {
       if (!(error instanceof DecreeError)) throw error
       problems.push(error.message)
     }
   }
-  if (best !== undefined) return best
+  const [found] = best.values()
+  const isAmbiguous = (at === undefined ? attempts : best).size > 1
+  if (found !== undefined && !isAmbiguous) return found
+  for (const { close } of best.values()) await close()
   const wanted = at === undefined ? 'the latest state' : at instanceof Date ? at.toISOString() : `revision ${at}`
-  throw invalid([`${directory} does not cover ${wanted}`, ...problems, ...(await describeRanges(directory))].join('\n'))
+  const why = isAmbiguous
+    ? `has ${wanted} of several clusters; specify a time, or a backup file and a point`
+    : `does not cover ${wanted}`
+  throw invalid([`${directory} ${why}`, ...problems, ...(await describeRanges(directory))].join('\n'))
 }
 
 /** Collects the latest change to each key, up to the first batch that is not wanted, which is returned as `next`. */
@@ -151,12 +164,12 @@ async function describeRanges(directory: string): Promise<readonly string[]> {
   return ranges.map(({ from, to }) => `available: ${textOf(from)} to ${textOf(to)}`)
 }
 
-/** Measures how far a continuous backup is behind. Returns undefined if the recent backups have no change files. */
-export async function changeLagOf({ directory, latestMs }: Series): Promise<Series['changes']> {
+/** Measures how far a continuous backup is behind. Returns undefined if the backups are not continuous. */
+export async function changeLagOf({ directory, latestMs, isContinuous }: Series): Promise<Series['changes']> {
   const recent = recordedTimes(directory)
     .filter((ms) => latestMs !== null && ms <= latestMs)
     .slice(0, 2)
-  const ms = recent.find((each) => changeFiles(directory, each).length > 0)
+  const ms = recent.find((each) => changeFiles(directory, each).length > 0) ?? (isContinuous ? recent[0] : undefined)
   if (ms === undefined) return undefined
   const found = await openChanges(directory, ms).catch(DecreeError.from)
   if (found instanceof DecreeError) return { lagMs: Date.now() - ms, problem: found.message }

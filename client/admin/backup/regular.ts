@@ -86,7 +86,7 @@ async function* runSchedule(
       const previousMs = times.find((ms) => ms < namedMs)
       const warning = await losses.add(namedMs, made, previousMs)
       const old = await losses.safeToDelete(times, outdatedBackups(times, keep, beganMs, made.time.getTime()))
-      pruneAndWriteMetrics(directory, old, beganMs, everyMs)
+      pruneAndWriteMetrics(directory, old, beganMs, everyMs, changes !== undefined)
       yield { ...made, file, deleted: old.length, warning }
       lastError = ''
       isRetry = false
@@ -112,11 +112,17 @@ async function backUpVerified(access: ClusterAccess, file: string, guard: SaveOp
 }
 
 /** Deletes the backups in `old` with their changes, and writes the latest backup's timestamp to the metrics file. */
-function pruneAndWriteMetrics(directory: string, old: readonly number[], latestMs: number, everyMs: number): void {
+function pruneAndWriteMetrics(
+  directory: string,
+  old: readonly number[],
+  latestMs: number,
+  everyMs: number,
+  isContinuous: boolean,
+): void {
   try {
     for (const ms of old)
       for (const path of [...changeFiles(directory, ms).toReversed(), join(directory, backupName(ms))]) rmSync(path)
-    writeMetricsFile(directory, latestMs, everyMs)
+    writeMetricsFile(directory, latestMs, everyMs, isContinuous)
   } catch (error) {
     throw new DecreeError('invalid_argument', `${directory} cannot be changed: ${systemReason(error)}`, {
       cause: error,

@@ -26,6 +26,8 @@ const CHANGES = /\.changes-(\d+)$/
 const PARTIAL = /^decree-\d{8}T\d{6}Z\.gz\.partial-/
 /** The name of the metrics file. node_exporter collects files that end in `.prom`. */
 const METRICS_FILE = 'decree-backup.prom'
+/** A comment in the metrics file, which lets `doctor` notice that no changes are being recorded. */
+const CONTINUOUS = '# The backup is continuous.\n'
 
 export interface Series {
   readonly directory: string
@@ -38,6 +40,8 @@ export interface Series {
   readonly future: number
   /** The interval between backups, or null if no scheduled backup was made. */
   readonly everyMs: number | null
+  /** Set if the latest backup was made with `--continuous`. */
+  readonly isContinuous?: true
   /** For a continuous backup, the age of the latest recorded state, and the first problem in its files. */
   readonly changes?: { readonly lagMs: number; readonly problem: string | undefined } | undefined
 }
@@ -141,9 +145,11 @@ export function backupMetricsText(directory: string, latestMs: number, everyMs: 
 }
 
 /** Writes the metrics file to the directory. Unlike the backups, the metrics file is world-readable. */
-export function writeMetricsFile(directory: string, latestMs: number, everyMs: number): void {
+export function writeMetricsFile(directory: string, latestMs: number, everyMs: number, isContinuous = false): void {
   const path = join(directory, METRICS_FILE)
-  writeFileSync(`${path}.new`, backupMetricsText(directory, latestMs, everyMs), { mode: 0o644 })
+  writeFileSync(`${path}.new`, backupMetricsText(directory, latestMs, everyMs) + (isContinuous ? CONTINUOUS : ''), {
+    mode: 0o644,
+  })
   renameSync(`${path}.new`, path)
 }
 
@@ -157,6 +163,7 @@ export function readSeries(directory: string): Series {
   return {
     directory,
     latestMs,
+    ...(status.includes(CONTINUOUS) && { isContinuous: true }),
     future: times.length - past.length,
     everyMs: seconds === undefined ? null : Number(seconds) * 1_000,
   }

@@ -1,5 +1,5 @@
 import { quoted } from '../../../lang/tools/visible.ts'
-import { invalid } from '../../arguments.ts'
+import { invalid, rejectDryRun } from '../../arguments.ts'
 import { supportsOwners } from '../../released/scan.ts'
 import { liveEntriesOf } from '../backup/entries.ts'
 import type { BackupFile } from '../backup/reader.ts'
@@ -74,6 +74,7 @@ export async function restorePrefixFrom(
   options: PrefixMode & RecoveryPoint & { readonly onProgress?: ((compared: number) => void) | undefined },
   use: (act: (programs: BulkRunner) => Promise<PrefixRestore>) => Promise<PrefixRestore>,
 ): Promise<PrefixRestored> {
+  rejectDryRun(options)
   if (prefix === '' && options.exact) {
     const why = 'cannot overwrite an entire live cluster; specify a prefix, or restore into a new cluster'
     throw invalid(why)
@@ -100,11 +101,12 @@ async function confirmSuspiciousBackup(
   const isEmpty = (await entries.next()).done === true
   await entries.return()
   const isForeign = programs.cluster !== undefined && programs.cluster !== backup.head.cluster
-  if (!isEmpty && !(isForeign && confirm !== undefined)) return
+  if (!isEmpty && !((isForeign || backup.isMuchEarlier) && confirm !== undefined)) return
   const { different, added } = await restorePrefix(programs, backup, prefix, { check: true })
   if (different + added === 0) return
   const warnings = [
     ...(isForeign ? ['is from a different cluster'] : []),
+    ...(backup.isMuchEarlier ? [`has no closer state than that of ${backup.recovered?.time.toISOString()}`] : []),
     ...(isEmpty ? ['contains no entries with this prefix'] : []),
   ]
   const effect = `This deletes ${entriesText(added)} of ${quoted(prefix)}${different > 0 ? ` and replaces ${entriesText(different)}` : ''}`
