@@ -26,11 +26,14 @@ export function validateCallOptions(options: unknown, what: string): void {
   const given = checkObject(options, what)
   for (const [name, meant] of MISNAMED_OPTIONS)
     if (given[name] !== undefined && given[meant] === undefined) warn(name, meant)
-  const { timeoutMs, signal, dryRun } = given
-  // Ignoring this option would commit a change that the caller only wanted to try.
-  if (dryRun) throw invalid('only run, call and migrate have the option dryRun')
+  const { timeoutMs, signal } = given
   if (timeoutMs !== undefined) checkTimeout(timeoutMs)
   if (signal !== undefined && !isSignal(signal)) throw invalid(`signal is ${kindOf(signal)}; it must be an AbortSignal`)
+}
+
+/** Throws if a write is given the option `dryRun`. Ignoring it would commit what the caller only wanted to try. */
+export function rejectDryRun(options: object | undefined): void {
+  if (Object(options).dryRun) throw invalid('only run, call and migrate have the option dryRun')
 }
 
 /** Throws unless the timeout is a positive number. `Infinity` is allowed, and disables the timeout. */

@@ -1,4 +1,4 @@
-import { checkFlag, invalid, validateCallOptions } from './arguments.ts'
+import { checkFlag, invalid, rejectDryRun, validateCallOptions } from './arguments.ts'
 import { type Change, type ChangeOf, Changes } from './change/queue.ts'
 import { Collection } from './collection/collection.ts'
 import type { Schema } from './collection/schema.ts'
@@ -131,6 +131,8 @@ export class Database implements AsyncDisposable {
     if (typeof text !== 'string') {
       return Promise.reject(invalid('a program must be text or a template'))
     }
+    if (!isText && Object(third).dryRun)
+      return Promise.reject(invalid('with a template, the options are the second argument'))
     const parameters = isText ? (second as Parameters | undefined) : program.parameters
     const options = isText ? third : (second as RunOptions | undefined)
     return this.#call('run', () => this.#runOrTry(text, parameters, options), text)
@@ -210,7 +212,7 @@ export class Database implements AsyncDisposable {
   put<T>(key: string, value: Storable<T>, options?: PutOptions): Promise<{ readonly revision: bigint }>
   put(key: string, value: Input, options?: PutOptions): Promise<{ readonly revision: bigint }>
   put(key: string, value: Input, options?: PutOptions): Promise<{ readonly revision: bigint }> {
-    return this.#call('put', () => this.#entries.put(key, value, options))
+    return this.#write('put', options, () => this.#entries.put(key, value, options))
   }
 
   /**
@@ -218,7 +220,7 @@ export class Database implements AsyncDisposable {
    * `existed` field if the access token does not grant read access to the key. Throws `DecreeError`.
    */
   delete(key: string, options?: CallOptions): Promise<{ readonly revision: bigint; readonly existed?: boolean }> {
-    return this.#call('delete', () => this.#entries.delete(key, options))
+    return this.#write('delete', options, () => this.#entries.delete(key, options))
   }
 
   /**
@@ -226,7 +228,7 @@ export class Database implements AsyncDisposable {
    * but watches report the key as changed. Returns false if the key does not exist. Throws `DecreeError`.
    */
   touch(key: string, ttlMs: number | null, options?: CallOptions): Promise<boolean> {
-    return this.#call('touch', () => this.#entries.touch(key, ttlMs, options))
+    return this.#write('touch', options, () => this.#entries.touch(key, ttlMs, options))
   }
 
   /**
@@ -328,7 +330,7 @@ export class Database implements AsyncDisposable {
     validateCallOptions(options, OPTIONS)
     checkFunction(next)
     checkTtlOption(options)
-    return this.#call('change', () => this.#changes.change(key, next, options))
+    return this.#write('change', options, () => this.#changes.change(key, next, options))
   }
 
   /**
@@ -349,7 +351,7 @@ export class Database implements AsyncDisposable {
     validateCallOptions(options, OPTIONS)
     checkFunction(work)
     rejectAt(options, 'transact')
-    return this.#call('transact', () => this.#transact((tx) => this.#untracked.run(() => work(tx)), options))
+    return this.#write('transact', options, () => this.#transact((tx) => this.#untracked.run(() => work(tx)), options))
   }
 
   /**
@@ -371,7 +373,7 @@ export class Database implements AsyncDisposable {
   load(entries: LoadEntries, options?: LoadOptions): Promise<LoadProgress>
   async load(entries: LoadEntries, options: LoadOptions = {}): Promise<LoadProgress> {
     validateCallOptions(options, OPTIONS)
-    return this.#call('load', () => load(createRequester(this.#session), entries, options))
+    return this.#write('load', options, () => load(createRequester(this.#session), entries, options))
   }
 
   /**
@@ -483,6 +485,15 @@ export class Database implements AsyncDisposable {
     return this.#inProgress.track(() => traced(this.#session, operation, act, text))
   }
 
+  #write<T>(operation: string, options: object | undefined, act: () => Promise<T>): Promise<T> {
+    try {
+      rejectDryRun(options)
+    } catch (error) {
+      return Promise.reject(error)
+    }
+    return this.#call(operation, act)
+  }
+
   async #getAt(key: string, options: ReadOptions): Promise<Value> {
     validateCallOptions(options, OPTIONS)
     const entry = await readEntryAt(this.#session, key, options)
@@ -507,7 +518,7 @@ export class Database implements AsyncDisposable {
   }
 
   async #dryRun(text: string, parameters: Parameters | undefined, options: RunOptions): Promise<DryRunResult> {
-    validateCallOptions({ ...options, dryRun: false }, OPTIONS)
+    validateCallOptions(options, OPTIONS)
     rejectAt(options, 'run')
     try {
       const program = encodeProgram(requestText(text, true), parameters, options.reads === false)

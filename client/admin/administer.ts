@@ -1,6 +1,6 @@
 import type { Writable } from 'node:stream'
 import { type AccessOptions, credentialsOf, tokenFrom } from '../access.ts'
-import { checkServers, describeArgument, invalid, parseAddresses } from '../arguments.ts'
+import { checkServers, describeArgument, invalid, parseAddresses, rejectDryRun } from '../arguments.ts'
 import { type ConnectArgument, withServers } from '../environment.ts'
 import { checkRange } from '../program/scan.ts'
 import type { CallOptions } from '../session/call.ts'
@@ -176,13 +176,17 @@ export function administer(...args: readonly ConnectArgument<AdminOptions>[]): A
       const present = typeof token === 'function' ? credentialsOf({ tls, token: await tokenFrom(token) }) : credentials
       return act({ servers: addresses, credentials: present, signal })
     })
+  const write: typeof call = async (given, act) => {
+    rejectDryRun(given)
+    return call(given, act)
+  }
   const change = (requestedChange: () => RequestedChange, given: ChangeMembersOptions = {}) =>
-    call(given, (reach) => changeMembers(reach, requestedChange(), given))
+    write(given, (reach) => changeMembers(reach, requestedChange(), given))
   return {
     status: (given) => call(given, async (reach) => statusOf(await fetchStatusAwaitingLeader(reach, given))),
     doctor: (given) => call(given, (reach) => examine(reach, given)),
     handOff: (given) =>
-      call(given, async (reach) => {
+      write(given, async (reach) => {
         const { to, timeoutMs } = given ?? {}
         const result = await handOff(reach, to === undefined ? undefined : nodeAddress(to), timeoutMs)
         if ('error' in result) throw result.error
@@ -198,16 +202,16 @@ export function administer(...args: readonly ConnectArgument<AdminOptions>[]): A
     },
     tokens: {
       list: (given) => call(given, (reach) => listTokens(reach, given?.timeoutMs)),
-      add: (token, given) => call(given, (reach) => addToken(reach, token, given?.timeoutMs)),
-      update: (name, rights, given) => call(given, (reach) => updateToken(reach, name, rights, given?.timeoutMs)),
-      revoke: (name, given) => call(given, (reach) => revokeToken(reach, name, given?.timeoutMs)),
+      add: (token, given) => write(given, (reach) => addToken(reach, token, given?.timeoutMs)),
+      update: (name, rights, given) => write(given, (reach) => updateToken(reach, name, rights, given?.timeoutMs)),
+      revoke: (name, given) => write(given, (reach) => revokeToken(reach, name, given?.timeoutMs)),
     },
     modules: administerModules((request, given) =>
       call(given, (reach) => sendToLeader(reach, request, given.timeoutMs)),
     ),
     migrate: createMigrator((given, act) => call(given, (reach) => withCluster(reach, given.timeoutMs, act))),
     backup: (to, given) => call(given, (reach) => backUp(reach, to, given)),
-    restore: (file, given) => call(given, (reach) => restoreInto(reach, file, given)),
+    restore: (file, given) => write(given, (reach) => restoreInto(reach, file, given)),
     restorePrefix: (file, prefix, given) =>
       call(given, (reach) => {
         checkRange(prefix, {})

@@ -72,15 +72,16 @@ export function additionOf({ name, expires = null, ...rights }: NewToken) {
 
 /** Builds the request that replaces the rights of one of the listed tokens. */
 export function updateOf({ tokens }: TokensResponse, name: string, rights: TokenRights) {
-  const { read, write, call } = checkObject(rights, 'the rights')
-  // A string would be spread into its characters, each of which is a much wider prefix.
-  if ([read, write, call].some((list) => typeof list === 'string')) throw invalid('read, write and call must be lists')
+  checkObject(rights, 'the rights')
   const expected = tokens.find((token) => token.name === name)
   if (expected === undefined) throw invalid(`There is no token ${JSON.stringify(name)}.`)
   return { token: { ...expected, ...encodeRights(rights) }, expected }
 }
 
 function encodeRights({ read = [], write = [], call = [], admin = false }: TokenRights) {
+  // A string would be spread into its characters, each of which is a much wider prefix.
+  if ([read, write, call].some((list) => list.length > 1 && typeof list === 'string'))
+    throw invalid('read, write and call must be lists')
   return { read: [...read], write: [...write], call: [...call], admin }
 }
 

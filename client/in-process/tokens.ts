@@ -4,13 +4,14 @@ import { cancellable } from '../admin/cancellable.ts'
 import { ADMIN_RETRY_MS_MAX, checkAdminResponse, retryTemporaryFailures } from '../admin/leader-client.ts'
 import type { AdminModules } from '../admin/modules/modules.ts'
 import { additionOf, tokensIn, unmatchedIn, updateOf } from '../admin/tokens.ts'
-import { invalid } from '../arguments.ts'
+import { invalid, rejectDryRun } from '../arguments.ts'
 import type { CallOptions } from '../session/call.ts'
 
 /** Manages the access tokens of an in-process cluster. No token is needed for that. */
 export function tokensInProcess(leader: (timeoutMs: number) => Promise<LocalNode>, modules: AdminModules): AdminTokens {
   const send = (request: TokenRequest, options: CallOptions = {}) =>
     cancellable(options, (signal) => {
+      rejectDryRun(options)
       const { timeoutMs = ADMIN_RETRY_MS_MAX } = options
       const attempt = async () => {
         const { address, running } = await leader(timeoutMs)

@@ -112,6 +112,7 @@ describe.each(['v1', 'v1alpha'])('gRPC server reflection %s', (version) => {
         'revokeToken',
         'listTokens',
         'addTokenWithGrants',
+        'updateToken',
         'deployModule',
         'removeModule',
         'getModule',

@@ -78,7 +78,9 @@ describe('client import', () => {
       }
       const { status, stdout } = await runClient([...args, '--resume'])
       expect(status).toBe(0)
-      expect(stdout).toMatch(/^imported 20,000 entries in [\d.]+ s, [\d,]+ of them earlier\n$/)
+      expect(stdout).toMatch(
+        /^imported 20,000 entries in [\d.]+ s, [\d,]+ of them earlier\nthe revision before .* \d+\n$/,
+      )
       await expectAllOnce(db)
       const again = await run(CLIENT, [...args, '--resume'])
       expect(again).toMatchObject({ status: 2, stderr: expect.stringMatching(/^There is no import to continue: /) })

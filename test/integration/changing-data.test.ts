@@ -1,4 +1,6 @@
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest'
+import { z } from 'zod'
+import { program } from '../../client/index.ts'
 import { type EmbeddedDatabase, openLocal, startCluster } from '../../client/local.ts'
 import { connectPostgres } from '../../client/postgres.ts'
 import { runClient } from '../../client/testing/run-client.ts'
@@ -175,4 +177,22 @@ it('the command line and HTTP have dry runs and token updates', async () => {
   await http.inject({ method: 'POST', url: '/v1/tokens', headers, payload: { name: 'app', write: ['a'] } })
   await http.inject({ method: 'PUT', url: '/v1/tokens/app', headers, payload: { read: ['b'] } })
   expect((await http.inject({ url: '/v1/tokens', headers })).json().tokens[1]).toMatchObject({ read: ['b'], write: [] })
+})
+
+it('a write that has no dry run rejects the option', async () => {
+  const { admin, db, stop } = await startWithFrontends()
+  onTestFinished(stop)
+  const options = { ...DRY, timeoutMs: 9_000 }
+  const numbers = db.collection('n/', z.number())
+  for (const write of [
+    () => numbers.put('a', 1, options),
+    () => numbers.change('a', () => 1, options),
+    () => numbers.delete('a', options),
+    () => admin.restore('file', options),
+    () => admin.modules.remove('m', options),
+    () => admin.tokens.add({ name: 'ops', admin: true }, options),
+  ])
+    await expect(write()).rejects.toThrow('dryRun')
+  await expect(Reflect.apply(db.run, db, [program`put "a" 1;`, {}, DRY])).rejects.toThrow('second argument')
+  await expect(admin.tokens.add(JSON.parse('{"name": "shop", "read": "shop/"}'))).rejects.toThrow('must be lists')
 })

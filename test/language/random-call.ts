@@ -47,6 +47,7 @@ export const SIGNATURES: readonly Signature[] = [
   ['string', 'min', 'string', 'string'],
   ['string', 'max', 'string', 'string'],
   ['string', 'uuid'],
+  ['null', 'caller'],
   ['string', 'type', 'null'],
   ['string', 'sha256', 'string'],
   ['string', 'sha256', 'bytes'],

@@ -30,7 +30,7 @@ export async function startHttpNode(
       version: '1.2.3',
       ...options,
     },
-    { info: log, warn: log, error: log },
+    { info: () => {}, warn: log, error: log },
     node.accept,
     { ...LIMITS, ...limits },
   )

@@ -5,7 +5,7 @@ import { escapeInvisible } from '../../../lang/tools/visible.ts'
 import { type ModulesResponse, StoredModule } from '../../../proto/gen/decree/v1/store.ts'
 import { FEATURES } from '../../../proto/wire/features.ts'
 import { MODULE_LIMITS, type ModuleRequest, NO_MODULE } from '../../../proto/wire/modules.ts'
-import { describeArgument, invalid, validateCallOptions } from '../../arguments.ts'
+import { describeArgument, invalid, rejectDryRun, validateCallOptions } from '../../arguments.ts'
 import { DecreeError, type Note } from '../../errors.ts'
 import { warn } from '../../program/note-warnings.ts'
 import { unexpectedResponse } from '../../program/requests.ts'
@@ -110,6 +110,7 @@ export function administerModules(send: Send): AdminModules {
   return {
     async deploy(text, options = {}) {
       const source = normalizeSource(text)
+      rejectDryRun(options)
       validateCallOptions(options, 'the options')
       const module = await compileChecked(source, 'deployed')
       const { name, findings } = module
@@ -138,6 +139,7 @@ export function administerModules(send: Send): AdminModules {
       return current === undefined ? null : decode(current)
     },
     async remove(name, options = {}) {
+      rejectDryRun(options)
       const { current, revision } = await read(name, options).catch((error: unknown) => {
         // The cluster rejects the read if the module is damaged, and removing the module is the remedy for that.
         if (error instanceof DecreeError && error.code === 'invalid_argument' && options.ifHash === undefined)
