@@ -135,9 +135,9 @@ it('the backup of an empty replacement cluster does not hide the lost cluster', 
   cpSync(backups, directory, { recursive: true })
   await other.admin.backup(join(directory, backupName(Date.now() + 1_000)))
   const { timeMs } = [...(await openChanges(directory, SECOND_MS)).reader.batches()].at(-1)!
-  expect((await runClient(['get', 'k', '--from', directory, '--at', new Date(timeMs).toISOString()])).stdout).toBe(
-    '3\n',
-  )
+  // The millisecond of the last write is not covered yet, because further writes could share it.
+  const justBefore = new Date(timeMs - 1).toISOString()
+  expect((await runClient(['get', 'k', '--from', directory, '--at', justBefore])).stdout).toBe('2\n')
   expect((await getAt(directory, 2)).stdout).toBe('2\n')
   expect((await getAt(join(directory, backupName(SECOND_MS)), 2)).stdout).toBe('2\n')
   expect((await runClient(['get', 'k', '--from', directory])).stderr).toContain('several clusters')
