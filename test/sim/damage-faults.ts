@@ -74,14 +74,15 @@ function rowFault(damage: RowDamage): Fault {
 function framesOf(disk: SimDisk) {
   const { tables, files } = disk.durable()
   const { log } = readState(tables, disk.place)
-  const frames: { segment: number; offset: number; sequence: number }[] = []
+  const frames: { segment: number; offset: number; sequence: number; isMarked: boolean }[] = []
   if (log === null) return frames
+  const mark = new Framing(log.storeId, 0).decode(files.readMark(), 0)?.frame.sequence ?? 0
   for (const segment of files.list().filter((number) => number >= log.position.segment)) {
     const framing = new Framing(log.storeId, segment)
     for (let offset = segment === log.position.segment ? log.position.offset : HEAD_BYTES; ; ) {
       const found = framing.decode(files.read(segment), offset)
       if (found === null) break
-      frames.push({ segment, offset, sequence: found.frame.sequence })
+      frames.push({ segment, offset, sequence: found.frame.sequence, isMarked: found.frame.sequence <= mark })
       offset = found.end
     }
   }
@@ -183,8 +184,10 @@ export const STATE_LOSS_FAULTS: readonly Fault[] = [
       if (earlierFrames().length === 0) return false
       machine.crash('power')
       world.schedule.after(random.between(5, 500), () => machine.start())
-      // A checkpoint may have landed during the crash.
-      const frames = earlierFrames().slice(-5)
+      // A checkpoint may have landed during the crash. After two power cuts in a row, the mark can trail further.
+      const frames = earlierFrames()
+        .filter(({ isMarked }) => isMarked)
+        .slice(-5)
       if (frames.length === 0) return false
       const { segment, offset } = random.pick(frames)
       machine.disk.durable().files.read(segment).fill(0, offset)

@@ -410,7 +410,8 @@ export const FAULTS: readonly Fault[] = [
   },
   {
     name: 'clock far ahead',
-    strike: onVictim((machine, _, random) => {
+    strike: onVictim((machine, world, random) => {
+      world.hasClockJumped = true
       machine.clock.aheadMs += random.between(0.5, 3) * 3_600_000
     }),
   },

@@ -64,8 +64,12 @@ export function forwardRequest(
   }
   const backed = { ...request, backing: engine.backing ?? undefined }
   truth.decrees.forwarded(backed)
+  let isDelivered = false
   // The receiver must not forward the request again, so we pass `false` to `receiver.submit` below.
   network.send(name, receiver.name, () => {
+    // A one-shot request is deduplicated for ten minutes of cluster time. After a clock jump, a copy may be too late.
+    if (isDelivered && world.hasClockJumped && isOfKind('execute', request.session)) return
+    isDelivered = true
     let isSynchronous = true
     const respond = (response: Response): void => {
       const isRead = response.type === 'committed' && isOfKind('reads', request.session)

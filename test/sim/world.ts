@@ -30,6 +30,8 @@ export class World {
   isSetUp = false
   /** Whether faults are still being injected. */
   isStorm = true
+  /** Whether a clock has jumped by enough to expire the sessions of recent requests. */
+  hasClockJumped = false
   hasHadOutage = false
   /** Whether handoff messages are dropped. */
   losesHandOvers = false
