@@ -93,7 +93,7 @@ it.each([
 it('highlights the location of a runtime error', async () => {
   const page = await openWithProgram('x = "a";\nreturn x * 2;')
   await page.getByText('only reads').waitFor()
-  await page.getByRole('button', { name: 'Run' }).click()
+  await page.getByRole('button', { name: 'Run', exact: true }).click()
   await page.getByRole('alert').waitFor()
   await page.locator('.cm-lintRange-error').waitFor()
 })
