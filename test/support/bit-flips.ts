@@ -4,6 +4,7 @@ import { dirname, join } from 'node:path'
 import { expect } from 'vitest'
 import type { Database } from '../../client/index.ts'
 import { openLocal } from '../../client/local.ts'
+import { flipBitIn } from '../../node/store/testing/damage.ts'
 import type { Random } from './random.ts'
 
 const ENTRIES = 2_000
@@ -25,17 +26,11 @@ export async function flipBits(
     const files = filesIn(directory)
     const outcomes = { sound: 0, refused: 0 }
     for (let flip = 0; flip < count; flip += 1) {
-      // After a clean stop, nearly all live data is in the data file, so every other trial aims at that file.
-      const [name, bytes] = random.pick(
-        [...files].filter(([each, { length }]) => (flip % 2 === 0 ? each === 'data.mdb' : length > 0)),
-      )
-      const bit = random.below(bytes.length * 8)
       rmSync(directory, { recursive: true })
-      for (const [other, content] of files) write(join(directory, other), content)
-      const damaged = Buffer.from(bytes)
-      damaged.writeUInt8(damaged.readUInt8(bit >> 3) ^ (1 << (bit & 7)), bit >> 3)
-      write(join(directory, name), damaged)
-      outcomes[await startOn(directory, written, `bit ${bit} of ${name}`)] += 1
+      for (const [name, content] of files) write(join(directory, name), content)
+      // Most of a file is free space, and its layout differs between runs. Every third trial therefore targets a value.
+      const flipped = flip % 3 === 0 ? flipValue(directory, random) : flipAnywhere(directory, files, random)
+      outcomes[await startOn(directory, written, flipped)] += 1
     }
     return outcomes
   } finally {
@@ -43,8 +38,30 @@ export async function flipBits(
   }
 }
 
+/** Flips a bit in every copy of a random value. Returns a description of the damage. */
+function flipValue(directory: string, random: Random): string {
+  const n = random.below(ENTRIES)
+  flipBitIn(directory, valueOfEntry(n))
+  return `the value of key${n}`
+}
+
+/** Flips a random bit, in the data file at least half of the time. Returns a description of the damage. */
+function flipAnywhere(directory: string, files: ReadonlyMap<string, Buffer>, random: Random): string {
+  const onlyDataFile = random.below(2) === 0
+  const [name, bytes] = random.pick(
+    [...files].filter(([each, { length }]) => (onlyDataFile ? each === 'data.mdb' : length > 0)),
+  )
+  const bit = random.below(bytes.length * 8)
+  const damaged = Buffer.from(bytes)
+  damaged.writeUInt8(damaged.readUInt8(bit >> 3) ^ (1 << (bit & 7)), bit >> 3)
+  write(join(directory, name), damaged)
+  return `bit ${bit} of ${name}`
+}
+
+const valueOfEntry = (n: number) => `value ${n} `.repeat(1 + (n % 30))
+
 async function fill(directory: string): Promise<ReadonlyMap<string, unknown>> {
-  const rows = Array.from({ length: ENTRIES }, (_, n) => [`key${n}`, `value ${n} `.repeat(1 + (n % 30))] as const)
+  const rows = Array.from({ length: ENTRIES }, (_, n) => [`key${n}`, valueOfEntry(n)] as const)
   const db = await openLocal({ directory })
   for (let from = 0; from < ENTRIES; from += ENTRIES_PER_PROGRAM) {
     await db.run('for row in $rows { put (row[0]) row[1]; }', { rows: rows.slice(from, from + ENTRIES_PER_PROGRAM) })
