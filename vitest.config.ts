@@ -22,7 +22,7 @@ const SLOW = [
   'bench/**/*.test.ts',
   // These wait for the timers of real sockets and threads.
   'client/session/{home,names,session-failures}.test.ts',
-  'node/{connections/connections,forward/forwarder,metrics/pages,parser/parser,server/http-thread}.test.ts',
+  'node/{connections/connections,forward/forwarder,metrics/pages,parser/parser,server/frontend-thread}.test.ts',
   'proto/transport/http2/outgoing.test.ts',
   // These need a server for each test, or tens of thousands of rows.
   'client/cli/transfer/forms.test.ts',

@@ -31,8 +31,15 @@ type ReadEntries = (onDamaged: (key: string) => void) => Iterable<readonly Row[]
 export async function* readBackup(store: Store, cluster: string, request: BackupRequest): AsyncGenerator<Uint8Array> {
   const snapshot = await waitForSnapshot(store, request.revision)
   try {
-    const { count, isSecured: tokens, isTracked: tracked, hasModules: modules, ...rest } = snapshot.state()
-    const state = { ...rest, cluster, entries: count, tokens, tracked, modules }
+    const {
+      count,
+      hasUsedExpiry: expires,
+      hasUsedTokens: tokens,
+      storesCreation: tracked,
+      hasModules: modules,
+      ...rest
+    } = snapshot.state()
+    const state = { ...rest, expires, cluster, entries: count, tokens, tracked, modules }
     const pieces = request.skipDamaged
       ? readablePieces(state, snapshot.entries, [])
       : allPieces(state, snapshot, request)

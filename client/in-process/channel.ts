@@ -4,7 +4,7 @@ import type { AdminModules } from '../admin/modules/modules.ts'
 import { type ConnectOptions, connectSession } from '../connect.ts'
 import { Database } from '../database.ts'
 import { DecreeError } from '../errors.ts'
-import type { Channel, Dial, Line, LineEvents } from '../session/channel.ts'
+import type { Channel, Dial, FrameStream, FrameStreamEvents } from '../session/channel.ts'
 import { greetingOf, statusToEnding } from '../session/grpc.ts'
 
 /**
@@ -13,9 +13,9 @@ import { greetingOf, statusToEnding } from '../session/grpc.ts'
  */
 export function localChannel(address: string, find: () => InProcessServer | string, token?: string): Channel {
   const connect = <Frame>(
-    events: Pick<LineEvents, 'ended'>,
+    events: Pick<FrameStreamEvents, 'ended'>,
     open: (server: InProcessServer) => { send(frame: Frame): void; cancel(): void },
-  ): Line<Frame> => {
+  ): FrameStream<Frame> => {
     const server = find()
     if (typeof server !== 'string') {
       const call = open(server)
@@ -30,7 +30,7 @@ export function localChannel(address: string, find: () => InProcessServer | stri
       connect(events, (server) =>
         server.open({
           token,
-          taken: (headers) => events.taken(greetingOf(headers)),
+          taken: (headers) => events.onAccepted(greetingOf(headers)),
           received: (frame) => events.received(frame),
           ended: (why) => events.ended(statusToEnding(address, why ?? undefined)),
         }),

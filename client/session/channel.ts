@@ -7,7 +7,7 @@ import type {
 } from '../../proto/gen/decree/v1/store.ts'
 import type { DecreeError } from '../errors.ts'
 
-/** Why a stream to a server (a `Line`) closed. */
+/** Why a stream to a server (a `FrameStream`) closed. */
 export interface Ending {
   readonly error: DecreeError
   /** This server is incompatible, so there is no point in trying it again. */
@@ -33,11 +33,11 @@ export interface Greeting {
 }
 
 /** The events of a session stream. They are never emitted synchronously from `open` or `write`. */
-export interface LineEvents {
+export interface FrameStreamEvents {
   /**
    * Called when the server accepts the stream. The server is then known to be a Decree node of a compatible version.
    */
-  taken(greeting: Greeting): void
+  onAccepted(greeting: Greeting): void
   received(frame: ServerFrame): void
   /** Called when the stream closes. No events follow. */
   ended(ending: Ending): void
@@ -51,7 +51,7 @@ export interface WatchEvents {
 }
 
 /** One stream to a server, with ordered frames in both directions. `Frame` is the type of the outgoing frames. */
-export interface Line<Frame = ClientFrame> {
+export interface FrameStream<Frame = ClientFrame> {
   write(frame: Frame): void
   /** Closes the stream. Pending responses are lost. */
   cancel(): void
@@ -77,9 +77,9 @@ export interface Channel {
    * into one frame. Without this hook, requests are sent right after the current event loop callback.
    */
   readonly soon?: (write: () => void) => void
-  open(events: LineEvents): Line
+  open(events: FrameStreamEvents): FrameStream
   /** Opens a watch stream, which is independent of the session stream. */
-  watch(events: WatchEvents): Line<WatchRequest>
+  watch(events: WatchEvents): FrameStream<WatchRequest>
   /** Connects now instead of on first use, and reconnects whenever the connection is lost. */
   connect?(): void
   /**

@@ -12,7 +12,7 @@ it('times out on a server that accepts the connection but stays silent, and repo
   const { port } = server.address() as AddressInfo
   const channel = dialGrpc(PLAIN_CREDENTIALS)(`127.0.0.1:${port}`)
   const ending = await new Promise<Ending>((resolve) => {
-    const line = channel.open({ taken: () => undefined, received: () => undefined, ended: resolve })
+    const line = channel.open({ onAccepted: () => undefined, received: () => undefined, ended: resolve })
     line.write({ hello: { protocolVersion: 1 }, session: 0, acked: 0, requests: [] })
   })
   expect(ending).toMatchObject({ fatal: false, arrived: false })

@@ -8,7 +8,7 @@ import { TOKEN_SUBJECT } from '../../proto/wire/error-codes.ts'
 import { decodeMembers, HEADERS } from '../../proto/wire/headers.ts'
 import { WireReader } from '../../proto/wire/reader.ts'
 import { DecreeError, type ErrorCode } from '../errors.ts'
-import type { Channel, Dial, Ending, Greeting, Line, LineEvents } from './channel.ts'
+import type { Channel, Dial, Ending, FrameStream, FrameStreamEvents, Greeting } from './channel.ts'
 import { describeConnectError } from './connect-errors.ts'
 import { LatencyReporter } from './latency-reporter.ts'
 import { Link } from './link.ts'
@@ -34,7 +34,7 @@ export function dialGrpc(credentials: ChannelCredentials): Dial {
  * Starts a streaming gRPC call that carries encoded messages. The buffer passed to `write` is shared with other
  * messages, so the implementation must copy any bytes that it needs after `write` returns.
  */
-export type BeginCall = (method: 'session' | 'watch', events: Required<CallEvents>) => Line<Uint8Array>
+export type BeginCall = (method: 'session' | 'watch', events: Required<CallEvents>) => FrameStream<Uint8Array>
 
 /** A streaming method and its message types. */
 interface Method<Sent, Received> {
@@ -55,9 +55,9 @@ export function channelOf(address: string, credentials: ChannelCredentials, begi
 
   const open = <Sent, Received>(
     { name, sent, received }: Method<Sent, Received>,
-    events: Pick<LineEvents, 'ended'> & { received(frame: Received): void },
+    events: Pick<FrameStreamEvents, 'ended'> & { received(frame: Received): void },
     taken?: (headers: Metadata) => void,
-  ): Line<Sent> => {
+  ): FrameStream<Sent> => {
     let isTaken = false
     let misread: Status | undefined
     const call = begin(name, {
@@ -94,7 +94,7 @@ export function channelOf(address: string, credentials: ChannelCredentials, begi
       }
       return open(SESSION, { received, ended: (ending) => events.ended(ending) }, (headers) => {
         nearness.onAccepted(headers)
-        events.taken(greetingOf(headers))
+        events.onAccepted(greetingOf(headers))
       })
     },
     watch: (events) => open(WATCH, events),

@@ -3,7 +3,7 @@ import { type CallEvents, type OutgoingCall, OutgoingConnection } from '../../pr
 import type { Status } from '../../proto/transport/http2/stream.ts'
 import { nextTick } from '../../proto/util/timers.ts'
 import { LIMITS } from '../limits.ts'
-import type { Line } from './channel.ts'
+import type { FrameStream } from './channel.ts'
 
 /** The connection to one server, established on demand and re-established after it closes. */
 export class Link {
@@ -41,7 +41,7 @@ export class Link {
     return bytes
   }
 
-  call(path: string, events: CallEvents): OutgoingCall & Pick<Line, 'proxiedBytes'> {
+  call(path: string, events: CallEvents): OutgoingCall & Pick<FrameStream, 'proxiedBytes'> {
     const details = this.#failure
     if (details !== undefined) return failedCall(events, { code: status.UNAVAILABLE, details })
     const limit = this.#rateLimit

@@ -1,5 +1,5 @@
 import { LIMITS } from '../limits.ts'
-import type { Line } from './channel.ts'
+import type { FrameStream } from './channel.ts'
 import { Silence } from './silence.ts'
 
 /** The interval between liveness checks, in ms. */
@@ -17,7 +17,7 @@ const PROBE = { number: 0, timeoutMs: 0, kind: undefined } as const
  * sent on the same stream.
  */
 export class Liveness {
-  readonly #line: Line
+  readonly #line: FrameStream
   readonly #onSilent: () => void
   readonly #connectionBytes: () => number
   readonly #timer: NodeJS.Timeout | undefined
@@ -35,7 +35,7 @@ export class Liveness {
    * `onSilent` is called when the node has not responded to a probe in time. `connectionBytes` returns the bytes
    * received on all streams of the connection.
    */
-  constructor(line: Line, onSilent: () => void, connectionBytes: () => number) {
+  constructor(line: FrameStream, onSilent: () => void, connectionBytes: () => number) {
     this.#line = line
     this.#onSilent = onSilent
     this.#connectionBytes = connectionBytes

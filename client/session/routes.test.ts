@@ -2,7 +2,7 @@ import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest'
 import type { ClientFrame } from '../../proto/gen/decree/v1/store.ts'
 import { DecreeError } from '../errors.ts'
 import { NO_WATCHES } from '../testing/call.ts'
-import type { LineEvents } from './channel.ts'
+import type { FrameStreamEvents } from './channel.ts'
 import { Routes } from './routes.ts'
 import type { Stream } from './stream.ts'
 
@@ -15,7 +15,7 @@ afterEach(() => {
 
 /** Creates routes to fake servers. `lines` holds the open streams, and `closed` lists the closed channels. */
 function routesTo(...named: readonly string[]) {
-  const lines = new Map<string, LineEvents>()
+  const lines = new Map<string, FrameStreamEvents>()
   const closed: string[] = []
   const frames: ClientFrame[] = []
   const owner = {
@@ -27,7 +27,7 @@ function routesTo(...named: readonly string[]) {
   }
   const dial = (address: string) => ({
     ...NO_WATCHES,
-    open: (events: LineEvents) => {
+    open: (events: FrameStreamEvents) => {
       lines.set(address, events)
       return { write: (frame: ClientFrame) => frames.push(frame), cancel: () => undefined }
     },

@@ -2,7 +2,7 @@ import { describe, expect, it } from 'vitest'
 import type { ClientFrame } from '../../proto/gen/decree/v1/store.ts'
 import { DecreeError } from '../errors.ts'
 import { NO_WATCHES } from '../testing/call.ts'
-import type { LineEvents } from './channel.ts'
+import type { FrameStreamEvents } from './channel.ts'
 import { Stream } from './stream.ts'
 
 const turn = () => new Promise((resolve) => setImmediate(resolve))
@@ -10,10 +10,10 @@ const turn = () => new Promise((resolve) => setImmediate(resolve))
 describe('a stream', () => {
   it('sends hello after reopening, even if it closed while a request was queued', async () => {
     const frames: ClientFrame[] = []
-    let events: LineEvents | undefined
+    let events: FrameStreamEvents | undefined
     const channel = {
       ...NO_WATCHES,
-      open(listener: LineEvents) {
+      open(listener: FrameStreamEvents) {
         events = listener
         return { write: (frame: ClientFrame) => frames.push(frame), cancel: () => undefined }
       },

@@ -2,7 +2,7 @@ import type { Membership, Request, Response, ServerFrame } from '../../proto/gen
 import { nextTick } from '../../proto/util/timers.ts'
 import { DecreeError } from '../errors.ts'
 import { LIMITS } from '../limits.ts'
-import type { Channel, Ending, Greeting, Line } from './channel.ts'
+import type { Channel, Ending, FrameStream, Greeting } from './channel.ts'
 import { Liveness } from './liveness.ts'
 
 /** The version of the client protocol that this library speaks. */
@@ -62,7 +62,7 @@ export class Stream {
   /** The error that closed the last stream. Undefined while the current stream is healthy. */
   lastError: DecreeError | undefined
   readonly #owner: StreamOwner
-  #line: Line | undefined
+  #line: FrameStream | undefined
   #liveness: Liveness | undefined
   #arrived = 0
   #waiting: Outgoing[] = []
@@ -183,10 +183,10 @@ export class Stream {
     })
   }
 
-  #open(): Line {
+  #open(): FrameStream {
     this.#openedAtMs = performance.now()
     const line = this.channel.open({
-      taken: (greeting) => this.#onGreeting(line, greeting),
+      onAccepted: (greeting) => this.#onGreeting(line, greeting),
       received: (frame) => this.#received(line, frame),
       ended: (ending) => this.#ended(line, ending),
     })
@@ -200,7 +200,7 @@ export class Stream {
     return line
   }
 
-  #onGreeting(line: Line, { forwardsRequests, forwardsOnRequest, readsNeedSession, members }: Greeting): void {
+  #onGreeting(line: FrameStream, { forwardsRequests, forwardsOnRequest, readsNeedSession, members }: Greeting): void {
     if (line !== this.#line) return
     this.forwardsRequests = forwardsRequests
     this.#canForward = forwardsOnRequest
@@ -211,7 +211,7 @@ export class Stream {
     if (members !== undefined) this.#owner.onMembers(this, members)
   }
 
-  #received(line: Line, frame: ServerFrame): void {
+  #received(line: FrameStream, frame: ServerFrame): void {
     if (line !== this.#line) return
     this.heardAtMs = performance.now()
     // Mark this frame's bytes as seen, so that `checkActivity` does not later count them as new activity.
@@ -230,7 +230,7 @@ export class Stream {
     }
   }
 
-  #ended(line: Line, ending: Ending): void {
+  #ended(line: FrameStream, ending: Ending): void {
     // Ignore the event if it comes from a stream that was already abandoned.
     if (line !== this.#line) return
     this.#line = undefined

@@ -2,7 +2,7 @@ import type { WatchBatch, WatchBegin, WatchRequest, WatchResponse } from '../../
 import { unshared } from '../../proto/wire/encode.ts'
 import { DecreeError } from '../errors.ts'
 import { LIMITS } from '../limits.ts'
-import type { Ending, Line } from '../session/channel.ts'
+import type { Ending, FrameStream } from '../session/channel.ts'
 import type { Connection } from '../session/connection.ts'
 import { RENEWALS_MAX } from '../session/renewable-session.ts'
 import { Silence } from '../session/silence.ts'
@@ -72,7 +72,7 @@ export function openFeed(connection: Pick<Connection, 'routes' | 'renewed'>, eve
   /** Ids of watches to cancel on the server. */
   let ends: number[] = []
   let isFlushDue = false
-  let line: Line<WatchRequest> | undefined
+  let line: FrameStream<WatchRequest> | undefined
   let isServed = false
   /** Counts consecutive rejections of the whole stream, so that we do not renew the token forever. */
   const wholeStream = { refusals: 0 }
@@ -103,7 +103,7 @@ export function openFeed(connection: Pick<Connection, 'routes' | 'renewed'>, eve
     })
   }
 
-  const write = (to: Line<WatchRequest>): void => {
+  const write = (to: FrameStream<WatchRequest>): void => {
     const begin = [...begins].flatMap((id): readonly WatchBegin[] => {
       const watch = all.get(id)
       if (watch === undefined) return []

@@ -79,7 +79,7 @@ export interface Gatekeeper {
    * Returns the caller's identity and rights, or null if its token is invalid or has not been replicated to this node
    * yet.
    */
-  holderOf(caller: Caller): Holder | null
+  authenticate(caller: Caller): Holder | null
   /**
    * The current leader. Null means that this node is not in contact with a leader, so its copy of the tokens may be
    * stale.

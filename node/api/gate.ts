@@ -153,7 +153,7 @@ export class Gate {
     const { caller } = call
     const gatekeeper = this.#gatekeeper
     if (gatekeeper === null) return call.refuse(NO_NODE)
-    const holder = gatekeeper.holderOf(caller)
+    const holder = gatekeeper.authenticate(caller)
     if (holder !== null) return enter(holder)
     if (caller.hash === '') return call.refuse(NO_TOKEN)
     if (performance.now() >= untilMs)
@@ -174,7 +174,7 @@ export class Gate {
    */
   #recheckOpenCalls(gatekeeper: Gatekeeper): void {
     // If tokens are not required, all calls may continue.
-    if (gatekeeper.holderOf(ANONYMOUS) !== null) {
+    if (gatekeeper.authenticate(ANONYMOUS) !== null) {
       if (this.#needsTokens && gatekeeper.leader !== null) {
         this.#needsTokens = false
         this.#log.warn(
@@ -190,7 +190,7 @@ export class Gate {
       // Skip calls that have not been admitted yet.
       if (enteredAs === null) continue
       const known = holders.get(caller.hash)
-      const holder = known === undefined ? gatekeeper.holderOf(caller) : known
+      const holder = known === undefined ? gatekeeper.authenticate(caller) : known
       holders.set(caller.hash, holder)
       if (holder === null) call.refuse(caller.hash === '' ? NO_TOKEN : unknownToken(gatekeeper))
       else if (call.isStream && holder.guard?.rights !== enteredAs.guard?.rights) call.refuse(RIGHTS_CHANGED)

@@ -40,7 +40,7 @@ test('a query is rejected if its token is revoked while it waits', async () => {
   let holder: Holder | null = UNRESTRICTED_HOLDER
   const query = { ...QUERY, local: true, ranges: [{ prefix: '', from: '', to: '' }] }
   const respond = vi.fn()
-  serveRows(node.history, { holderOf: () => holder, leader: null }, REQUEST, query, { confirm: vi.fn(), respond })
+  serveRows(node.history, { authenticate: () => holder, leader: null }, REQUEST, query, { confirm: vi.fn(), respond })
   holder = null
   node.write({ secret: 'written after the revocation' })
   node.runPendingWork()
@@ -51,7 +51,7 @@ test('the leader checks the token of a query, even if this node has the revision
   const node = await TestNode.open()
   node.write({ a: '1' })
   node.history.mergePending()
-  const gatekeeper = { holderOf: () => ({ ...UNRESTRICTED_HOLDER, name: 'revoked' }), leader: null }
+  const gatekeeper = { authenticate: () => ({ ...UNRESTRICTED_HOLDER, name: 'revoked' }), leader: null }
   const query = { ...QUERY, revision: 1, ranges: [] }
   const confirm = (answer: Respond) => answer(failed('not_allowed', 'revoked'))
   const respond = vi.fn()

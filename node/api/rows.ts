@@ -28,7 +28,7 @@ export function serveRows(
   { confirm, respond }: { readonly confirm: (respond: Respond) => void; readonly respond: Respond },
 ): void {
   const holderNow = () =>
-    caller === undefined || gatekeeper === null ? UNRESTRICTED_HOLDER : gatekeeper.holderOf(caller)
+    caller === undefined || gatekeeper === null ? UNRESTRICTED_HOLDER : gatekeeper.authenticate(caller)
   const ifAllowed = (proceed: (guard: Guard | undefined) => void): void => {
     const holder = holderNow()
     if (holder === null)

@@ -41,7 +41,7 @@ export function serveClients(server: Server, handler: ApiHandler): Streams {
   }
   const reportStatus: handleUnaryCall<Buffer, StatusResponse> = (call, send) => {
     receiveMessage(call.request, intake, send, readStatus, ({ hash, load }) => {
-      const holder = handler.gatekeeper?.holderOf(callerOf(call.metadata)) ?? null
+      const holder = handler.gatekeeper?.authenticate(callerOf(call.metadata)) ?? null
       const isUnlimited = handler.gatekeeper == null || holder?.isAdmin === true
       const all = load ? handler.load?.() : undefined
       // Only admins see program texts, because the texts reveal key names.

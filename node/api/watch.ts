@@ -43,12 +43,12 @@ export class WatchCalls {
     if (this.#isClosed) return refuse(status.UNAVAILABLE, STOPPING)
     const watches = this.#watches
     let isGreeted = false
-    let guard = this.#holderOf(call)?.guard
+    let guard = this.#authenticate(call)?.guard
     const stream = watches.accept({
       write: (shared, written) => {
         // If the token has expired or been revoked, the call will be closed shortly. Until then, use the token's last
         // known permissions.
-        guard = this.#holderOf(call)?.guard ?? guard
+        guard = this.#authenticate(call)?.guard ?? guard
         const response = guard === undefined ? shared : withoutHiddenOwners(shared, guard)
         const { cluster } = watches
         if (isGreeted || cluster === undefined) return call.write(asBuffer(response), written)
@@ -112,14 +112,14 @@ export class WatchCalls {
   }
 
   /** Identifies the caller from the call's access token. Returns null if the token is invalid. */
-  #holderOf({ metadata }: StreamCall): Holder | null {
+  #authenticate({ metadata }: StreamCall): Holder | null {
     return metadata === undefined || this.#gatekeeper === null
       ? UNRESTRICTED_HOLDER
-      : this.#gatekeeper.holderOf(callerOf(metadata))
+      : this.#gatekeeper.authenticate(callerOf(metadata))
   }
 
   #mayWatch(call: StreamCall, prefix: string): boolean {
-    const holder = this.#holderOf(call)
+    const holder = this.#authenticate(call)
     return holder !== null && (prefix === ALL_ENTRIES ? holder.isAdmin : holder.guard?.mayScan(prefix) !== false)
   }
 

@@ -10,7 +10,7 @@ import { rounds } from '../../test/support/rounds.ts'
 import { encodeNumbered, encodeResponse, encodeResponseFrame } from '../api/responses.ts'
 import { encodeResult } from '../exec/results.ts'
 import { decodePatch, encodePatch, type Patch, type ReplacedEntry } from '../store/index.ts'
-import { decodeResults, encodeEntry, encodeResults, withTraits } from '../store/rows.ts'
+import { decodeResults, encodeEntry, encodeResults, withAttributes } from '../store/rows.ts'
 import type { Result } from './result.ts'
 import { anyText, anyValue } from './testing/any-value.ts'
 import { decodeValue, encodeValue } from './testing/wire-value.ts'
@@ -53,10 +53,10 @@ const patch: fc.Arbitrary<Patch> = fc.record({
 function generated({ revision, timeMs, entries, sessions, replaced = [], isWhole = false }: Patch): Uint8Array {
   const all = [...entries, ...replaced]
   const expires = all.some(([, { expiresMs }]) => expiresMs !== undefined)
-  const isSecured = all.some(([key]) => key.startsWith('\0'))
-  const isTracked = all.some(([, { created, owner }]) => created !== undefined || owner !== undefined)
+  const hasUsedTokens = all.some(([key]) => key.startsWith('\0'))
+  const storesCreation = all.some(([, { created, owner }]) => created !== undefined || owner !== undefined)
   return WirePatch.encode({
-    format: isTracked ? 4 : isSecured ? 3 : expires ? 2 : 1,
+    format: storesCreation ? 4 : hasUsedTokens ? 3 : expires ? 2 : 1,
     revision,
     timeMs,
     entries: Array.from(entries, wireEntry),
@@ -78,7 +78,7 @@ function readByGenerated(bytes: Uint8Array): Patch {
   const { revision, timeMs, entries, sessions, replaced, whole } = WirePatch.decode(bytes)
   const read = ({ key, value, expiresMs, created, owner, ...rest }: WireEntry): ReplacedEntry => {
     const entry = { ...rest, value: value === undefined ? null : decodeValue(value) }
-    return [key, withTraits(entry, expiresMs, created, owner)]
+    return [key, withAttributes(entry, expiresMs, created, owner)]
   }
   return {
     revision,

@@ -1,5 +1,5 @@
 /**
- * Per-node invariants. The core checks them after every step, and the store's `Ledger` checks them again before
+ * Per-node invariants. The core checks them after every step, and the store's `StateOverlay` checks them again before
  * applying a write.
  */
 import { assert } from './assert.ts'

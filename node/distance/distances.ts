@@ -1,6 +1,6 @@
 import type { Config, NodeId } from '../core/index.ts'
 import type { PingMessage } from '../peer/index.ts'
-import { ClusterClock } from './cluster-clock.ts'
+import { MajorityClock } from './majority-clock.ts'
 import { type LatencyReport, Placement } from './placement.ts'
 import { createRoundTrips, type RoundTrips } from './round-trips.ts'
 import { SlotTiming } from './slot-timing.ts'
@@ -19,7 +19,7 @@ const PLACEMENT_TICKS = 100
  */
 export class Distances {
   readonly timing = new SlotTiming()
-  readonly clock: ClusterClock
+  readonly clock: MajorityClock
   readonly #id: NodeId
   readonly #roundTrips: RoundTrips
   readonly #placement: Placement | null
@@ -28,7 +28,7 @@ export class Distances {
   /** @param isPlacing enables leader placement, which moves leadership to a node near the clients */
   constructor(id: NodeId, send: (ping: PingMessage) => void, wallClockMs: () => number, isPlacing: boolean) {
     this.#id = id
-    this.clock = new ClusterClock(id, wallClockMs)
+    this.clock = new MajorityClock(id, wallClockMs)
     this.#roundTrips = createRoundTrips(id, send, wallClockMs)
     this.#placement = isPlacing ? new Placement() : null
   }

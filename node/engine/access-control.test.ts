@@ -21,11 +21,11 @@ it.each([
     const store = await openLmdbStore(directory)
     await store.write([{ type: 'identity', id: NODE }, merge(1, { entries: { [ACCESS_KEY]: TOKENS.encode() } })])
     const access = new AccessControl(store.view, NODE, undefined)
-    if (hasLoadedTokens) expect(access.holderOf(ANONYMOUS, null, 0)).toBeNull()
+    if (hasLoadedTokens) expect(access.authenticate(ANONYMOUS, null, 0)).toBeNull()
     access.freeze()
     await store.close()
-    expect(access.holderOf(ANONYMOUS, null, 0)).toBeNull()
-    expect(access.holderOf(USER, null, 0)?.name).toBe(name)
+    expect(access.authenticate(ANONYMOUS, null, 0)).toBeNull()
+    expect(access.authenticate(USER, null, 0)?.name).toBe(name)
   } finally {
     rmSync(directory, { recursive: true })
   }

@@ -30,7 +30,7 @@ export class AccessControl {
    * progress still need to be checked.
    */
   freeze(): void {
-    this.#wasSecured ??= this.#view.isSecured
+    this.#wasSecured ??= this.#view.hasUsedTokens
   }
 
   /** Records the hash of a peer's admin secret. Pass an empty string if the peer has no admin secret. */
@@ -45,8 +45,8 @@ export class AccessControl {
     return membersAndLearner(config).find(({ id }) => this.#localAdmins.get(id) === hash)?.address ?? null
   }
 
-  /** Authenticates a caller (see `Gatekeeper.holderOf`). `nowMs` is the current time in ms since 1970. */
-  holderOf(caller: Caller, config: Config | null, nowMs: number): Holder | null {
+  /** Authenticates a caller (see `Gatekeeper.authenticate`). `nowMs` is the current time in ms since 1970. */
+  authenticate(caller: Caller, config: Config | null, nowMs: number): Holder | null {
     // While the tokens' entry is damaged, only an admin secret is valid. A cached token may have been revoked.
     const latest = () =>
       unlessDamaged(
@@ -62,7 +62,7 @@ export class AccessControl {
   }
 
   #latestTokens(): Tokens | null {
-    if (!this.#view.isSecured) return null
+    if (!this.#view.hasUsedTokens) return null
     const entry = this.#view.get(ACCESS_KEY)
     if (entry === undefined) return null
     if (entry.revision !== this.#revision) {

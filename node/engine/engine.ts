@@ -29,7 +29,6 @@ import type { Watches } from '../watch/index.ts'
 import { AccessControl } from './access-control.ts'
 import { Addresses } from './addresses.ts'
 import { Capacity } from './capacity.ts'
-import { ClusterTime } from './cluster-time.ts'
 import { Comparison } from './comparison.ts'
 import { Continuity } from './continuity.ts'
 import { DEFERRED_TICKS_MAX, DurableWrites, isDeferrable } from './durable-writes.ts'
@@ -42,6 +41,7 @@ import { Newcomers } from './newcomers.ts'
 import { PeerStatusExchange } from './peer-status.ts'
 import { Proposing } from './proposing.ts'
 import { Repair } from './repair.ts'
+import { Uptime } from './uptime.ts'
 import { Watching } from './watching.ts'
 
 export type { ChunkRequestNotice, EngineHost, EngineOptions } from './host.ts'
@@ -70,7 +70,7 @@ export class Engine {
   readonly capacity: Capacity
   /** Compares this node's data with that of the other members. */
   readonly comparison: Comparison
-  readonly time: ClusterTime
+  readonly time: Uptime
   readonly #options: EngineOptions
   readonly #host: EngineHost
   readonly #executor: Executor
@@ -123,7 +123,7 @@ export class Engine {
     }
     const wallClockMs = (): number => host.wallClockMs()
     this.#distances = new Distances(options.id, ping, wallClockMs, options.isPlacing ?? false)
-    this.time = new ClusterTime(this.#distances.clock, () => host.nowMs())
+    this.time = new Uptime(this.#distances.clock, () => host.nowMs())
     const { id, log, merged, seed, comparisonTicks: restTicks } = options
     this.comparison = new Comparison(
       { id, log, merged, seed, restTicks },
@@ -374,8 +374,8 @@ export class Engine {
   /**
    * Authenticates a caller. Returns null if its token is invalid or has not reached this node yet. See `Gatekeeper`.
    */
-  holderOf(caller: Caller): Holder | null {
-    return this.#access.holderOf(caller, this.#config, this.#host.wallClockMs())
+  authenticate(caller: Caller): Holder | null {
+    return this.#access.authenticate(caller, this.#config, this.#host.wallClockMs())
   }
 
   #onParsed(outcome: ParseOutcome | null): void {

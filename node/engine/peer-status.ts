@@ -4,8 +4,8 @@ import type { LaggingMember } from '../exec/index.ts'
 import type { PeerReport, PingMessage } from '../peer/index.ts'
 import type { AccessControl } from './access-control.ts'
 import type { Capacity } from './capacity.ts'
-import type { ClusterTime } from './cluster-time.ts'
 import type { Comparison } from './comparison.ts'
+import type { Uptime } from './uptime.ts'
 import type { Watching } from './watching.ts'
 
 /** The components that exchange information with peers through ping responses. */
@@ -13,7 +13,7 @@ interface Sources {
   readonly access: AccessControl
   readonly capacity: Capacity
   readonly comparison: Comparison
-  readonly time: ClusterTime
+  readonly time: Uptime
   readonly watching: Watching
 }
 

@@ -66,7 +66,7 @@ export class Watching {
    * blocking.
    */
   #countTombstones(): number {
-    if (this.#view.isMerging !== true) this.#tombstones = this.#view.held.tombstones
+    if (this.#view.isMerging !== true) this.#tombstones = this.#view.rowCounts.tombstones
     return this.#tombstones
   }
 

@@ -213,7 +213,7 @@ describe('a cluster with tokens', () => {
     beforeEach(() => give({ read: ['own/'] }))
 
     it('creates no session records', async () => {
-      const { sessions } = leader.view.held
+      const { sessions } = leader.view.rowCounts
       const large = `for k in [] { put k 1; } return "${'x'.repeat(5_000)}";`
       for (const session of ['xa', 'lb', await open(), await open()]) {
         expect(await ask({ session, kind: program(large), caller: READER })).toMatchObject({ type: 'committed' })
@@ -221,7 +221,7 @@ describe('a cluster with tokens', () => {
         expect(await ask({ session, kind: put, number: 2, caller: READER })).toMatchObject(REFUSED)
         await ask({ session, kind: { type: 'outcome', number: 3 }, caller: READER })
       }
-      expect(leader.view.held.sessions).toBe(sessions)
+      expect(leader.view.rowCounts.sessions).toBe(sessions)
     })
 
     it.each([['client'], ['single-request']])('still gets the results recorded in a %s session', async (kind) => {

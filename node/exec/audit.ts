@@ -1,13 +1,13 @@
 import type { ExecutionContext } from './host.ts'
+import type { LeaderState } from './leader-state.ts'
 import type { Work } from './queue.ts'
 import type { Respond } from './requests.ts'
 import type { Execution } from './run.ts'
-import type { Term } from './term.ts'
 
 /** Wraps `respond` so that it reports a write to the audit log. A retry is answered without this wrapper. */
 export function withAudit(
   respond: Respond,
-  { layers, tokens }: Term,
+  { layers, tokens }: LeaderState,
   work: Work,
   { writes }: Execution,
   context: ExecutionContext,

@@ -3,11 +3,11 @@ import { GRANTS_KEY } from '../codec/modules.ts'
 import { checkAdminAccess } from './access.ts'
 import { checkFeature } from './features.ts'
 import type { ChangeContext } from './host.ts'
+import type { LeaderState } from './leader-state.ts'
 import { overloadedFailure } from './refusals.ts'
 import { type Failure, failed, type Respond, type Response, type TokenRequest } from './requests.ts'
 import { checkNotRestoring } from './restore.ts'
 import { entryBytes } from './size.ts'
-import type { Term } from './term.ts'
 
 type Context = Omit<ChangeContext, 'shortage'>
 
@@ -27,21 +27,22 @@ const RETRY_DELAY_MS = 50
  * `invalid_argument`.
  */
 export function changeTokens(
-  term: Term,
+  leaderState: LeaderState,
   request: TokenRequest,
   caller: Caller | undefined,
   respond: Respond,
   context: Context,
 ): void {
-  const { layers, tokens } = term
-  const answer = (response: Response): void => term.reads.add(respond, response, layers.unsettled)
+  const { layers, tokens } = leaderState
+  const answer = (response: Response): void => leaderState.reads.add(respond, response, layers.newestUnchosen)
   const refusal = checkAdminAccess(tokens, caller, context)
   if (refusal !== null) return answer(refusal)
   const all: readonly Token[] = tokens?.all ?? []
   if (request.type === 'list') return answer(tokenListResponse(tokens, layers.revision))
-  const restoring = checkNotRestoring(term)
+  const restoring = checkNotRestoring(leaderState)
   if (restoring !== null) return answer(restoring)
-  const changed = request.type === 'add' ? addToken(term, request.token, context) : replaceToken(all, request, context)
+  const changed =
+    request.type === 'add' ? addToken(leaderState, request.token, context) : replaceToken(all, request, context)
   if ('code' in changed) return answer(changed)
   if (changed === all) return answer(tokenListResponse(tokens, layers.revision))
   const addsGrants = changed.some((token) => (token.call ?? []).length > 0 && !all.includes(token))
@@ -61,7 +62,7 @@ export function changeTokens(
   building.count += 1
   layers.put(ACCESS_KEY, { revision: building.revision, version, value })
   if (addsGrants) layers.put(GRANTS_KEY, { revision: building.revision, version: 0, value: true })
-  term.tokens = next
+  leaderState.tokens = next
   building.answers.push({ respond, response: tokenListResponse(next, building.revision) })
 }
 
@@ -70,7 +71,7 @@ function tokenListResponse(tokens: Tokens | null, revision: number): Response {
 }
 
 function addToken(
-  { tokens, layers }: Term,
+  { tokens, layers }: LeaderState,
   token: Omit<Token, 'createdMs'>,
   context: Context,
 ): readonly Token[] | Failure {

@@ -2,13 +2,14 @@ import type { Guard, Program, RunOptions, Value, Written } from '../../lang/inde
 import type { TokenGuard } from '../access/index.ts'
 import { withSubject } from '../codec/result.ts'
 import { isOfKind, sessionName } from '../codec/session-name.ts'
-import { withTraits } from '../store/index.ts'
+import { withAttributes } from '../store/index.ts'
 import { authorizeCaller } from './access.ts'
 import { withAudit } from './audit.ts'
 import { dryRunGuard, dryRunResult } from './dry-run.ts'
 import { checkEntryFeatures, mayDeferDeletes, mayTrackCreation } from './features.ts'
 import type { ExecutionContext } from './host.ts'
 import { type Layers, resultBytes, sessionBytes } from './layers.ts'
+import type { LeaderState } from './leader-state.ts'
 import type { ExecutorOptions } from './options.ts'
 import { scopedSession, sessionOfClaim } from './own-session.ts'
 import { blockingOnOwners, markedForDeletion } from './owner-deletion.ts'
@@ -32,7 +33,6 @@ import { readRows } from './rows.ts'
 import { argumentFailure, type Execution, failureOf, responseBytes, run, runWithoutWrites } from './run.ts'
 import { lookUp, recordedTotals, recordResult } from './sessions.ts'
 import { ENTRY_FIELDS_BYTES, entryBytes } from './size.ts'
-import type { Term } from './term.ts'
 import { NEVER_EXECUTED, openUnrecorded, outcomeUnrecorded, tryAnswerWithoutRunning } from './unrecorded.ts'
 
 /**
@@ -44,32 +44,32 @@ import { NEVER_EXECUTED, openUnrecorded, outcomeUnrecorded, tryAnswerWithoutRunn
  * - The request reads too much data for one turn of the event loop (throws `Interrupted`).
  * - A stored program must be parsed first (throws `NotParsed`).
  */
-export function execute(term: Term, work: Work, nowMs: number, context: ExecutionContext): boolean {
+export function execute(leaderState: LeaderState, work: Work, nowMs: number, context: ExecutionContext): boolean {
   const { request } = work
   const { kind } = request
   if (request.deadlineMs < nowMs) {
     context.answer(work.respond, failed('timeout', 'the deadline passed before the request was executed'))
     return true
   }
-  const guard = guardOf(term, request, context)
+  const guard = guardOf(leaderState, request, context)
   if (guard !== undefined && 'code' in guard)
-    return respondIfRejected(tokenFailure(term, request, guard), term, work.respond)
+    return respondIfRejected(tokenFailure(leaderState, request, guard), leaderState, work.respond)
   const respond = guard === undefined || kind.type === 'call' ? work.respond : withReadable(work.respond, guard)
   const mayRecord = guard?.mayRecord !== false
   switch (kind.type) {
     case 'open':
-      return mayRecord ? open(term, request, respond, context) : openUnrecorded(term, respond)
+      return mayRecord ? open(leaderState, request, respond, context) : openUnrecorded(leaderState, respond)
     case 'outcome':
-      if (!mayRecord) return outcomeUnrecorded(term, request, kind.number, respond, context)
-      return outcome(term, request, kind.number, respond, context)
+      if (!mayRecord) return outcomeUnrecorded(leaderState, request, kind.number, respond, context)
+      return outcome(leaderState, request, kind.number, respond, context)
     case 'rows':
-      return read(term, work, kind, guard, respond, context)
+      return read(leaderState, work, kind, guard, respond, context)
     case 'call':
     case 'program': {
       const canWrite = !isRead(work)
-      if (canWrite && mayRecord) return write(term, work, kind, guard, respond, context)
-      if (canWrite && tryAnswerWithoutRunning(term, request, respond, context)) return true
-      return read(term, work, kind, guard, respond, context)
+      if (canWrite && mayRecord) return write(leaderState, work, kind, guard, respond, context)
+      if (canWrite && tryAnswerWithoutRunning(leaderState, request, respond, context)) return true
+      return read(leaderState, work, kind, guard, respond, context)
     }
     default:
       return kind satisfies never
@@ -88,7 +88,7 @@ function withReadable(respond: Respond, { readable = [] }: Guard): Respond {
  * Builds the error response for a request whose token was rejected. Because an earlier attempt may have run while the
  * token was still valid, the outcome is reported as unknown unless the session shows that the request never ran.
  */
-function tokenFailure({ layers }: Term, { session, number, kind }: Request, refusal: Failure): Failure {
+function tokenFailure({ layers }: LeaderState, { session, number, kind }: Request, refusal: Failure): Failure {
   if (kind.type === 'open' || session === '' || isOfKind('reads', session)) return refusal
   const known = lookUp(layers, session, kind.type === 'outcome' ? kind.number : number)
   return known.type === 'new' ? refusal : { ...refusal, outcome: 'unknown' }
@@ -98,16 +98,20 @@ function tokenFailure({ layers }: Term, { session, number, kind }: Request, refu
  * Authorizes the request's caller. Returns a guard for a restricted caller, undefined for an unrestricted caller, and a
  * failure for a rejected caller. See `authorizeCaller`.
  */
-function guardOf(term: Term, { caller }: Request, context: ExecutionContext): TokenGuard | Failure | undefined {
-  const { tokens, layers } = term
+function guardOf(
+  leaderState: LeaderState,
+  { caller }: Request,
+  context: ExecutionContext,
+): TokenGuard | Failure | undefined {
+  const { tokens, layers } = leaderState
   if (tokens === null) return undefined
   const { isLocalAdmin, timeMs } = context
   return authorizeCaller(tokens, caller, { isLocalAdmin, timeMs: () => timeMs(layers.building.timeMs) })
 }
 
 /** Opens a session. Its id is the revision of the transaction that opens it. */
-function open(term: Term, { caller }: Request, respond: Respond, { options }: ExecutionContext): boolean {
-  const { building } = term.layers
+function open(leaderState: LeaderState, { caller }: Request, respond: Respond, { options }: ExecutionContext): boolean {
+  const { building } = leaderState.layers
   const revision = building.revision + 1
   const id = scopedSession(sessionName('client', revision), caller)
   if (building.count > 0 && building.bytes + sessionBytes(id) > options.batchBytesMax) return false
@@ -123,13 +127,19 @@ function open(term: Term, { caller }: Request, respond: Respond, { options }: Ex
  * Reports the outcome of an earlier request, identified by `number`. If that request has not run, it may still be in
  * transit, so we record it as cancelled to prevent it from running later.
  */
-function outcome(term: Term, request: Request, number: number, respond: Respond, context: ExecutionContext): boolean {
-  if (tryAnswerFromRecord(term, request.session, number, respond, context)) return true
-  return record(term, request, number, runWithoutWrites(NEVER_EXECUTED), respond, context)
+function outcome(
+  leaderState: LeaderState,
+  request: Request,
+  number: number,
+  respond: Respond,
+  context: ExecutionContext,
+): boolean {
+  if (tryAnswerFromRecord(leaderState, request.session, number, respond, context)) return true
+  return record(leaderState, request, number, runWithoutWrites(NEVER_EXECUTED), respond, context)
 }
 
 function write(
-  term: Term,
+  leaderState: LeaderState,
   work: Work,
   call: ProgramCall | NamedCall,
   guard: TokenGuard | undefined,
@@ -138,30 +148,37 @@ function write(
 ): boolean {
   const { request, program } = work
   const { session, number } = request
-  if (tryAnswerFromRecord(term, session, number, respond, context)) return true
-  if (respondIfRejected(checkNotRestoring(term), term, respond)) return true
+  if (tryAnswerFromRecord(leaderState, session, number, respond, context)) return true
+  if (respondIfRejected(checkNotRestoring(leaderState), leaderState, respond)) return true
   const { claim } = request
-  const claimed = claim && claimStatus(term, request, claim)
-  if (claimed === 'reused') return respondIfRejected(ID_REUSED, term, respond)
-  const ran = runWork(term, work, call, guard, context)
+  const claimed = claim && claimStatus(leaderState, request, claim)
+  if (claimed === 'reused') return respondIfRejected(ID_REUSED, leaderState, respond)
+  const ran = runWork(leaderState, work, call, guard, context)
   if (call.type === 'call' || program?.usesExpiry) {
-    const refusal = checkEntryFeatures(ran.writes.values(), term.layers.view, context.memberBelow)
-    if (respondIfRejected(refusal, term, respond)) return true
+    const refusal = checkEntryFeatures(ran.writes.values(), leaderState.layers.view, context.memberBelow)
+    if (respondIfRejected(refusal, leaderState, respond)) return true
   }
   const keyGuard = call.type === 'program' ? guard : undefined
   if (
     context.shortage !== null &&
-    increasesStoredSize(ran.writes, recordedResultBytes(ran, context), term.layers, keyGuard)
+    increasesStoredSize(ran.writes, recordedResultBytes(ran, context), leaderState.layers, keyGuard)
   ) {
-    return rejectStorageFull(term, request, context.shortage, respond, context)
+    return rejectStorageFull(leaderState, request, context.shortage, respond, context)
   }
-  if (claim && claimed === 'new' && !recordClaim(term, request, claim, context)) return false
-  const audited = withAudit(respond, term, work, ran, context)
-  return record(term, request, number, withDeletionMarks(ran, term.layers, context.options), audited, context)
+  if (claim && claimed === 'new' && !recordClaim(leaderState, request, claim, context)) return false
+  const audited = withAudit(respond, leaderState, work, ran, context)
+  return record(
+    leaderState,
+    request,
+    number,
+    withDeletionMarks(ran, leaderState.layers, context.options),
+    audited,
+    context,
+  )
 }
 
 /** Compares a request's fingerprint with that of the first request with the same id. */
-function claimStatus({ layers }: Term, { caller }: Request, claim: Claim): 'new' | 'held' | 'reused' {
+function claimStatus({ layers }: LeaderState, { caller }: Request, claim: Claim): 'new' | 'held' | 'reused' {
   const known = lookUp(layers, sessionOfClaim(claim, caller), 1)
   if (known.type !== 'recorded') return 'new'
   const first = decodeResult(known.result)
@@ -169,11 +186,11 @@ function claimStatus({ layers }: Term, { caller }: Request, claim: Claim): 'new'
 }
 
 /** Records the fingerprint of the first request with an id. Returns false if the batch is full. */
-function recordClaim(term: Term, request: Request, claim: Claim, context: ExecutionContext): boolean {
-  const { revision } = term.layers
+function recordClaim(leaderState: LeaderState, request: Request, claim: Claim, context: ExecutionContext): boolean {
+  const { revision } = leaderState.layers
   const result: Result = { type: 'committed', revision, reads: new Map(), value: claim.fingerprint, complete: true }
   const session = sessionOfClaim(claim, request.caller)
-  return record(term, { ...request, session }, 1, runWithoutWrites(result), () => {}, context)
+  return record(leaderState, { ...request, session }, 1, runWithoutWrites(result), () => {}, context)
 }
 
 /**
@@ -197,42 +214,42 @@ function withDeletionMarks(ran: Execution, layers: Layers, { batchBytesMax }: Ex
 }
 
 function read(
-  term: Term,
+  leaderState: LeaderState,
   work: Work,
   call: Exclude<Request['kind'], { type: 'open' | 'outcome' }>,
   guard: TokenGuard | undefined,
   respond: Respond,
   context: ExecutionContext,
 ): boolean {
-  if (respondIfRejected(checkNotRestoring(term), term, respond)) return true
-  const { layers, established } = term
+  if (respondIfRejected(checkNotRestoring(leaderState), leaderState, respond)) return true
+  const { layers, established } = leaderState
   const { backing } = work.request
   layers.beginRead()
   const result =
-    call.type === 'rows' ? readRows(layers, call.query, guard) : runReadOnly(term, work, call, guard, context)
+    call.type === 'rows' ? readRows(layers, call.query, guard) : runReadOnly(leaderState, work, call, guard, context)
   // A read normally waits for all pending writes. This improves batching: readers and writers get their responses
   // together, so they send their next requests together.
   //
   // If storage is slow, the read waits only for the writes that it depends on (`layers.seen`). This shortcut is unsafe
   // until the leader is established, because the read could miss a decree inherited from an earlier leader.
-  const awaited = established && context.isStorageSlow() ? layers.seen : layers.unsettled
+  const awaited = established && context.isStorageSlow() ? layers.layerReadAwaits : layers.newestUnchosen
   const response = awaited === null ? asOf(layers.chosenRevision, result) : result
   const isCertain = established && awaited === null && backing !== undefined && context.isBackedBy(backing)
   if (isCertain) context.answerRead(respond, response)
-  else term.reads.add(respond, response, awaited, responseBytes(response))
+  else leaderState.reads.add(respond, response, awaited, responseBytes(response))
   return true
 }
 
 function runReadOnly(
-  term: Term,
+  leaderState: LeaderState,
   work: Work,
   call: ProgramCall | NamedCall,
   guard: TokenGuard | undefined,
   context: ExecutionContext,
 ): Result {
-  if (!call.isDryRun) return runWork(term, work, call, guard, context).result
-  const { layers } = term
-  const ran = runWork(term, work, call, guard && dryRunGuard(guard), context)
+  if (!call.isDryRun) return runWork(leaderState, work, call, guard, context).result
+  const { layers } = leaderState
+  const ran = runWork(leaderState, work, call, guard && dryRunGuard(guard), context)
   return checkEntryFeatures(ran.writes.values(), layers.view, context.memberBelow) ?? dryRunResult(ran, layers, guard)
 }
 
@@ -248,8 +265,8 @@ function asOf(revision: number, result: Result): Result {
  * If `refusal` is not null, queues it as the response and returns true. The rejection is not recorded in the session,
  * so a retry of the request can still run.
  */
-function respondIfRejected(refusal: Failure | null, term: Term, respond: Respond): boolean {
-  if (refusal !== null) term.reads.add(respond, refusal, term.layers.unsettled)
+function respondIfRejected(refusal: Failure | null, leaderState: LeaderState, respond: Respond): boolean {
+  if (refusal !== null) leaderState.reads.add(respond, refusal, leaderState.layers.newestUnchosen)
   return refusal !== null
 }
 
@@ -263,30 +280,37 @@ function respondIfRejected(refusal: Failure | null, term: Term, respond: Respond
  * rejected request could use up the remaining space.
  */
 function rejectStorageFull(
-  term: Term,
+  leaderState: LeaderState,
   request: Request,
   why: string,
   respond: Respond,
   context: ExecutionContext,
 ): boolean {
   if (isOfKind('client', request.session)) {
-    return record(term, request, request.number, runWithoutWrites(failed('limit_exceeded', why)), respond, context)
+    return record(
+      leaderState,
+      request,
+      request.number,
+      runWithoutWrites(failed('limit_exceeded', why)),
+      respond,
+      context,
+    )
   }
-  term.reads.add(respond, overloadedFailure(why, STORAGE_FULL_RETRY_MS), term.layers.unsettled)
+  leaderState.reads.add(respond, overloadedFailure(why, STORAGE_FULL_RETRY_MS), leaderState.layers.newestUnchosen)
   return true
 }
 
 function runWork(
-  term: Term,
+  leaderState: LeaderState,
   work: Work,
   call: ProgramCall | NamedCall,
   guard: TokenGuard | undefined,
   context: ExecutionContext,
 ): Execution {
   const { request, program } = work
-  if (call.type === 'call') return runStored(term, work, call, guard, context)
+  if (call.type === 'call') return runStored(leaderState, work, call, guard, context)
   if (program === null) throw new Error('a program was not compiled before its execution')
-  return runCall(term, request, call, program, guard, context)
+  return runCall(leaderState, request, call, program, guard, context)
 }
 
 /**
@@ -297,7 +321,7 @@ function runWork(
  * succeed after the program is deployed.
  */
 function runStored(
-  term: Term,
+  leaderState: LeaderState,
   work: Work,
   call: NamedCall,
   guard: TokenGuard | undefined,
@@ -305,16 +329,16 @@ function runStored(
 ): Execution {
   const { name } = call
   const redact = (result: Result) =>
-    context.stored.redactor.redact(result, name, context.timeMs(term.layers.building.timeMs), context)
+    context.stored.redactor.redact(result, name, context.timeMs(leaderState.layers.building.timeMs), context)
   if (guard?.mayCall(name) === false)
     return runWithoutWrites(failed('not_allowed', `the access token may not call ${name}`))
-  const program = context.stored.current(term, call, work.program)
+  const program = context.stored.current(leaderState, call, work.program)
   if (program === null) return runWithoutWrites(failed('unknown_program', `the program ${name} is not deployed`))
   if ('code' in program) return runWithoutWrites(guard === undefined ? program : redact(program))
   if (call.mode === 'readonly' && program.canWrite) {
     return runWithoutWrites(failed('protocol_error', `${name} can write, so it cannot be called as read-only`))
   }
-  const ran = runCall(term, work.request, call, program, undefined, context)
+  const ran = runCall(leaderState, work.request, call, program, undefined, context)
   if (guard === undefined) return ran
   const invalid = ran.result.type === 'failed' ? argumentFailure(program, call.parameters) : null
   const result =
@@ -324,7 +348,7 @@ function runStored(
 
 /** Runs a compiled program. The time that `now()` returns is never later than the decree's timestamp. */
 function runCall(
-  { layers, tokens }: Term,
+  { layers, tokens }: LeaderState,
   { caller }: Request,
   call: ProgramCall | NamedCall,
   program: Program,
@@ -353,7 +377,7 @@ function runCall(
     given.ownedMax = options.programOwnedMax
   if (guard !== undefined) {
     given.guard = guard
-    layers.heads.resetBudget(options.headsBytesMax)
+    layers.metadata.resetBudget(options.metadataBytesMax)
   }
   const view = guard === undefined ? layers : layers.guardedBy(guard)
   return run(program, blockingOnOwners(layers.markedOwners, view), call.parameters, given)
@@ -361,7 +385,7 @@ function runCall(
 
 /** Adds a transaction's writes and result to the batch being built. Returns false if they do not fit. */
 function record(
-  term: Term,
+  leaderState: LeaderState,
   request: Request,
   number: number,
   ran: Execution,
@@ -369,14 +393,14 @@ function record(
   context: ExecutionContext,
 ): boolean {
   const { options } = context
-  const { building } = term.layers
+  const { building } = leaderState.layers
   const answerBytes = responseBytes(ran.result)
   if (building.count > 0 && building.answersBytes + answerBytes > options.answersBytesMax) return false
-  const held = recordedTotals(term.layers, request.session)
+  const held = recordedTotals(leaderState.layers, request.session)
   // Reject the request if its session holds too many results. The oldest unacknowledged request is exempt: clients
   // acknowledge results in order, so rejecting it would leave the session full forever.
   if (number > request.acked && held.count >= unackedResultsMax(request, options)) {
-    term.reads.add(respond, SESSION_FULL, term.layers.unsettled)
+    leaderState.reads.add(respond, SESSION_FULL, leaderState.layers.newestUnchosen)
     return true
   }
   const room = Math.max(GUARANTEED_RESULT_BYTES, options.sessionBytesMax - held.bytes)
@@ -394,9 +418,12 @@ function record(
   // Nothing below throws, so the batch never contains a partial transaction.
   if (writes.size > 0) building.revision += 1
   const { revision } = building
-  const isTracked = writes.size > 0 && mayTrackCreation(term.layers.view, context.memberBelow)
+  const storesCreation = writes.size > 0 && mayTrackCreation(leaderState.layers.view, context.memberBelow)
   for (const [key, { value, version, expiresMs = 0, created = 0, owner = '' }] of writes) {
-    term.layers.put(key, withTraits({ revision, version, value }, expiresMs, isTracked ? created : 0, owner))
+    leaderState.layers.put(
+      key,
+      withAttributes({ revision, version, value }, expiresMs, storesCreation ? created : 0, owner),
+    )
     if (building.entries.size % KEEP_ALIVE_KEYS === 0) context.keepAlive?.()
   }
   building.bytes += bytes - sessionOverhead

@@ -10,10 +10,11 @@ import { Compiler, type Programs } from './compiler.ts'
 import { DecreeTime } from './decree-time.ts'
 import { execute } from './execute.ts'
 import { SessionExpiry } from './expiry.ts'
-import { Interrupted } from './heads.ts'
 import type { Batch, ChangeContext, ExecutionContext, ExecutorHost } from './host.ts'
 import type { HeldResponse } from './layers.ts'
+import { LeaderState } from './leader-state.ts'
 import { manageModules } from './manage-modules.ts'
+import { Interrupted } from './metadata-cache.ts'
 import { DEFAULT_EXECUTOR_OPTIONS, type ExecutorOptions } from './options.ts'
 import { withScopedSession } from './own-session.ts'
 import { OwnerBeingDeleted } from './owner-deletion.ts'
@@ -26,7 +27,6 @@ import { type RestoreChunk, restoreChunk, undoRestore } from './restore.ts'
 import { isRestoreInProgress } from './restore-record.ts'
 import { lostRowFailure, requestBytes } from './run.ts'
 import { NotParsed, StoredPrograms } from './stored-programs.ts'
-import { Term } from './term.ts'
 import { WaitingRoom } from './waiting-room.ts'
 
 /** The interval between attempts to execute a request that needs a damaged row. */
@@ -37,7 +37,7 @@ type Mode =
   | { readonly type: 'candidate' }
   /** The node has won an election, but a row that every request needs is damaged, e.g. the access tokens. */
   | { readonly type: 'stalled'; readonly slot: number; readonly reproposed: Uint8Array | null; isEstablished: boolean }
-  | { readonly type: 'leading'; readonly term: Term }
+  | { readonly type: 'leading'; readonly leaderState: LeaderState }
 
 /**
  * Executes client requests on the leader; other nodes redirect them. Each request has a `Respond` callback, which is
@@ -104,8 +104,8 @@ export class Executor {
       answer: (respond, response) => this.#answer({ respond, response }),
       answerRead: (respond, response) => {
         this.#answer({ respond, response })
-        const term = this.#term
-        term?.pace.answered(1, term.unanswered + this.#queue.length, this.#nowMs)
+        const leaderState = this.#leaderState
+        leaderState?.pace.answered(1, leaderState.unanswered + this.#queue.length, this.#nowMs)
       },
       timeMs: (lastMs) => this.#timeMs(lastMs),
       uuid: () => host.uuid(),
@@ -134,7 +134,7 @@ export class Executor {
    * transaction yet.
    */
   get revision(): number {
-    return this.#term?.layers.chosenRevision ?? this.#view.revision
+    return this.#leaderState?.layers.chosenRevision ?? this.#view.revision
   }
 
   /** Returns how far decree timestamps run ahead of the members' clocks. See `DecreeTime.aheadMs`. */
@@ -150,7 +150,7 @@ export class Executor {
   /** Whether any node in the cluster has clients that watch for changes. */
   set isWatched(isWatched: boolean) {
     this.#isWatched = isWatched
-    if (this.#term !== null) this.#term.layers.isWatched = isWatched
+    if (this.#leaderState !== null) this.#leaderState.layers.isWatched = isWatched
   }
 
   /** Accepts a client's request. `nowMs` is the monotonic time in ms, on the same clock as the request's deadline. */
@@ -161,7 +161,7 @@ export class Executor {
     // Followers redirect without compiling. Otherwise every node that the client tried would compile the same program.
     if (mode.type === 'follower') return this.#redirect(respond, mode.leader)
     if (mode.type === 'leading') {
-      const refusal = checkExpectedWait(mode.term, this.#queue, request, this.#options.waitMsMax, this.#nowMs)
+      const refusal = checkExpectedWait(mode.leaderState, this.#queue, request, this.#options.waitMsMax, this.#nowMs)
       if (refusal !== null) return this.#answer({ respond, response: refusal })
     }
     const budget = this.#budget
@@ -177,8 +177,8 @@ export class Executor {
     budget.resume()
     const work = this.#preparation.prepare(request, respond)
     if (work !== null) {
-      const isNext = mode.type === 'leading' && this.#queue.length === 0 && this.#canExecute(mode.term)
-      const waitsIn = isNext ? this.#execute(mode.term, work) : this.#queue
+      const isNext = mode.type === 'leading' && this.#queue.length === 0 && this.#canExecute(mode.leaderState)
+      const waitsIn = isNext ? this.#execute(mode.leaderState, work) : this.#queue
       if (waitsIn !== null) this.#enqueue(work, waitsIn)
     }
     budget.charge()
@@ -189,19 +189,23 @@ export class Executor {
    * redirect the request.
    */
   restore(piece: RestoreChunk | null, respond: Respond, nowMs: number): void {
-    this.#administer(respond, nowMs, (term, context) =>
-      piece === null ? undoRestore(term, respond, context) : restoreChunk(term, piece, respond, context),
+    this.#administer(respond, nowMs, (leaderState, context) =>
+      piece === null ? undoRestore(leaderState, respond, context) : restoreChunk(leaderState, piece, respond, context),
     )
   }
 
   /** Lists or changes the access tokens (see `changeTokens`). Followers redirect the request. */
   changeTokens(request: TokenRequest, caller: Caller | undefined, respond: Respond, nowMs: number): void {
-    this.#administer(respond, nowMs, (term, context) => changeTokens(term, request, caller, respond, context))
+    this.#administer(respond, nowMs, (leaderState, context) =>
+      changeTokens(leaderState, request, caller, respond, context),
+    )
   }
 
   /** Lists, fetches, deploys or removes stored modules (see `manageModules`). Followers redirect the request. */
   manageModules(request: ModuleRequest, caller: Caller | undefined, respond: Respond, nowMs: number): void {
-    this.#administer(respond, nowMs, (term, context) => manageModules(term, request, caller, respond, context))
+    this.#administer(respond, nowMs, (leaderState, context) =>
+      manageModules(leaderState, request, caller, respond, context),
+    )
   }
 
   /**
@@ -213,7 +217,7 @@ export class Executor {
    */
   turn(nowMs: number): boolean {
     this.#nowMs = Math.max(this.#nowMs, nowMs)
-    if (this.#term !== null) this.#drain(this.#term)
+    if (this.#leaderState !== null) this.#drain(this.#leaderState)
     const { isTurnLong } = this
     if (isTurnLong) this.#budget.forgiveOverdraft()
     else this.#budget.renew()
@@ -230,13 +234,15 @@ export class Executor {
 
   /** Whether there are responses to send or requests to execute in the next event loop turn. */
   get wantsTurn(): boolean {
-    const term = this.#term
-    return term !== null && (term.hasAnswers || (this.#queue.length > 0 && this.#hasCapacity(term)))
+    const leaderState = this.#leaderState
+    return (
+      leaderState !== null && (leaderState.hasAnswers || (this.#queue.length > 0 && this.#hasCapacity(leaderState)))
+    )
   }
 
   /** The number of responses that are safe to send, but did not fit into this turn's time budget. */
   get unsentAnswers(): number {
-    return this.#term?.certain.length ?? 0
+    return this.#leaderState?.certain.length ?? 0
   }
 
   /**
@@ -246,7 +252,7 @@ export class Executor {
   parsed(outcome: ParseOutcome | null, nowMs: number): void {
     this.#nowMs = Math.max(this.#nowMs, nowMs)
     for (const work of this.#preparation.parsed(outcome)) this.#queue.push(work)
-    if (outcome !== null && this.#term !== null) this.#drain(this.#term)
+    if (outcome !== null && this.#leaderState !== null) this.#drain(this.#leaderState)
   }
 
   /** Called when this node becomes a candidate. Requests wait until the election is decided. */
@@ -264,20 +270,20 @@ export class Executor {
    */
   leading(slot: number, reproposed: Uint8Array | null, nowMs: number): void {
     this.#nowMs = Math.max(this.#nowMs, nowMs)
-    if (this.#mode.type === 'leading') this.#endTerm(this.#mode.term, null)
-    const term = unlessDamaged(
-      () => new Term(this.#view, slot, reproposed, this.#nowMs),
+    if (this.#mode.type === 'leading') this.#dropLeaderState(this.#mode.leaderState, null)
+    const leaderState = unlessDamaged(
+      () => new LeaderState(this.#view, slot, reproposed, this.#nowMs),
       (error) => error,
     )
-    if (term instanceof DamagedRowError) {
+    if (leaderState instanceof DamagedRowError) {
       this.#mode = { type: 'stalled', slot, reproposed, isEstablished: false }
-      if (term.isLost) for (const { respond } of this.#queue.takeAll()) this.#rejectLost(respond, term)
+      if (leaderState.isLost) for (const { respond } of this.#queue.takeAll()) this.#rejectLost(respond, leaderState)
       return
     }
-    term.layers.isWatched = this.#isWatched
-    this.#mode = { type: 'leading', term }
+    leaderState.layers.isWatched = this.#isWatched
+    this.#mode = { type: 'leading', leaderState }
     this.#unblock()
-    this.#drain(term)
+    this.#drain(leaderState)
   }
 
   /**
@@ -286,19 +292,19 @@ export class Executor {
    */
   established(): void {
     if (this.#mode.type === 'stalled') this.#mode.isEstablished = true
-    const term = this.#term
-    if (term === null || term.established) return
-    term.established = true
-    term.choose()
-    for (const answer of term.held.splice(0)) term.certain.push(answer)
-    this.#drain(term)
+    const leaderState = this.#leaderState
+    if (leaderState === null || leaderState.established) return
+    leaderState.established = true
+    leaderState.choose()
+    for (const answer of leaderState.held.splice(0)) leaderState.certain.push(answer)
+    this.#drain(leaderState)
   }
 
   /** Whether the host should call `takeBatch`. Even if this is true, `takeBatch` may find nothing to propose. */
   get hasBatch(): boolean {
-    const term = this.#term
-    if (term?.established !== true || term.layers.flight !== null) return false
-    return term.layers.building.count > 0 || this.#expiry.isDue || term.keyExpiry.isDue
+    const leaderState = this.#leaderState
+    if (leaderState?.established !== true || leaderState.layers.flight !== null) return false
+    return leaderState.layers.building.count > 0 || this.#expiry.isDue || leaderState.keyExpiry.isDue
   }
 
   /**
@@ -313,14 +319,14 @@ export class Executor {
    * commit to a client before the leader knows the outcome, so reads on the leader must wait until the batch is chosen.
    */
   takeBatch(isNeeded = false, isLearnedByAll = false): Batch | null {
-    const term = this.#term
-    if (term?.established !== true || term.layers.flight !== null) return null
-    const { building } = term.layers
+    const leaderState = this.#leaderState
+    if (leaderState?.established !== true || leaderState.layers.flight !== null) return null
+    const { building } = leaderState.layers
     building.timeMs = this.#timeMs(building.timeMs)
-    this.#expiry.drop(term.layers, this.#options, term.restore)
-    if (term.keyExpiry.delete(term.layers, this.#options, this.#expiryBudget)) this.#unblock()
+    this.#expiry.drop(leaderState.layers, this.#options, leaderState.restore)
+    if (leaderState.keyExpiry.delete(leaderState.layers, this.#options, this.#expiryBudget)) this.#unblock()
     if (!isNeeded && building.count === 0 && building.sessions.size === 0) return null
-    return term.seal(isLearnedByAll)
+    return leaderState.seal(isLearnedByAll)
   }
 
   /**
@@ -328,9 +334,9 @@ export class Executor {
    * because executing them now would delay the `accept` message.
    */
   proposed(slot: number): void {
-    const term = this.#term
-    if (term === null) return
-    const { flight } = term.layers
+    const leaderState = this.#leaderState
+    if (leaderState === null) return
+    const { flight } = leaderState.layers
     if (flight === null || (flight.slot ?? slot) !== slot) {
       throw new Error(`slot ${slot} was proposed while the batch in flight has slot ${flight?.slot ?? 'none'}`)
     }
@@ -342,15 +348,15 @@ export class Executor {
    * that were waiting for the slot to be chosen.
    */
   chosen(slot: number): void {
-    const term = this.#term
-    if (term === null || slot <= term.chosenSlot) return
-    const { flight } = term.layers
+    const leaderState = this.#leaderState
+    if (leaderState === null || slot <= leaderState.chosenSlot) return
+    const { flight } = leaderState.layers
     if (flight?.slot !== slot) throw new Error(`slot ${slot} was chosen while ${flight?.slot ?? 'none'} is in flight`)
     // If the term is not established yet, our only proposal is the decree inherited from an earlier leader. Now that it
     // is chosen, we can start responding to clients.
-    if (!term.established) return this.established()
-    term.choose()
-    this.#drain(term)
+    if (!leaderState.established) return this.established()
+    leaderState.choose()
+    this.#drain(leaderState)
   }
 
   /**
@@ -358,7 +364,7 @@ export class Executor {
    * changes.
    */
   merged(appliedSlot: number): void {
-    this.#term?.layers.merged(appliedSlot)
+    this.#leaderState?.layers.merged(appliedSlot)
   }
 
   /**
@@ -368,7 +374,7 @@ export class Executor {
   deposed(leader: Leader | null): void {
     const mode = this.#mode
     this.#mode = { type: 'follower', leader }
-    if (mode.type === 'leading') this.#endTerm(mode.term, leader)
+    if (mode.type === 'leading') this.#dropLeaderState(mode.leaderState, leader)
     const waiting = [...this.#blocked.takeAll(), ...this.#queue.takeAll(), ...this.#preparation.takeAll()]
     for (const { respond } of waiting) this.#redirect(respond, leader)
   }
@@ -379,22 +385,22 @@ export class Executor {
    * started.
    */
   roundStarted(round: number): void {
-    this.#term?.reads.roundStarted(round)
+    this.#leaderState?.reads.roundStarted(round)
   }
 
   /** Called when a majority has acknowledged a heartbeat round. Releases the reads that were waiting for it. */
   confirmed(round: number): void {
-    const term = this.#term
-    if (term === null) return
-    term.reads.roundConfirmed(round)
-    this.#drain(term)
+    const leaderState = this.#leaderState
+    if (leaderState === null) return
+    leaderState.reads.roundConfirmed(round)
+    this.#drain(leaderState)
   }
 
   /** Whether a new heartbeat round should start now to confirm waiting reads. */
   get wantsRound(): boolean {
-    const term = this.#term
-    if (term?.established !== true) return false
-    return term.wantsRound || (term.reads.hasReadAwaitingRound && this.#context.isStorageSlow())
+    const leaderState = this.#leaderState
+    if (leaderState?.established !== true) return false
+    return leaderState.wantsRound || (leaderState.reads.hasReadAwaitingRound && this.#context.isStorageSlow())
   }
 
   /**
@@ -405,19 +411,19 @@ export class Executor {
     this.#nowMs = Math.max(this.#nowMs, nowMs)
     if (!this.#room.isEmpty) this.#expireWaiting()
     this.#retryAfterDamage()
-    const term = this.#term
-    if (term === null) return this.#time.observe(this.#view.timeMs, this.#nowMs)
+    const leaderState = this.#leaderState
+    if (leaderState === null) return this.#time.observe(this.#view.timeMs, this.#nowMs)
     this.#budget.resume()
-    if (!term.established || !this.#mergeWithinBudget()) return
-    const timeMs = this.#timeMs(term.layers.building.timeMs)
+    if (!leaderState.established || !this.#mergeWithinBudget()) return
+    const timeMs = this.#timeMs(leaderState.layers.building.timeMs)
     this.#expiry.findIdle(this.#view, timeMs, this.#options)
-    const isRestoring = term.restore !== null && isRestoreInProgress(term.restore)
+    const isRestoring = leaderState.restore !== null && isRestoreInProgress(leaderState.restore)
     // Clients cannot renew expiring keys during an outage, so we pause expiry for a grace period after the cluster
     // recovers. Deletions that have already started (`markedOwners`) are not paused.
     const isRenewing = this.#host.servedMs() < this.#options.renewalMs
-    const dueMs = isRenewing ? (term.layers.markedOwners.size > 0 ? BEING_DELETED_EXPIRY : null) : timeMs
+    const dueMs = isRenewing ? (leaderState.layers.markedOwners.size > 0 ? BEING_DELETED_EXPIRY : null) : timeMs
     unlessDamaged(
-      () => term.keyExpiry.findExpired(this.#view, isRestoring ? null : dueMs),
+      () => leaderState.keyExpiry.findExpired(this.#view, isRestoring ? null : dueMs),
       () => undefined,
     )
   }
@@ -429,11 +435,11 @@ export class Executor {
       if (mode.isEstablished) this.established()
     }
     // Tokens that were considered lost may have been repaired after all.
-    if (mode.type === 'leading' && mode.term.tokens?.all.length === 0) {
-      const { term } = mode
-      term.tokens = unlessDamaged(
-        () => latestTokens(term.layers),
-        () => term.tokens,
+    if (mode.type === 'leading' && mode.leaderState.tokens?.all.length === 0) {
+      const { leaderState } = mode
+      leaderState.tokens = unlessDamaged(
+        () => latestTokens(leaderState.layers),
+        () => leaderState.tokens,
       )
     }
     if (this.#nowMs < this.#retryAtMs) return
@@ -446,8 +452,11 @@ export class Executor {
    */
   get isQuiet(): boolean {
     if (!this.#room.isEmpty) return false
-    const term = this.#term
-    return term === null || (term.unanswered === 0 && !this.hasBatch && term.keyExpiry.isQuiet(this.#view))
+    const leaderState = this.#leaderState
+    return (
+      leaderState === null ||
+      (leaderState.unanswered === 0 && !this.hasBatch && leaderState.keyExpiry.isQuiet(this.#view))
+    )
   }
 
   #expireWaiting(): void {
@@ -461,14 +470,14 @@ export class Executor {
     return this.#time.next(lastMs, this.#host.clockMs(), this.#nowMs)
   }
 
-  #changeContext({ layers }: Term): ChangeContext {
+  #changeContext({ layers }: LeaderState): ChangeContext {
     const { options, shortage, memberBelow, isLocalAdmin } = this.#context
     const timeMs = (): number => this.#timeMs(layers.building.timeMs)
     return { batchBytesMax: options.batchBytesMax, shortage, memberBelow, isLocalAdmin, timeMs }
   }
 
-  get #term(): Term | null {
-    return this.#mode.type === 'leading' ? this.#mode.term : null
+  get #leaderState(): LeaderState | null {
+    return this.#mode.type === 'leading' ? this.#mode.leaderState : null
   }
 
   #enqueue(work: Work, queue: WorkQueue): void {
@@ -484,15 +493,17 @@ export class Executor {
 
   /** Rejects a request because too many are waiting. */
   #rejectOverloaded(respond: Respond): void {
-    const waitMs = this.#term?.pace.expectedMs(this.#queue.length) ?? 0
+    const waitMs = this.#leaderState?.pace.expectedMs(this.#queue.length) ?? 0
     this.#answer({ respond, response: overloadedFailure('too many requests are waiting on this node', waitMs) })
   }
 
-  #canExecute(term: Term): boolean {
-    return !this.#budget.isSpent && !term.hasAnswers && this.#hasCapacity(term) && this.#mergeWithinBudget()
+  #canExecute(leaderState: LeaderState): boolean {
+    return (
+      !this.#budget.isSpent && !leaderState.hasAnswers && this.#hasCapacity(leaderState) && this.#mergeWithinBudget()
+    )
   }
 
-  #hasCapacity({ reads, full, layers: { building } }: Term): boolean {
+  #hasCapacity({ reads, full, layers: { building } }: LeaderState): boolean {
     const { readsMax, readsBytesMax, batchRowsMax, nearBatchBytes } = this.#options
     if (building.bytes >= nearBatchBytes && this.#host.areMembersFar?.() !== true) return false
     if (full || building.count + building.entries.size >= batchRowsMax) return false
@@ -515,10 +526,10 @@ export class Executor {
    * If the request has to wait, the attempt has no effect. The method then returns a queue, and the caller must add the
    * request to that queue.
    */
-  #execute(term: Term, work: Work): WorkQueue | null {
+  #execute(leaderState: LeaderState, work: Work): WorkQueue | null {
     try {
-      term.full = !execute(term, work, this.#nowMs, this.#context)
-      return term.full ? this.#queue : null
+      leaderState.full = !execute(leaderState, work, this.#nowMs, this.#context)
+      return leaderState.full ? this.#queue : null
     } catch (error) {
       if (error instanceof NotParsed) {
         this.#preparation.park(work, error.text, error.job)
@@ -535,23 +546,23 @@ export class Executor {
   }
 
   /** Sends the responses that are ready, then executes queued requests. Stops when the time budget is spent. */
-  #drain(term: Term): void {
+  #drain(leaderState: LeaderState): void {
     // A response callback may re-enter this method. In that case, leave the work to the outer call.
     if (this.#isDraining) return
     this.#isDraining = true
     this.#budget.resume()
     try {
-      this.#sendAnswers(term)
-      while (this.#term === term && this.#queue.length > 0 && this.#canExecute(term)) {
+      this.#sendAnswers(leaderState)
+      while (this.#leaderState === leaderState && this.#queue.length > 0 && this.#canExecute(leaderState)) {
         const waiting = this.#queue.removeFirst()
         if (waiting === undefined) break
         const work = this.#preparation.resume(waiting, this.#nowMs)
-        const waitsIn = work === null ? null : this.#execute(term, work)
+        const waitsIn = work === null ? null : this.#execute(leaderState, work)
         if (work !== null && waitsIn !== null) {
           const again = { ...work, bytes: waiting.bytes, parsed: null }
           // If the batch was full, the request keeps its place in the queue. Otherwise the request was interrupted, and
           // goes to the back to avoid holding up other requests.
-          if (term.full) waitsIn.putBack(again)
+          if (leaderState.full) waitsIn.putBack(again)
           else this.#requeue(again, waitsIn)
         }
         this.#budget.charge()
@@ -566,39 +577,39 @@ export class Executor {
     queue.push(work)
   }
 
-  #sendAnswers(term: Term): void {
+  #sendAnswers(leaderState: LeaderState): void {
     let count = 0
     while (!this.#budget.isSpent) {
-      const answer = term.nextAnswer()
+      const answer = leaderState.nextAnswer()
       if (answer === undefined) break
       this.#answer(answer)
       count += 1
       this.#budget.charge()
     }
-    term.pace.answered(count, term.unanswered + this.#queue.length, this.#nowMs)
+    leaderState.pace.answered(count, leaderState.unanswered + this.#queue.length, this.#nowMs)
   }
 
-  #endTerm(term: Term, leader: Leader | null): void {
-    const { certain, proposed, others } = term.end()
+  #dropLeaderState(leaderState: LeaderState, leader: Leader | null): void {
+    const { certain, proposed, others } = leaderState.end()
     for (const answer of certain) this.#answer(answer)
     for (const { respond } of proposed) this.#redirect(respond, leader, true)
     for (const { respond } of others) this.#redirect(respond, leader)
   }
 
   /** Runs an administrative request, or redirects it. `act` must finish reading the store before it changes the batch. */
-  #administer(respond: Respond, nowMs: number, act: (term: Term, context: ChangeContext) => void): void {
+  #administer(respond: Respond, nowMs: number, act: (leaderState: LeaderState, context: ChangeContext) => void): void {
     this.#nowMs = Math.max(this.#nowMs, nowMs)
     const mode = this.#mode
     if (mode.type !== 'leading') return this.#redirect(respond, mode.type === 'follower' ? mode.leader : null)
     unlessDamaged(
-      () => act(mode.term, this.#changeContext(mode.term)),
+      () => act(mode.leaderState, this.#changeContext(mode.leaderState)),
       (error) => (error.isLost ? this.#rejectLost(respond, error) : this.#redirect(respond, null)),
     )
   }
 
   /** Rejects a request without recording the failure, so another attempt may have run or may still run. */
   #rejectLost(respond: Respond, error: DamagedRowError): void {
-    this.#answer({ respond, response: { ...lostRowFailure(error, !this.#view.isSecured), outcome: 'unknown' } })
+    this.#answer({ respond, response: { ...lostRowFailure(error, !this.#view.hasUsedTokens), outcome: 'unknown' } })
   }
 
   /**

@@ -60,7 +60,7 @@ export class SessionExpiry {
     if (this.#idleIds.length >= IDLE_IDS_MAX) return
     const owed = Math.min(this.#extraToExamine, EXAMINED_FOR_OPENED_MAX)
     this.#extraToExamine -= owed
-    const share = isWaiting ? 0 : Math.max(EXAMINED_MIN, Math.ceil(view.held.sessions / CALLS_PER_SCAN))
+    const share = isWaiting ? 0 : Math.max(EXAMINED_MIN, Math.ceil(view.rowCounts.sessions / CALLS_PER_SCAN))
     let left = owed + Math.min(EXAMINED_MAX, share)
     if (left === 0) return
     for (const [id, changedMs] of view.sessionTimes(this.#last)) {

@@ -6,9 +6,9 @@ import { type Failure, failed } from './requests.ts'
 
 /** The flags that show that the cluster already uses a feature, so that the members need no further check. */
 const IN_USE = {
-  expiry: 'expires',
-  tokens: 'isSecured',
-  owners: 'isTracked',
+  expiry: 'hasUsedExpiry',
+  tokens: 'hasUsedTokens',
+  owners: 'storesCreation',
   modules: 'hasModules',
   types: 'hasTypes',
 } as const
@@ -54,7 +54,7 @@ export function checkEntryFeatures(
  * every member has reported support, even if some are offline.
  */
 export function mayTrackCreation(view: ReadView, memberBelow: MemberBelow): boolean {
-  return view.isTracked || memberBelow(FEATURES.owners.level) === null
+  return view.storesCreation || memberBelow(FEATURES.owners.level) === null
 }
 
 /**

@@ -64,7 +64,7 @@ test('many keys that expire together are deleted in several decrees', () => {
   let decrees = 0
   for (let isFirst = true; advanceAndCommit(cluster, isFirst ? 1_000 : 0); isFirst = false) decrees += 1
   expect(decrees).toBe(3)
-  expect(cluster.view.held.entries).toBe(0)
+  expect(cluster.view.rowCounts.entries).toBe(0)
 })
 
 test('after an outage, nothing expires until clients have had time to renew, even across terms', () => {
@@ -164,7 +164,7 @@ test.each([{ batchBytesMax: 1_000 }, { ownedMax: 9 }])(
     }
     const left: number[] = []
     for (let isFirst = true; advanceAndCommit(cluster, isFirst ? 1_000 : 0); isFirst = false)
-      left.push(cluster.view.held.entries)
+      left.push(cluster.view.rowCounts.entries)
     expect(left.length).toBeGreaterThan(1)
     expect(left.at(-1)).toBe(0)
     expect(left.slice(0, -1).every((entries) => entries > 0)).toBe(true)

@@ -1,7 +1,7 @@
 import type { TimeBudget } from '../../proto/util/time-budget.ts'
 import { DamagedRowError, type ReadView, unlessDamaged } from '../store/index.ts'
-import { Interrupted } from './heads.ts'
 import type { Layers } from './layers.ts'
+import { Interrupted } from './metadata-cache.ts'
 import type { ExecutorOptions } from './options.ts'
 import { markedForDeletion } from './owner-deletion.ts'
 import { entryBytes } from './size.ts'
@@ -36,7 +36,7 @@ export class KeyExpiry {
   findExpired(view: ReadView, timeMs: number | null): void {
     this.#dueMs = null
     this.#quietRevision = null
-    if (timeMs === null || !view.expires) return
+    if (timeMs === null || !view.hasUsedExpiry) return
     if (!hasExpiring(view, timeMs + SOON_MS)) this.#quietRevision = view.revision
     else if (hasExpiring(view, timeMs)) this.#dueMs = timeMs
   }
@@ -46,7 +46,7 @@ export class KeyExpiry {
    * short TTL, so we trust the last check only until the revision changes.
    */
   isQuiet(view: ReadView): boolean {
-    return !view.expires || view.revision === this.#quietRevision
+    return !view.hasUsedExpiry || view.revision === this.#quietRevision
   }
 
   /**
@@ -66,7 +66,7 @@ export class KeyExpiry {
     const { building, markedOwners } = layers
     const revision = building.revision + 1
     const markedBefore = [...markedOwners]
-    layers.heads.resetBudget(options.headsBytesMax)
+    layers.metadata.resetBudget(options.metadataBytesMax)
     try {
       deleteExpired(layers, dueMs, revision, options, budget.renew())
     } catch (error) {

@@ -11,7 +11,7 @@ import {
   type ReadView,
   type ReplacedEntry,
 } from '../store/index.ts'
-import { Heads } from './heads.ts'
+import { MetadataCache } from './metadata-cache.ts'
 import type { Respond, Response } from './requests.ts'
 import { FIELD_BYTES, NUMBER_BYTES } from './size.ts'
 
@@ -182,7 +182,7 @@ export function resultBytes(result: Uint8Array): number {
  */
 export class Layers implements ProgramView {
   readonly view: ReadView
-  readonly heads: Heads
+  readonly metadata: MetadataCache
   readonly #markedOwners = new Set<string>()
   #chosen: Layer[] = []
   #flight: Layer | null
@@ -205,7 +205,7 @@ export class Layers implements ProgramView {
    */
   constructor(view: ReadView, slot: number, reproposed: Uint8Array | null) {
     this.view = view
-    this.heads = new Heads(view)
+    this.metadata = new MetadataCache(view)
     this.#flight = reproposed === null ? null : Layer.decode(reproposed, slot, view)
     const below = this.#flight ?? view
     this.#building = new Layer(below.revision, below.timeMs)
@@ -233,12 +233,12 @@ export class Layers implements ProgramView {
   }
 
   /** The newest layer that contains changes and is not yet known to be chosen; null if there is none. */
-  get unsettled(): Layer | null {
+  get newestUnchosen(): Layer | null {
     return this.#building.count > 0 ? this.#building : this.#flight
   }
 
   /**
-   * Starts tracking whether a read depends on unchosen layers (see `seen`). Call this before running a read-only
+   * Starts tracking whether a read depends on unchosen layers (see `layerReadAwaits`). Call this before running a read-only
    * program.
    */
   beginRead(): void {
@@ -251,9 +251,9 @@ export class Layers implements ProgramView {
    * Without this wait, the read could reveal changes that never commit. The read could also be stale, because a
    * follower may report a commit to a client before the leader learns of the commit.
    */
-  get seen(): Layer | null {
+  get layerReadAwaits(): Layer | null {
     const mayDepend = [this.#building, this.#flight].some((layer) => layer?.changesRules || layer?.isLearnedByAll)
-    return this.#hasReadUnchosen || mayDepend ? this.unsettled : null
+    return this.#hasReadUnchosen || mayDepend ? this.newestUnchosen : null
   }
 
   /**
@@ -284,9 +284,9 @@ export class Layers implements ProgramView {
     return this.view.isLost?.(key) === true && this.changed(key) === undefined
   }
 
-  /** Like `get`, for a caller that does not need the value. See `Heads`. */
+  /** Like `get`, for a caller that does not need the value. See `MetadataCache`. */
   head(key: string): PatchEntry | undefined {
-    return this.changed(key) ?? this.heads.get(key)
+    return this.changed(key) ?? this.metadata.get(key)
   }
 
   /** Returns the latest entry of a key in the layers, or undefined if no layer has changed the key. */
@@ -322,7 +322,7 @@ export class Layers implements ProgramView {
    * lookup.
    */
   get owned(): ProgramView['owned'] {
-    if (!this.view.expires && !this.fromTop.some(({ hasOwners }) => hasOwners)) return undefined
+    if (!this.view.hasUsedExpiry && !this.fromTop.some(({ hasOwners }) => hasOwners)) return undefined
     return (owner, from) => (from === undefined ? this.#owned(owner) : this.#ownedFrom(owner, from))
   }
 
@@ -350,7 +350,7 @@ export class Layers implements ProgramView {
   /** Puts an entry into the layer being built. */
   put(key: string, entry: PatchEntry): void {
     this.#building.put(key, entry)
-    this.heads.invalidate(key)
+    this.metadata.invalidate(key)
     this.#trackMark(key, entry)
     if (entry.value !== null) this.#gaps.fill(key)
   }

@@ -16,11 +16,11 @@ import { checkAdminAccess } from './access.ts'
 import { checkFeature } from './features.ts'
 import type { ChangeContext } from './host.ts'
 import type { Layers } from './layers.ts'
+import type { LeaderState } from './leader-state.ts'
 import { overloadedFailure } from './refusals.ts'
 import { type Failure, failed, type Respond, type Result } from './requests.ts'
 import { checkNotRestoring } from './restore.ts'
 import { entryBytes } from './size.ts'
-import type { Term } from './term.ts'
 
 /** New values for the two entries that store a module: its summary and its full contents. Null deletes an entry. */
 interface Change {
@@ -36,29 +36,29 @@ interface Change {
  * response contains a list of encoded modules (see `ModulesResponse`).
  */
 export function manageModules(
-  term: Term,
+  leaderState: LeaderState,
   request: ModuleRequest,
   caller: Caller | undefined,
   respond: Respond,
   context: ChangeContext,
 ): void {
-  const { layers, tokens, reads } = term
+  const { layers, tokens, reads } = leaderState
   const decision =
-    checkAdminAccess(tokens, caller, context) ?? checkNotRestoring(term) ?? decide(layers, request, context)
-  if (decision.type !== 'change') return reads.add(respond, decision, layers.unsettled)
+    checkAdminAccess(tokens, caller, context) ?? checkNotRestoring(leaderState) ?? decide(layers, request, context)
+  if (decision.type !== 'change') return reads.add(respond, decision, layers.newestUnchosen)
   const { name, summary, whole, isTyped } = decision
   const [summaryKey, wholeKey] = keysOfModule(name)
   const bytes =
     entryBytes(summaryKey, summary) + entryBytes(wholeKey, whole) + (isTyped ? entryBytes(TYPES_KEY, true) : 0)
   const { building } = layers
-  if (building.bytes + bytes > context.batchBytesMax) return reads.add(respond, BATCH_FULL, layers.unsettled)
+  if (building.bytes + bytes > context.batchBytesMax) return reads.add(respond, BATCH_FULL, layers.newestUnchosen)
   building.revision += 1
   building.bytes += bytes
   building.count += 1
   layers.put(summaryKey, { revision: building.revision, version: 0, value: summary })
   layers.put(wholeKey, { revision: building.revision, version: 0, value: whole })
   if (isTyped) layers.put(TYPES_KEY, { revision: building.revision, version: 0, value: true })
-  term.modules.delete(name)
+  leaderState.modules.delete(name)
   building.answers.push({ respond, response: listing(layers, [summary]) })
 }
 

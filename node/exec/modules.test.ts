@@ -209,13 +209,13 @@ describe('a call by name', () => {
   })
 
   it('needs a session unless it is read-only, in which case it cannot write and leaves no record', async () => {
-    const { sessions } = leader.view.held
+    const { sessions } = leader.view.rowCounts
     expect(await send({ ...requestOf('call bank.total'), session: 'r1' })).toMatchObject({
       code: 'protocol_error',
     })
     expect(await send({ ...requestOf('readonly call bank.total'), session: 'r1' })).toMatchObject(COMMITTED)
     expect(await run('readonly call bank.add', { cents: 5n })).toMatchObject({ code: 'protocol_error' })
-    expect(leader.view.held.sessions).toBe(sessions)
+    expect(leader.view.rowCounts.sessions).toBe(sessions)
   })
 
   it('needs a grant, whatever keys the token may use and whether or not the program exists', async () => {

@@ -48,10 +48,10 @@ export interface ExecutorOptions {
    */
   readonly turnMsMax: number
   /**
-   * Maximum number of bytes that metadata lookups may read per event loop turn (see `Heads`). Default 8 MiB. Looking up
+   * Maximum number of bytes that metadata lookups may read per event loop turn (see `MetadataCache`). Default 8 MiB. Looking up
    * a key's metadata also loads its whole value, and that work does not count toward `costMax`.
    */
-  readonly headsBytesMax: number
+  readonly metadataBytesMax: number
   /**
    * Maximum total size of one batch's responses. A transaction whose response does not fit waits for the next batch.
    * Default 16 MiB.
@@ -131,7 +131,7 @@ export const DEFAULT_EXECUTOR_OPTIONS: ExecutorOptions = {
   readsMax: 10_000,
   readsBytesMax: 32 * MiB,
   turnMsMax: 10,
-  headsBytesMax: 8 * MiB,
+  metadataBytesMax: 8 * MiB,
   answersBytesMax: 16 * MiB,
   programCacheBytes: 40 * MiB,
   resultBytesMax: 64 * KiB,

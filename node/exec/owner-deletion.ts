@@ -6,7 +6,7 @@ import { BEING_DELETED_EXPIRY } from '../../lang/keys.ts'
 // marked owner or its keys waits for the deletion to finish, and then runs again.
 
 import type { ProgramView, ViewEntry, Written } from '../../lang/index.ts'
-import { Interrupted } from './heads.ts'
+import { Interrupted } from './metadata-cache.ts'
 
 /**
  * Builds the write that marks an owner key, such as a lease, as "being deleted". The mark is a special expiry time. The

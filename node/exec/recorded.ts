@@ -1,37 +1,37 @@
 import { reasonOf } from '../shared/reason.ts'
 import type { ExecutionContext } from './host.ts'
 import type { Layer } from './layers.ts'
+import type { LeaderState } from './leader-state.ts'
 import { failed, RETRY_RESPONSE, type Respond, type Response } from './requests.ts'
 import { decodeResult } from './results.ts'
 import { lookUp } from './sessions.ts'
-import type { Term } from './term.ts'
 
 /**
  * Answers a retried request from the results recorded in its session, so that the request does not run twice. Returns
  * true if a response was sent or queued, in which case the caller must not execute the request.
  */
 export function tryAnswerFromRecord(
-  term: Term,
+  leaderState: LeaderState,
   session: string,
   number: number,
   respond: Respond,
   context: ExecutionContext,
 ): boolean {
-  const known = lookUp(term.layers, session, number)
+  const known = lookUp(leaderState.layers, session, number)
   switch (known.type) {
     case 'new':
       return false
     case 'recorded': {
-      answerFromRecord(term, known.result, known.layer, respond, context)
+      answerFromRecord(leaderState, known.result, known.layer, respond, context)
       return true
     }
     // The next two cases reject the request based on session state that could be stale or uncommitted. The rejection
     // therefore waits in the read queue until our leadership is confirmed and the state is committed.
     case 'settled':
-      term.reads.add(respond, SETTLED, term.layers.unsettled)
+      leaderState.reads.add(respond, SETTLED, leaderState.layers.newestUnchosen)
       return true
     case 'expired':
-      term.reads.add(respond, EXPIRED, term.layers.unsettled)
+      leaderState.reads.add(respond, EXPIRED, leaderState.layers.newestUnchosen)
       return true
     default:
       return known satisfies never
@@ -39,7 +39,7 @@ export function tryAnswerFromRecord(
 }
 
 function answerFromRecord(
-  term: Term,
+  leaderState: LeaderState,
   result: Uint8Array,
   layer: Layer | null,
   respond: Respond,
@@ -53,10 +53,10 @@ function answerFromRecord(
     if (layer.answersBytes + bytes > options.answersBytesMax) return answer(respond, RETRY_RESPONSE)
     layer.answersBytes += bytes
     layer.answers.push({ respond, response: decodeRecorded(result) })
-  } else if (!term.established) {
-    if (term.heldBytes + bytes > options.answersBytesMax) return answer(respond, RETRY_RESPONSE)
-    term.heldBytes += bytes
-    term.held.push({ respond, response: decodeRecorded(result) })
+  } else if (!leaderState.established) {
+    if (leaderState.heldBytes + bytes > options.answersBytesMax) return answer(respond, RETRY_RESPONSE)
+    leaderState.heldBytes += bytes
+    leaderState.held.push({ respond, response: decodeRecorded(result) })
   } else answer(respond, decodeRecorded(result))
 }
 

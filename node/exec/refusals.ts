@@ -1,8 +1,8 @@
 import { isOfKind } from '../codec/session-name.ts'
+import type { LeaderState } from './leader-state.ts'
 import { isRead, type Work, type WorkQueue } from './queue.ts'
 import { type Failure, failed, type Request } from './requests.ts'
 import { parameterFailure } from './run.ts'
-import type { Term } from './term.ts'
 
 /** The leader as reported to clients. */
 export interface Leader {
@@ -56,20 +56,20 @@ const DEADLINE_FRACTION_MAX = 0.5
  * `waitMsMax` and finish within half the time left until its deadline.
  */
 export function checkExpectedWait(
-  term: Term,
+  leaderState: LeaderState,
   queue: WorkQueue,
   { session, deadlineMs }: Request,
   waitMsMax: number,
   nowMs: number,
 ): Failure | null {
-  const executed = term.unanswered
+  const executed = leaderState.unanswered
   const waiting = queue.ahead(session)
   if (executed + queue.length === 0) {
-    term.pace.begin(nowMs)
+    leaderState.pace.begin(nowMs)
     return null
   }
-  const waitMs = term.pace.expectedMs(waiting)
-  const answerMs = term.pace.expectedMs(executed + waiting)
+  const waitMs = leaderState.pace.expectedMs(waiting)
+  const answerMs = leaderState.pace.expectedMs(executed + waiting)
   if (waitMs <= waitMsMax && answerMs <= Math.max(0, deadlineMs - nowMs) * DEADLINE_FRACTION_MAX) return null
   return overloadedFailure(`the queued requests will take about ${Math.ceil(answerMs)} ms`, answerMs)
 }

@@ -247,7 +247,7 @@ describe('restoring a backup', () => {
         cluster.choose()
         cluster.mergeAll()
       }
-      return cluster.view.held.sessions
+      return cluster.view.rowCounts.sessions
     }
     expect(expire()).toBe(1)
     expect(submitChunk(cluster, chunk(2, 4))).toBe(4)

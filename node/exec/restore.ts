@@ -9,11 +9,11 @@ import { decodePatch, type Patch } from '../store/index.ts'
 import { checkEntryFeatures, checkFeature, mayTrackCreation } from './features.ts'
 import type { ChangeContext } from './host.ts'
 import type { Layers } from './layers.ts'
+import type { LeaderState } from './leader-state.ts'
 import { overloadedFailure } from './refusals.ts'
 import { type Failure, failed, type Respond, type Response } from './requests.ts'
 import { isRestoreInProgress, type Restore, recordRestore } from './restore-record.ts'
 import { entryBytes } from './size.ts'
-import type { Term } from './term.ts'
 import { FIRST_UNRECORDED } from './unrecorded.ts'
 
 /** A run of consecutive backup entries, in key order. */
@@ -62,9 +62,9 @@ const RESTORE_RETRY_MS = 1_000
  *
  * The first chunk is accepted only if the cluster contains no entries and no modules.
  */
-export function restoreChunk(term: Term, chunk: RestoreChunk, respond: Respond, limits: Limits): void {
-  const { layers, restore: latest } = term
-  const answer = (response: Response): void => term.reads.add(respond, response, layers.unsettled)
+export function restoreChunk(leaderState: LeaderState, chunk: RestoreChunk, respond: Respond, limits: Limits): void {
+  const { layers, restore: latest } = leaderState
+  const answer = (response: Response): void => leaderState.reads.add(respond, response, layers.newestUnchosen)
   const { backup, entries, from } = chunk
   const current = latest !== null && isRestoreInProgress(latest) ? latest : null
   const patch = decodeChunk(chunk)
@@ -111,17 +111,17 @@ export function restoreChunk(term: Term, chunk: RestoreChunk, respond: Respond, 
   building.revision += 1
   building.timeMs = Math.max(building.timeMs, patch.timeMs)
   building.bytes += bytes
-  const isTracked = mayTrackCreation(layers.view, limits.memberBelow)
+  const storesCreation = mayTrackCreation(layers.view, limits.memberBelow)
   for (const [key, { created, ...entry }] of patch.entries) {
-    const kept = created === undefined || !isTracked ? entry : { ...entry, created }
+    const kept = created === undefined || !storesCreation ? entry : { ...entry, created }
     layers.put(key === ACCESS_KEY ? RESTORED_ACCESS_KEY : key, kept)
   }
   // This batch cannot be split into the original transactions, because a backup contains only the last write to each
   // key.
   building.isWhole = false
   const restored = from + patch.entries.size
-  if (isLast) activateRestoredTokens(term)
-  term.restore = recordRestore(building, current, { backup, entries, restored, undoing: false })
+  if (isLast) activateRestoredTokens(leaderState)
+  leaderState.restore = recordRestore(building, current, { backup, entries, restored, undoing: false })
   building.answers.push({ respond, response: progressResponse(restored, building.revision) })
 }
 
@@ -129,9 +129,9 @@ export function restoreChunk(term: Term, chunk: RestoreChunk, respond: Respond, 
  * Deletes the next group of entries written by an unfinished restore, and responds with the number that remain. Once
  * none remain, programs can run again.
  */
-export function undoRestore(term: Term, respond: Respond, { batchBytesMax }: Limits): void {
-  const { layers, restore: latest } = term
-  const answer = (response: Response): void => term.reads.add(respond, response, layers.unsettled)
+export function undoRestore(leaderState: LeaderState, respond: Respond, { batchBytesMax }: Limits): void {
+  const { layers, restore: latest } = leaderState
+  const answer = (response: Response): void => leaderState.reads.add(respond, response, layers.newestUnchosen)
   if (latest === null || !isRestoreInProgress(latest)) {
     // If the restore is already undone, report success again, because the previous response may have been lost.
     return answer(latest?.undoing === true ? progressResponse(0, layers.revision) : NOTHING_TO_UNDO)
@@ -151,7 +151,7 @@ export function undoRestore(term: Term, respond: Respond, { batchBytesMax }: Lim
   building.isWhole = false
   for (const key of keys) layers.put(key, { revision: building.revision, version: 0, value: null })
   const restored = keys.length < UNDO_KEYS_PER_STEP ? 0 : Math.max(0, latest.restored - keys.length)
-  term.restore = recordRestore(building, latest, { ...latest, restored, undoing: true })
+  leaderState.restore = recordRestore(building, latest, { ...latest, restored, undoing: true })
   building.answers.push({ respond, response: progressResponse(restored, building.revision) })
 }
 
@@ -167,7 +167,7 @@ function* restoredKeys(layers: Layers): Iterable<string> {
 }
 
 /** Returns a failure if a restore is in progress, and null otherwise. Programs cannot run during a restore. */
-export function checkNotRestoring({ restore }: Pick<Term, 'restore'>): Failure | null {
+export function checkNotRestoring({ restore }: Pick<LeaderState, 'restore'>): Failure | null {
   if (restore === null || !isRestoreInProgress(restore)) return null
   const { restored, entries, undoing } = restore
   const state = undoing
@@ -272,13 +272,13 @@ function restoredTokensBytes(layers: Layers, patch: Patch): number {
 }
 
 /** Activates the backup's tokens once the restore is complete, unless the cluster already has tokens. */
-function activateRestoredTokens(term: Term): void {
-  const { layers } = term
+function activateRestoredTokens(leaderState: LeaderState): void {
+  const { layers } = leaderState
   const { value = null } = layers.get(RESTORED_ACCESS_KEY) ?? {}
   if (value === null) return
   const { revision } = layers.building
   layers.put(RESTORED_ACCESS_KEY, { revision, version: 0, value: null })
-  if (term.tokens !== null) return
+  if (leaderState.tokens !== null) return
   layers.put(ACCESS_KEY, { revision, version: 0, value })
-  term.tokens = Tokens.decode(value)
+  leaderState.tokens = Tokens.decode(value)
 }

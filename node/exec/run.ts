@@ -14,7 +14,7 @@ import { withSubject } from '../codec/result.ts'
 import { queryBytes } from '../history/index.ts'
 import { reasonOf } from '../shared/reason.ts'
 import { DamagedRowError, StoreError } from '../store/index.ts'
-import { Interrupted } from './heads.ts'
+import { Interrupted } from './metadata-cache.ts'
 import { type Failure, failed, type Request, type Result } from './requests.ts'
 import { entryBytes } from './size.ts'
 

@@ -188,10 +188,10 @@ test('an idle leader drops client sessions after an hour, and one-request sessio
   expect(cluster.executor.hasBatch).toBe(false)
   cluster.advanceTime(1)
   cluster.decree()
-  expect(cluster.view.held).toMatchObject({ sessions: 1, expiredSessions: 2 })
+  expect(cluster.view.rowCounts).toMatchObject({ sessions: 1, expiredSessions: 2 })
   cluster.advanceTime(3_000_000)
   cluster.decree()
-  expect(cluster.view.held).toMatchObject({ sessions: 0, expiredSessions: 3 })
+  expect(cluster.view.rowCounts).toMatchObject({ sessions: 0, expiredSessions: 3 })
   expect(cluster.executor.hasBatch).toBe(false)
   const expired = cluster.run(session, 1, 'put b B')
   cluster.confirm()
@@ -231,7 +231,7 @@ test('a session that was used after being found idle is not dropped, even once t
   cluster.decree()
   cluster.advanceTime(0)
   expect(cluster.propose()).toBe(false)
-  expect(cluster.view.held.sessions).toBe(1)
+  expect(cluster.view.rowCounts.sessions).toBe(1)
 })
 
 test('a session counts as expired as soon as a pending batch drops it', () => {
@@ -253,10 +253,10 @@ test('each batch drops a limited number of sessions and leaves the rest for late
   cluster.advanceTime(600_001)
   cluster.run('m1', 1, 'put a A')
   cluster.decree()
-  expect(cluster.view.held.expiredSessions).toBe(3)
+  expect(cluster.view.rowCounts.expiredSessions).toBe(3)
   cluster.run('m2', 1, 'put a A')
   cluster.decree()
-  expect(cluster.view.held).toMatchObject({ expiredSessions: 5, sessions: 2 })
+  expect(cluster.view.rowCounts).toMatchObject({ expiredSessions: 5, sessions: 2 })
 })
 
 test('sessions are dropped as fast as they are opened', () => {
@@ -271,7 +271,7 @@ test('sessions are dropped as fast as they are opened', () => {
     // A dropped session leaves a tombstone. A real store eventually removes those, so do the same here.
     for (const [id, { dropped }] of cluster.view.sessions) if (dropped) cluster.view.sessions.delete(id)
   }
-  expect(cluster.view.held.sessions).toBeLessThan((perCall * calls) / 3)
+  expect(cluster.view.rowCounts.sessions).toBeLessThan((perCall * calls) / 3)
 })
 
 /** Creates a cluster in which session `s1` has reached its limit of two recorded results. */

@@ -72,10 +72,10 @@ describe('a leader with full storage', () => {
   })
 
   it('does not record a rejection in a one-request session, so the request can be retried', async () => {
-    const { sessions } = leader.view.held
+    const { sessions } = leader.view.rowCounts
     const own = () => ask({ type: 'program', text: 'put "c" 1;', parameters: new Map() }, 'xown', 1)
     expect(await own()).toMatchObject({ code: 'overloaded', outcome: 'none', retryAfterMs: 1_000 })
-    expect(leader.view.held.sessions).toBe(sessions)
+    expect(leader.view.rowCounts.sessions).toBe(sessions)
     leader.executor.shortage = null
     expect(await own()).toMatchObject({ type: 'committed' })
   })

@@ -130,7 +130,7 @@ describe('a turn of the event loop', () => {
     for (const left of [6, 2, 0]) {
       cluster.advanceTime(1_000)
       cluster.decree()
-      expect(cluster.view.held.entries).toBe(left)
+      expect(cluster.view.rowCounts.entries).toBe(left)
     }
   })
 
@@ -197,7 +197,7 @@ describe('work that is not charged for value size', () => {
    * turn.
    */
   async function filled(lifetime = ''): Promise<TestLeader> {
-    const leader = await createTestLeader({ headsBytesMax: 5_000, turnMsMax: 1 })
+    const leader = await createTestLeader({ metadataBytesMax: 5_000, turnMsMax: 1 })
     leader.submit(`put "owner" 1 ttl 1s; for i in range(20) { put ("k" + str(i)) ${VALUE} ${lifetime}; }`)
     await leader.decree()
     return leader
@@ -272,7 +272,7 @@ describe('work that is not charged for value size', () => {
   test('is spread over turns for an expired owner, which is still deleted together with its keys', async () => {
     const leader = await filled('ttl "owner"')
     const counts = new Set<number>()
-    const isDone = (): boolean => counts.add(leader.view.held.entries).has(0)
+    const isDone = (): boolean => counts.add(leader.view.rowCounts.entries).has(0)
     const act = (): void => {
       leader.wallClockMs += 2_000
     }

@@ -1,8 +1,8 @@
 import { isOfKind, sessionId } from '../codec/session-name.ts'
 import type { ExecutionContext } from './host.ts'
+import type { LeaderState } from './leader-state.ts'
 import { tryAnswerFromRecord } from './recorded.ts'
 import { failed, type Request, type Respond } from './requests.ts'
-import type { Term } from './term.ts'
 
 /**
  * Handles requests from callers with read-only access tokens. These callers must not be able to use up disk space, so
@@ -22,10 +22,10 @@ import type { Term } from './term.ts'
 export const FIRST_UNRECORDED = 900_000_000_000_000
 
 /** Opens a session for a read-only caller without storing anything. */
-export function openUnrecorded({ reads, layers }: Term, respond: Respond): boolean {
+export function openUnrecorded({ reads, layers }: LeaderState, respond: Respond): boolean {
   // Assign each caller a different session number, because the leader schedules requests round-robin by session. An
   // occasional duplicate number affects fairness but not correctness.
-  reads.add(respond, { type: 'opened', session: FIRST_UNRECORDED + reads.arrived }, layers.unsettled)
+  reads.add(respond, { type: 'opened', session: FIRST_UNRECORDED + reads.arrived }, layers.newestUnchosen)
   return true
 }
 
@@ -37,33 +37,33 @@ export function openUnrecorded({ reads, layers }: Term, respond: Respond): boole
  * new requests fail with `session_expired`.
  */
 export function tryAnswerWithoutRunning(
-  term: Term,
+  leaderState: LeaderState,
   request: Request,
   respond: Respond,
   context: ExecutionContext,
 ): boolean {
   const { session, number } = request
   if (isUnrecorded(session)) return false
-  if (tryAnswerFromRecord(term, session, number, respond, context)) return true
+  if (tryAnswerFromRecord(leaderState, session, number, respond, context)) return true
   // The caller is read-only, so the program will fail if it tries to write. In a single-request session, we can rely on
   // that failure and let the program run. In a client session, we report the session as expired instead, because a
   // rejected request must never succeed on retry.
   if (!isOfKind('client', session)) return false
-  term.reads.add(respond, WRITE_ACCESS_LOST, term.layers.unsettled)
+  leaderState.reads.add(respond, WRITE_ACCESS_LOST, leaderState.layers.newestUnchosen)
   return true
 }
 
 /** Reports the outcome of an earlier request to a read-only caller. `number` identifies that request. */
 export function outcomeUnrecorded(
-  term: Term,
+  leaderState: LeaderState,
   { session }: Request,
   number: number,
   respond: Respond,
   context: ExecutionContext,
 ): boolean {
   const hasNoRecord = isUnrecorded(session)
-  if (!hasNoRecord && tryAnswerFromRecord(term, session, number, respond, context)) return true
-  term.reads.add(respond, hasNoRecord ? NEVER_EXECUTED : WRITE_ACCESS_LOST, term.layers.unsettled)
+  if (!hasNoRecord && tryAnswerFromRecord(leaderState, session, number, respond, context)) return true
+  leaderState.reads.add(respond, hasNoRecord ? NEVER_EXECUTED : WRITE_ACCESS_LOST, leaderState.layers.newestUnchosen)
   return true
 }
 

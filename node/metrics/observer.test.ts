@@ -16,16 +16,16 @@ let observer: Observer
 beforeEach(() => {
   nowMs = 1_000
   measured = []
-  const recorder =
+  const checkpointer =
     (what: string) =>
     (...values: readonly unknown[]): void =>
       void measured.push([what, ...values])
   const measurements: Measurements = {
-    transaction: recorder('transaction'),
-    slot: recorder('slot'),
-    sync: recorder('sync'),
-    roundTrip: recorder('roundTrip'),
-    leading: recorder('leading'),
+    transaction: checkpointer('transaction'),
+    slot: checkpointer('slot'),
+    sync: checkpointer('sync'),
+    roundTrip: checkpointer('roundTrip'),
+    leading: checkpointer('leading'),
   }
   observer = new Observer(measurements, () => nowMs)
 })

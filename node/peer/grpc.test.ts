@@ -21,7 +21,7 @@ const STRANGER = '127.9.9.9:1'
 
 const until = (condition: () => void) => vi.waitFor(condition, { timeout: 50_000, interval: 5 })
 
-function recorder() {
+function checkpointer() {
   const inbox: PeerMessage[] = []
   const unreachable: string[] = []
   const misbehaved: (readonly [address: string, why: string])[] = []
@@ -51,11 +51,11 @@ describe('incoming streams', () => {
   let server: Server
   let address: string
   let transport: PeerTransport
-  let node: ReturnType<typeof recorder>
+  let node: ReturnType<typeof checkpointer>
   let client: Client
 
   beforeEach(async () => {
-    node = recorder()
+    node = checkpointer()
     server = new Server(SERVER_OPTIONS)
     const factory = grpcPeers(server)
     address = await listen(server)
@@ -185,7 +185,7 @@ describe('outgoing streams', () => {
   let address: string
   let transport: PeerTransport
   let server: Server
-  let node: ReturnType<typeof recorder>
+  let node: ReturnType<typeof checkpointer>
 
   /** How the fake peer handles a stream. */
   let handleStream: (call: ServerDuplexStream<PeerFrame, object>) => void
@@ -196,7 +196,7 @@ describe('outgoing streams', () => {
       exchange: (call: ServerDuplexStream<PeerFrame, object>) => handleStream(call),
     })
     address = await listen(stranger)
-    node = recorder()
+    node = checkpointer()
     server = new Server(SERVER_OPTIONS)
     transport = grpcPeers(server)(await listen(server), node.events)
   })

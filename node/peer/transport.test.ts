@@ -23,7 +23,7 @@ interface TestNode {
   stop(): Promise<void>
 }
 
-function recorder() {
+function checkpointer() {
   const inbox: PeerMessage[] = []
   const unreachable: string[] = []
   const misbehaved: string[] = []
@@ -45,7 +45,7 @@ function overMemory(): Network {
   let next = 0
   return {
     start: async (address = `memory:${++next}`) => {
-      const { events, ...recorded } = recorder()
+      const { events, ...recorded } = checkpointer()
       const transport = (await connectPeers(network, address)).peers(address, events)
       return { address, transport, ...recorded, stop: () => transport.close() }
     },
@@ -55,7 +55,7 @@ function overMemory(): Network {
 function overGrpc(): Network {
   return {
     start: async (address) => {
-      const { events, ...recorded } = recorder()
+      const { events, ...recorded } = checkpointer()
       const server = new Server(SERVER_OPTIONS)
       const factory = grpcPeers(server)
       const own = await listen(server, address)
@@ -263,7 +263,7 @@ describe.each([
 
 test('an isolated node and its peers see each other as unreachable until the partition heals', async () => {
   const network = new DividedNetwork(createMemoryNetwork())
-  const [a, b] = [recorder(), recorder()]
+  const [a, b] = [checkpointer(), checkpointer()]
   const atA = (await connectPeers(network, 'a')).peers('a', a.events)
   const atB = (await connectPeers(network, 'b')).peers('b', b.events)
   atA.send('b', heartbeat(1))
@@ -280,7 +280,7 @@ test('an isolated node and its peers see each other as unreachable until the par
 
 test('unreadable messages are reported once per sender and otherwise ignored', async () => {
   const network = createMemoryNetwork()
-  const a = recorder()
+  const a = checkpointer()
   ;(await connectPeers(network, 'a')).peers('a', a.events)
   const stranger = await network.connect('stranger', { received: () => undefined, unreachable: () => undefined })
   const hello = { protocolVersion: 99, address: 'stranger', liveness: false }

@@ -5,12 +5,12 @@ import {
   changeTokens,
   DEFAULT_EXECUTOR_OPTIONS,
   failed,
+  type LeaderState,
   manageModules,
   RESTORED_ACCESS_KEY,
   type Respond,
   type RestoreChunk,
   restoreChunk,
-  type Term,
   type TokenRequest,
   undoRestore,
 } from '../exec/index.ts'
@@ -35,7 +35,7 @@ export function tokensTask(request: TokenRequest, caller: Caller, respond: Respo
   return {
     // There is nothing to prefetch, because every batch already fetches the access tokens.
     keys: [],
-    change: (term) => changeTokens(term, request, caller, respond, contextOf(term)),
+    change: (leaderState) => changeTokens(leaderState, request, caller, respond, contextOf(leaderState)),
     deadlineMs: performance.now() + TASK_TIMEOUT_MS,
     failed: (why) => respond(failed('internal', `Database error: ${why}.`, 'unknown')),
   }
@@ -46,7 +46,8 @@ export function modulesTask(request: ModuleRequest, caller: Caller | undefined, 
   return {
     keys: [],
     needsTypes: request.type === 'deploy' && request.typedModule !== undefined,
-    change: (term, outdated) => manageModules(term, request, caller, respond, contextOf(term, outdated)),
+    change: (leaderState, outdated) =>
+      manageModules(leaderState, request, caller, respond, contextOf(leaderState, outdated)),
     deadlineMs: performance.now() + TASK_TIMEOUT_MS,
     failed: (why) => respond(failed('overloaded', `Database error: ${why}.`, 'unknown')),
   }
@@ -64,16 +65,16 @@ export function restoreTask(piece: RestoreChunk | null, respond: Respond): Task 
     keys: [...keys, RESTORED_ACCESS_KEY],
     restores: true,
     needsTypes: keys.includes(TYPES_KEY),
-    change: (term, outdated) => {
-      if (piece === null) undoRestore(term, respond, contextOf(term))
-      else restoreChunk(term, piece, respond, contextOf(term, outdated))
+    change: (leaderState, outdated) => {
+      if (piece === null) undoRestore(leaderState, respond, contextOf(leaderState))
+      else restoreChunk(leaderState, piece, respond, contextOf(leaderState, outdated))
     },
     deadlineMs: performance.now() + TASK_TIMEOUT_MS,
     failed: (why) => respond(failed('overloaded', `Database error: ${why}.`, 'unknown')),
   }
 }
 
-function contextOf({ layers }: Term, outdated?: string) {
+function contextOf({ layers }: LeaderState, outdated?: string) {
   const { batchBytesMax } = DEFAULT_EXECUTOR_OPTIONS
   const timeMs = (): number => layers.building.timeMs
   const below = outdated === undefined ? memberBelow : () => ({ address: outdated, isOutdated: true })

@@ -13,19 +13,19 @@ import {
   type HeldResponse,
   isRead,
   isRestoreInProgress,
+  LeaderState,
   NotParsed,
   type Respond,
   type Response,
   type StoredPrograms,
   sessionOfClaim,
-  Term,
   type Work,
 } from '../exec/index.ts'
 import { prefixUpperBound, successorKey } from '../shared/sorted-keys.ts'
 import { decodeSession, encodeSession, type Session } from '../store/index.ts'
 import type { Connection, Row } from './connection.ts'
-import { explore, RepeatableIds } from './explore.ts'
 import { FetchedView, FetchSet, memberBelow, NotFetched } from './fetched-view.ts'
+import { predictReads, RepeatableIds } from './predict-reads.ts'
 import { encodeValue, endsRange, entryOf, splitArrays, toBytes, toName } from './rows.ts'
 import type { Statement } from './statements.ts'
 
@@ -56,7 +56,7 @@ export interface Task {
    * Applies the change. If this method reads data that has not been fetched, it is aborted and called again later. It
    * must therefore finish all reads before it changes anything.
    */
-  change(term: Term, outdated?: string): void
+  change(leaderState: LeaderState, outdated?: string): void
   /** The task's deadline, on the same clock as request deadlines. */
   readonly deadlineMs: number
   /** Called if the change failed or its outcome is unknown. */
@@ -108,10 +108,10 @@ const PAGE_GROWTH = 4
 /** How long one batch may spend executing programs. Any remaining requests are deferred to the next batch. */
 const RUN_MS_MAX = 30
 /**
- * The default options, but without the `headsBytesMax` limit. That limit keeps slow reads from blocking the event loop.
+ * The default options, but without the `metadataBytesMax` limit. That limit keeps slow reads from blocking the event loop.
  * Here, reads are fast because the rows are already in memory.
  */
-const EXECUTOR_OPTIONS = { ...DEFAULT_EXECUTOR_OPTIONS, headsBytesMax: Number.POSITIVE_INFINITY }
+const EXECUTOR_OPTIONS = { ...DEFAULT_EXECUTOR_OPTIONS, metadataBytesMax: Number.POSITIVE_INFINITY }
 
 /**
  * Runs requests as one database transaction. The programs run in memory, on the data fetched so far. A program that
@@ -128,7 +128,7 @@ export async function transact(
   tasks: readonly Task[],
   options: BatchOptions,
 ): Promise<BatchResult> {
-  const wanted = predictReads(works, tasks, options.stored)
+  const wanted = initialFetchSet(works, tasks, options.stored)
   if (options.mayWrite) return new Batch(connection, options, false).run(works, tasks, wanted)
   try {
     return await new Batch(connection, options, true).run(works, tasks, wanted)
@@ -181,17 +181,21 @@ class Batch {
 
   async run(works: readonly Work[], tasks: readonly Task[], first: FetchSet): Promise<BatchResult> {
     await this.#begin(first, tasks)
-    const term = new Term(this.#view, 1, null, this.#options.nowMs)
-    term.established = true
-    const left = await this.#execute(term, works, tasks)
-    if (!this.#commitsEarly) await this.#writeAndCommit(term)
-    const answers = [...term.layers.building.answers, ...term.reads.takeAll(), ...this.#immediateResponses]
+    const leaderState = new LeaderState(this.#view, 1, null, this.#options.nowMs)
+    leaderState.established = true
+    const left = await this.#execute(leaderState, works, tasks)
+    if (!this.#commitsEarly) await this.#writeAndCommit(leaderState)
+    const answers = [
+      ...leaderState.layers.building.answers,
+      ...leaderState.reads.takeAll(),
+      ...this.#immediateResponses,
+    ]
     return {
       answers,
       left,
       unparsed: this.#unparsed,
-      tokens: term.tokens,
-      hasWritten: term.layers.building.entries.size > 0,
+      tokens: leaderState.tokens,
+      hasWritten: leaderState.layers.building.entries.size > 0,
     }
   }
 
@@ -212,7 +216,7 @@ class Batch {
   }
 
   /** Executes the requests and then the tasks. Returns the requests that did not fit into the batch. */
-  async #execute(term: Term, works: readonly Work[], tasks: readonly Task[]): Promise<readonly Work[]> {
+  async #execute(leaderState: LeaderState, works: readonly Work[], tasks: readonly Task[]): Promise<readonly Work[]> {
     const left: Work[] = []
     const context = this.#context()
     const deleted = new Set<string>()
@@ -220,7 +224,7 @@ class Batch {
     for (;;) {
       const { highest, revision } = this.#view
       if (this.#options.mayWrite && highest > revision) throw new RevisionCounterBehind(highest)
-      this.#deleteExpired(term, deleted)
+      this.#deleteExpired(leaderState, deleted)
       const unready: Work[] = []
       // Limit how long we block the event loop. The first request always runs, so the batch is guaranteed to make
       // progress.
@@ -228,12 +232,12 @@ class Batch {
       for (const work of waiting) {
         this.#ids.begin(work)
         try {
-          if (budget.isSpent || !execute(term, this.#withSnapshotRevision(work), this.#options.nowMs, context))
+          if (budget.isSpent || !execute(leaderState, this.#withSnapshotRevision(work), this.#options.nowMs, context))
             left.push(work)
         } catch (error) {
           if (error instanceof NotParsed) this.#unparsed.set(work, error)
           else if (error instanceof NotFetched) {
-            this.#explore(term, work)
+            this.#predictReads(leaderState, work)
             unready.push(work)
           } else throw error
         }
@@ -241,20 +245,20 @@ class Batch {
       }
       if (unready.length === 0) break
       const wanted = this.#view.takeWanted()
-      if (this.#commitsEarly) throw new NeedsMoreData(wanted.with(predictReads(works, tasks, this.#options.stored)))
+      if (this.#commitsEarly) throw new NeedsMoreData(wanted.with(initialFetchSet(works, tasks, this.#options.stored)))
       waiting = unready
       await this.#fetch(wanted)
     }
-    for (const task of tasks) await this.#runTask(term, task)
+    for (const task of tasks) await this.#runTask(leaderState, task)
     return left
   }
 
-  async #runTask(term: Term, task: Task): Promise<void> {
+  async #runTask(leaderState: LeaderState, task: Task): Promise<void> {
     const { outdated } = this.#connection.statements
     const [row] = task.needsTypes && outdated !== null ? await this.#connection.run(outdated) : []
     for (;;) {
       try {
-        return task.change(term, row && `The client of PostgreSQL's process ${row.pid}`)
+        return task.change(leaderState, row && `The client of PostgreSQL's process ${row.pid}`)
       } catch (error) {
         if (!(error instanceof NotFetched)) throw error
       }
@@ -262,14 +266,14 @@ class Batch {
     }
   }
 
-  #explore({ layers, tokens }: Term, work: Work): void {
+  #predictReads({ layers, tokens }: LeaderState, work: Work): void {
     const { request } = work
     const program = expectedProgram(work, this.#options.stored)
     if (program === null || !('parameters' in request.kind)) return
     this.#ids.begin(work)
     const caller = request.caller && tokens?.of(request.caller)?.name
     const options = { nowMs: this.#view.timeMs, uuid: () => this.#ids.next(), caller }
-    explore(program, layers, request.kind.parameters, options)
+    predictReads(program, layers, request.kind.parameters, options)
   }
 
   #context(): ExecutionContext {
@@ -364,7 +368,7 @@ class Batch {
    * first transaction to find an expired key deletes it with an ordinary write. This is safe in the middle of a batch,
    * because no request has seen the key yet.
    */
-  #deleteExpired({ layers }: Term, deleted: Set<string>): void {
+  #deleteExpired({ layers }: LeaderState, deleted: Set<string>): void {
     const expired = this.#view.expired.filter((key) => !deleted.has(key))
     if (expired.length === 0) return
     if (!this.#options.mayWrite) throw new WriteRequired('expired keys must be deleted')
@@ -378,7 +382,7 @@ class Batch {
     }
   }
 
-  async #writeAndCommit({ layers: { building }, restore }: Term): Promise<void> {
+  async #writeAndCommit({ layers: { building }, restore }: LeaderState): Promise<void> {
     const { statements } = this.#connection
     const sent: Promise<unknown>[] = []
     const restoring = restore !== null && isRestoreInProgress(restore) ? restore.session : null
@@ -451,7 +455,7 @@ function expectedProgram({ program, request: { kind } }: Work, stored: StoredPro
 const PREDICTION_MS_MAX = 20
 const PREDICTED_KEYS_MAX = 4_000
 
-function predictReads(works: readonly Work[], tasks: readonly Task[], stored: StoredPrograms): FetchSet {
+function initialFetchSet(works: readonly Work[], tasks: readonly Task[], stored: StoredPrograms): FetchSet {
   const wanted = new FetchSet()
   wanted.keys.add(ACCESS_KEY)
   // Limit the time spent predicting which keys stored programs will read. Stopping early is safe, because a missed key

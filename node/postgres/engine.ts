@@ -205,7 +205,7 @@ export class PostgresEngine implements ApiHandler, AdminHandler, Gatekeeper {
   /** Reported in the metrics. This engine has no slots, so it never lags. */
   readonly lagSlots = 0
 
-  holderOf(caller: Caller): Holder | null {
+  authenticate(caller: Caller): Holder | null {
     if (this.#tokens === null) return UNRESTRICTED_HOLDER
     const token = this.#tokens.of(caller)
     return token !== undefined && isValid(token, Date.now) ? token : null

@@ -60,9 +60,9 @@ export class FetchedView implements ReadView {
   readonly #pages = new Map<string, Page[]>()
   /** The fetched keys that expire, each with its expiry time. */
   readonly #expiring: (readonly [key: string, timeMs: number])[] = []
-  readonly expires = true
-  readonly isSecured = false
-  readonly isTracked = false
+  readonly hasUsedExpiry = true
+  readonly hasUsedTokens = false
+  readonly storesCreation = false
   /**
    * Always true, so that the executor skips checking whether every server supports modules. The check is unnecessary,
    * because storing the first module locks older servers out of the database (see `Statements.useModulesFormat`).
@@ -70,7 +70,7 @@ export class FetchedView implements ReadView {
   readonly hasModules = true
   /** Always false, so that the executor checks for outdated servers. See `Task.needsTypes`. */
   readonly hasTypes = false
-  readonly held = NOTHING_HELD
+  readonly rowCounts = NOTHING_HELD
   revision = 0
   timeMs = 0
   /** The highest revision of any fetched entry. */

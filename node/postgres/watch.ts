@@ -137,7 +137,7 @@ export function postgresWatch(
     )
   }
   /** Makes the watch check for new changes. Call this whenever a watched key may have changed. */
-  const look = (): void => {
+  const poll = (): void => {
     isDue = true
     stopWaiting?.()
   }
@@ -147,10 +147,10 @@ export function postgresWatch(
       return piece !== null || stopWaiting === null
     },
     effort: 0,
-    look,
+    poll,
     close: (): void => {
       isClosed = true
-      look()
+      poll()
     },
     read: (): Progress => {
       const next = piece

@@ -59,21 +59,21 @@ export function postgresWatches(connector: Connector) {
   const fail = (): void => refuse('The database cannot be reached.')
 
   /** Wakes the watches whose keys have changed. */
-  const look = async (): Promise<void> => {
+  const pollOnce = async (): Promise<void> => {
     const { ended, unseen } = known
     const { horizon, forgotten, rows } = await reader.read('names', [...rangeParameters(unseen), POLLED_KEYS_MAX])
     known = horizon
     const changed = rows.map(({ key }) => toName(key))
     const areAllNamed = rows.length < POLLED_KEYS_MAX && ended >= forgotten
     for (const watch of watches) {
-      if (!areAllNamed || changed.some((key) => key.startsWith(watch.prefix))) watch.look()
+      if (!areAllNamed || changed.some((key) => key.startsWith(watch.prefix))) watch.poll()
     }
   }
 
   const poll = (): void => {
     if (isPolling || watches.size === 0) return
     isPolling = true
-    look()
+    pollOnce()
       .catch(fail)
       .finally(() => {
         isPolling = false

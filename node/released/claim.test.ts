@@ -60,5 +60,5 @@ test('a request that is rejected because storage is full records no claim', asyn
   leader.executor.submit(request, (response) => responses.push(response), 0)
   await leader.decree()
   expect(responses).toMatchObject([{ code: 'overloaded' }])
-  expect(leader.view.held.sessions).toBe(0)
+  expect(leader.view.rowCounts.sessions).toBe(0)
 })

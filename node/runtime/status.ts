@@ -59,9 +59,9 @@ function changeOf(config: Config | null): NodeStatus['change'] {
 function usageStatusOf(engine: Engine, view: ReadView, nowMs: number): HeldStatus {
   const { usage, warning, ownShortage } = engine.capacity
   return {
-    ...view.held,
+    ...view.rowCounts,
     entries:
-      view.held.entries -
+      view.rowCounts.entries -
       unlessDamaged(
         () => countHiddenEntries(view),
         () => 0,
@@ -114,7 +114,7 @@ function collectionDelayOf({ core, config }: Engine, nowMs: number): HeldStatus[
 
 /** Counts the internal entries that store tokens and modules. Clients do not see these entries as keys. */
 function countHiddenEntries(view: ReadView): number {
-  const tokens = view.isSecured && view.get(ACCESS_KEY) !== undefined ? 1 : 0
+  const tokens = view.hasUsedTokens && view.get(ACCESS_KEY) !== undefined ? 1 : 0
   if (!view.hasModules) return tokens
   return (
     tokens +

@@ -16,7 +16,7 @@ import { damageIn, RewrittenError, type Store, StoreError, WriteError } from '..
 import { type AuditLog, openAuditLog } from './audit-log.ts'
 import { ClientServer, type ListenOptions } from './client-server.ts'
 import type { Extensions } from './extensions.ts'
-import { type Frontends, startFrontends } from './http-thread.ts'
+import { type Frontends, startFrontends } from './frontend-thread.ts'
 import type { ServerLog } from './log.ts'
 import { processStatus } from './process-status.ts'
 import { configureTls } from './protect.ts'

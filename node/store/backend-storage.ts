@@ -10,7 +10,7 @@ import { type QueuedWrite, type WriteLimits, writeQueue } from './write-queue.ts
 /**
  * Limits each `OpenBackend.write` call to 500 key-value pairs, because many databases restrict the size of an atomic
  * write. The budget is 100 new log records, 200 deleted log records and 200 checkpoint rows (see
- * `RecorderOptions.sliceRows`).
+ * `CheckpointerOptions.sliceRows`).
  */
 const LIMITS: WriteLimits = {
   waitingBytesMax: Number.POSITIVE_INFINITY,

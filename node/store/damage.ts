@@ -19,11 +19,11 @@ const COPIES_BYTES_MAX = 512 * 1024
 
 type AnyTable = Omit<MergedTable<{ readonly slot: number }>, 'scan'>
 
-/** The parts of the ledger that `Damage` works on. */
+/** The parts of the overlay that `Damage` works on. */
 interface Parts {
   readonly entries: Entries
   readonly sessions: Sessions
-  readonly journal: RecentDecrees
+  readonly recentDecrees: RecentDecrees
   readonly state: { readonly revision: number; readonly timeMs: number; readonly marks: Marks }
   readonly integrity: Integrity | undefined
   mergePending(): void
@@ -44,12 +44,12 @@ export class Damage {
   }
 
   #onDamage(table: Table, key: Uint8Array): void {
-    const { entries, sessions, journal } = this.#parts
+    const { entries, sessions, recentDecrees } = this.#parts
     const merged = [entries, sessions].find(({ kind }) => table === kind.table || table === kind.deleted)
     merged?.noteDamage(textOf(key))
     if (merged?.damaged.has(textOf(key)) === true) return
     // Any other row has a replacement in memory: a newer version, the node's state or its accepted decree.
-    if (table === 'journal') journal.dropDamaged(key)
+    if (table === 'journal') recentDecrees.dropDamaged(key)
     this.wantsCheckpoint = true
   }
 

@@ -2,18 +2,18 @@ import { randomBytes } from 'node:crypto'
 import type { Write } from '../core/index.ts'
 import { EVENT_LOOP, type EventLoop } from '../shared/event-loop.ts'
 import { reasonOf } from '../shared/reason.ts'
+import { Checkpointer, type CheckpointerOptions } from './checkpointer.ts'
 import { type ChunkRead, readChunk } from './chunk.ts'
 import { positionOf } from './cursor.ts'
 import { closedError, RewrittenError, StoreError, TooManySnapshotsError, unreadable, WriteError } from './errors.ts'
 import type { MergedRows } from './merged-rows.ts'
-import { Recorder, type RecorderOptions } from './recorder.ts'
 import { type StoreSnapshot, takeSnapshot } from './snapshot.ts'
 import type { OpenStorage, Storage } from './storage.ts'
 import type { IdentityWrite, ReadView, Restored, Usage } from './store.ts'
 import type { Pausable } from './tables.ts'
 import { STORE_ID_BYTES } from './wal/frame.ts'
 
-export interface DurableStoreOptions extends RecorderOptions {
+export interface DurableStoreOptions extends CheckpointerOptions {
   /** Whether `close` writes a checkpoint, so that there is no log to replay at the next startup. Default true. */
   readonly checkpointsOnClose: boolean
   /**
@@ -63,12 +63,12 @@ export async function openStore(
       newStoreId: options.newStoreId ?? (() => new Uint8Array(randomBytes(STORE_ID_BYTES))),
       failed: fail,
     }
-    const recorder = new Recorder(opened.tables, opened.log, host, options)
+    const checkpointer = new Checkpointer(opened.tables, opened.log, host, options)
     await new Promise<void>((resolve, reject) => {
       setFailureHandler((thrown) => reject(writeError(opened.tables.place, thrown)))
-      recorder.begin(resolve)
+      checkpointer.begin(resolve)
     })
-    const store = new DurableStore(opened, recorder, options, loop)
+    const store = new DurableStore(opened, checkpointer, options, loop)
     setFailureHandler((...failure) => store.fail(...failure))
     return store
   } catch (thrown) {
@@ -84,7 +84,7 @@ export async function openStore(
  * down. The next process recovers from whatever is on disk.
  */
 export class DurableStore {
-  readonly recorder: Recorder
+  readonly checkpointer: Checkpointer
   readonly restored: Restored
   readonly view: ReadView
   readonly merged: MergedRows
@@ -110,15 +110,20 @@ export class DurableStore {
   #onIdle: (() => void) | null = null
   #closing: Promise<void> | null = null
 
-  constructor(storage: OpenStorage, recorder: Recorder, options: Partial<DurableStoreOptions>, loop: EventLoop) {
+  constructor(
+    storage: OpenStorage,
+    checkpointer: Checkpointer,
+    options: Partial<DurableStoreOptions>,
+    loop: EventLoop,
+  ) {
     this.#storage = storage
     this.#place = storage.tables.place
-    this.recorder = recorder
+    this.checkpointer = checkpointer
     this.#loop = loop
     this.#options = options
-    this.restored = recorder.ledger.restored
-    this.view = recorder.ledger.view
-    this.merged = recorder.ledger.merged
+    this.restored = checkpointer.overlay.restored
+    this.view = checkpointer.overlay.view
+    this.merged = checkpointer.overlay.merged
   }
 
   /**
@@ -139,7 +144,7 @@ export class DurableStore {
         resolve()
       }
       try {
-        this.recorder.write(writes, durable, isDeferred)
+        this.checkpointer.write(writes, durable, isDeferred)
       } catch (thrown) {
         this.fail(thrown)
       }
@@ -150,7 +155,7 @@ export class DurableStore {
   flush(): void {
     if (this.#hasFailed) return
     try {
-      this.recorder.flush()
+      this.checkpointer.flush()
     } catch (thrown) {
       this.fail(thrown)
     }
@@ -184,7 +189,7 @@ export class DurableStore {
    * Keep reading until the returned cursor is empty. An empty chunk does not mark the end.
    */
   async chunk(after: number, cursor: string, bytesMax: number): Promise<ChunkRead> {
-    const { rows, view } = this.recorder.ledger
+    const { rows, view } = this.checkpointer.overlay
     return this.#read(readChunk(rows, view, after, positionOf(cursor), bytesMax))
   }
 
@@ -197,19 +202,21 @@ export class DurableStore {
    */
   async snapshot(slotMin = Number.POSITIVE_INFINITY): Promise<StoreSnapshot> {
     if (this.#closing !== null) throw closedError(this.#place)
-    const { ledger } = this.recorder
+    const { overlay } = this.checkpointer
     const take = (): StoreSnapshot => {
       if (this.#snapshots.size >= SNAPSHOTS_MAX)
         throw new TooManySnapshotsError(
           `${SNAPSHOTS_MAX} snapshots of this node's data are being read; try again later`,
         )
       const read = <T>(work: Pausable<T>): Promise<T> => this.#read(work)
-      const taken: StoreSnapshot = takeSnapshot(this.#storage.tables, ledger, read, () => this.#snapshots.delete(taken))
+      const taken: StoreSnapshot = takeSnapshot(this.#storage.tables, overlay, read, () =>
+        this.#snapshots.delete(taken),
+      )
       this.#snapshots.add(taken)
       return taken
     }
     // Take the snapshot just as the checkpoint finishes, when the tables contain exactly the checkpointed state.
-    return ledger.storedThrough < slotMin ? this.#checkpoint(take) : take()
+    return overlay.storedThrough < slotMin ? this.#checkpoint(take) : take()
   }
 
   /**
@@ -226,10 +233,10 @@ export class DurableStore {
     if (this.#detectDeletion()) void this.#saveUntilDone()
     const measure = (): Usage => {
       const { used, reusable } = this.#storage.tables.bytes()
-      const usedBytes = used + this.recorder.bytesBehind
+      const usedBytes = used + this.checkpointer.bytesBehind
       return { usedBytes, reusableBytes: reusable, ...this.#storage.measure() }
     }
-    return isSettled && this.recorder.hasUnsavedWrites ? this.#checkpoint(measure) : measure()
+    return isSettled && this.checkpointer.hasUnsavedWrites ? this.#checkpoint(measure) : measure()
   }
 
   /** Waits for the writes in progress, then releases the files and the lock. Idempotent. */
@@ -244,7 +251,7 @@ export class DurableStore {
     const error = writeError(this.#place, thrown)
     this.#hasFailed = true
     this.#terminalError ??= error
-    this.recorder.end()
+    this.checkpointer.end()
     for (const reject of this.#writing) reject(error)
     this.#writing.clear()
     this.#onIdle?.()
@@ -281,7 +288,7 @@ export class DurableStore {
     const { onDeleted } = this.#options
     if (this.#isDeleted || onDeleted === undefined || this.#storage.isDeleted?.() !== true) return false
     this.#isDeleted = true
-    this.recorder.loseLog()
+    this.checkpointer.loseLog()
     onDeleted(null)
     // The log was deleted, so the writes in progress will never finish. Wake `close` if it is waiting for them.
     this.#onIdle?.()
@@ -332,8 +339,8 @@ export class DurableStore {
     for (const prevent of this.#retryTimers) prevent()
     const { lost } = this.#storage
     await (lost === undefined ? this.#drain() : Promise.race([lost, this.#drain()]))
-    this.recorder.end()
-    await this.#storage.close(!this.#hasFailed && !this.#isDeleted && !this.recorder.hasUnsavedWrites)
+    this.checkpointer.end()
+    await this.#storage.close(!this.#hasFailed && !this.#isDeleted && !this.checkpointer.hasUnsavedWrites)
   }
 
   /** Waits for all operations in progress, then writes a final checkpoint unless `checkpointsOnClose` is false. */
@@ -348,7 +355,7 @@ export class DurableStore {
     await Promise.allSettled([...this.#reads])
     for (const snapshot of this.#snapshots) snapshot.release()
     if (this.#hasFailed) return
-    if (this.#options.checkpointsOnClose !== false && !this.#isDeleted && this.recorder.hasUnsavedWrites) {
+    if (this.#options.checkpointsOnClose !== false && !this.#isDeleted && this.checkpointer.hasUnsavedWrites) {
       // If the checkpoint fails, nothing is lost, because the log still contains all writes.
       await this.#checkpoint(() => undefined).catch(() => undefined)
       this.#detectDeletion()
@@ -363,7 +370,7 @@ export class DurableStore {
     return new Promise((resolve, reject) => {
       if (this.#hasFailed) return reject(this.#terminalError)
       this.#writing.add(reject)
-      this.recorder.checkpoint(() => {
+      this.checkpointer.checkpoint(() => {
         this.#finishOperation(reject)
         try {
           resolve(act())

@@ -24,7 +24,7 @@ const KIND: RowKind<Entry> = {
 
 const PLACEHOLDER: Entry = { slot: 0, revision: 0, version: 0, value: true }
 
-type UsedFeatures = Pick<NodeState, 'expires' | 'isSecured' | 'isTracked' | 'hasModules' | 'hasTypes'>
+type UsedFeatures = Pick<NodeState, 'hasUsedExpiry' | 'hasUsedTokens' | 'storesCreation' | 'hasModules' | 'hasTypes'>
 
 /** The table of key-value entries that results from merging the chosen decrees. */
 export class Entries extends MergedTable<Entry> {
@@ -32,20 +32,20 @@ export class Entries extends MergedTable<Entry> {
   readonly #gaps = new Gaps()
   /**
    * The optional features that the store has ever used:
-   * - `isSecured`: access tokens.
-   * - `isTracked`: entries with a `created` or `owner` field.
+   * - `hasUsedTokens`: access tokens.
+   * - `storesCreation`: entries with a `created` or `owner` field.
    * - `hasModules`: modules.
    * - `hasTypes`: modules that need `FEATURES.types`.
    */
-  readonly had: { isSecured: boolean; isTracked: boolean; hasModules: boolean; hasTypes: boolean }
+  readonly had: { hasUsedTokens: boolean; storesCreation: boolean; hasModules: boolean; hasTypes: boolean }
 
   /** `used` lists the features that the store has ever used; see `NodeState`. */
   constructor(tables: Pick<Tables, 'place' | 'get' | 'scan' | 'scanBack' | 'count'>, marks: Marks, used: UsedFeatures) {
     super(tables, KIND, marks)
-    this.expiries = new Expiries(tables, used.expires)
+    this.expiries = new Expiries(tables, used.hasUsedExpiry)
     this.had = {
-      isSecured: used.isSecured,
-      isTracked: used.isTracked,
+      hasUsedTokens: used.hasUsedTokens,
+      storesCreation: used.storesCreation,
       hasModules: used.hasModules,
       hasTypes: used.hasTypes,
     }
@@ -61,10 +61,10 @@ export class Entries extends MergedTable<Entry> {
 
   /** Records which optional features an entry uses. Called as soon as the entry's decree is chosen. */
   noteFeatures(key: string, entry: Omit<Entry, 'slot'>): void {
-    if (key === ACCESS_KEY) this.had.isSecured = true
+    if (key === ACCESS_KEY) this.had.hasUsedTokens = true
     if (isModuleKey(key)) this.had.hasModules = true
     if (key === TYPES_KEY) this.had.hasTypes = true
-    if (entry.created !== undefined || entry.owner !== undefined) this.had.isTracked = true
+    if (entry.created !== undefined || entry.owner !== undefined) this.had.storesCreation = true
     if (lifetimeOf(entry) !== undefined) this.expiries.isUsed = true
   }
 

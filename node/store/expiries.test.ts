@@ -30,8 +30,8 @@ class Node {
   #checkpoint: Iterator<unknown> | null = null
 
   #open(): Entries {
-    const expires = this.tables.get('expiries', Buffer.from('present')) !== undefined
-    return new Entries(this.tables, NO_MARKS, { ...NO_FEATURES_USED, expires })
+    const hasUsedExpiry = this.tables.get('expiries', Buffer.from('present')) !== undefined
+    return new Entries(this.tables, NO_MARKS, { ...NO_FEATURES_USED, hasUsedExpiry })
   }
 
   write(...args: Parameters<Entries['merge']>): void {
@@ -134,7 +134,7 @@ test('rebuilds the index after an older version has dropped its table', () => {
   node.checkpoint(0, true)
   const rows = [...node.tables.scan('expiries', Buffer.from(''), Buffer.from(''))]
   node.tables.apply(rows.map(({ key }) => ({ table: 'expiries', key, value: null })))
-  const entries = new Entries(node.tables, NO_MARKS, { ...NO_FEATURES_USED, expires: true })
+  const entries = new Entries(node.tables, NO_MARKS, { ...NO_FEATURES_USED, hasUsedExpiry: true })
   expect([...entries.expiring(9)]).toEqual(['lease'])
 })
 

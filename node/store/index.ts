@@ -33,7 +33,7 @@ export {
 export { placeOf as redisPlaceOf } from './redis/connection.ts'
 export { markRedisDataDamaged, replaceRedisData, wasReplacedInRedis } from './redis/replacement.ts'
 export { openRedisStore, redisStorage } from './redis/storage.ts'
-export { decodeEntryMetadata, decodeSession, type Entry, encodeSession, type Session, withTraits } from './rows.ts'
+export { decodeEntryMetadata, decodeSession, type Entry, encodeSession, type Session, withAttributes } from './rows.ts'
 export { hashState, type StoreSnapshot } from './snapshot.ts'
 export { type OpenStorage, type Storage, type StorageUsage, UNMEASURED } from './storage.ts'
 export type {

@@ -52,7 +52,7 @@ it('returns the latest merged write of each key across tombstone collection, che
         const seen = Array.from(store.view.scan('', ''), ([key, { slot }]) => [key, slot])
         expect(seen).toEqual(living())
         expect(KEYS.flatMap((key) => store.view.get(key)?.slot ?? [])).toEqual(living().map(([, slot]) => slot))
-        expect(store.view.held.entries).toBe(living().length)
+        expect(store.view.rowCounts.entries).toBe(living().length)
       }
       const write = async (next: Marks, ...merges: ReturnType<typeof merge>[]) => {
         marks = { ...next, floor: Math.max(next.floor, Math.min(next.complete, collectable)) }

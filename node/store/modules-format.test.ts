@@ -18,7 +18,13 @@ test('the state record uses formats 8 and 9 only with modules, and round-trips e
   const log = { storeId: new Uint8Array(16), position: { segment: 1, offset: 0, sequence: 1 } }
   for (let bits = 0; bits < 24; bits += 1) {
     const has = (bit: number) => (bits & bit) !== 0
-    const used = { expires: has(1), isSecured: has(2), isTracked: has(4), hasModules: bits >= 8, hasTypes: has(16) }
+    const used = {
+      hasUsedExpiry: has(1),
+      hasUsedTokens: has(2),
+      storesCreation: has(4),
+      hasModules: bits >= 8,
+      hasTypes: has(16),
+    }
     const { value } = stateChange({ ...readState(empty, '').state, ...used }, null, log)
     const row = value ?? expect.unreachable()
     expect(State.decode(row).format >= 8).toBe(used.hasModules)

@@ -7,7 +7,7 @@ import { LATEST } from '../../proto/wire/features.ts'
 import { WireReader } from '../../proto/wire/reader.ts'
 import { longLivedValueReader, type ReadValue } from '../codec/encoded-value.ts'
 import { writeValueField } from '../codec/value-writer.ts'
-import { type Entry, type Session, sortedResults, withTraits, writeCount, writeTraits } from './rows.ts'
+import { type Entry, type Session, sortedResults, withAttributes, writeAttributes, writeCount } from './rows.ts'
 
 /** The changes made by a batch of transactions. An encoded patch is the body of a decree. */
 export interface Patch {
@@ -61,7 +61,7 @@ export function writeEntryFields(writer: BinaryWriter, key: string, entry: Patch
   writeCount(writer, PatchEntryTag.revision, revision)
   writeCount(writer, PatchEntryTag.version, version)
   if (value !== null) writeValueField(writer, PatchEntryTag.value, value)
-  writeTraits(writer, entry)
+  writeAttributes(writer, entry)
 }
 
 function writeSession(writer: BinaryWriter, id: string, { dropped, acked, results }: SessionUpdate): void {
@@ -121,7 +121,7 @@ function readEntry(reader: WireReader, end: number, readValue: ReadValue): Repla
     else reader.skipUnknownField(tag, end)
   }
   reader.expectEnd(end)
-  return [key, withTraits({ revision, version, value }, expiresMs, created, owner)]
+  return [key, withAttributes({ revision, version, value }, expiresMs, created, owner)]
 }
 
 function readSession(reader: WireReader, end: number, sessions: Map<string, SessionUpdate>): void {

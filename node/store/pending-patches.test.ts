@@ -29,7 +29,7 @@ describe('a patch that is merged incrementally', () => {
     }
     expect([...view.scan('', '')].map(([key]) => key)).toEqual(['b', 'c', 'd'])
     expect(view.isMerging).toBe(false)
-    expect(view.held).toMatchObject({ entries: 3, tombstones: 1, sessions: 1 })
+    expect(view.rowCounts).toMatchObject({ entries: 3, tombstones: 1, sessions: 1 })
     await writing
     await store.close()
   })
@@ -47,7 +47,7 @@ describe('a patch that is merged incrementally', () => {
     // need at least 10 turns.
     expect(turns).toBeGreaterThanOrEqual(10)
     await Promise.all([writing, measuring])
-    expect(store.recorder.hasUnsavedWrites).toBe(false)
+    expect(store.checkpointer.hasUnsavedWrites).toBe(false)
     await store.close()
   })
 })

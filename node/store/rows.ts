@@ -32,17 +32,22 @@ export interface Entry {
 }
 
 /** The optional fields of an entry. Most entries have none of them. */
-type Traits = Pick<Entry, 'expiresMs' | 'created' | 'owner'>
+type Attributes = Pick<Entry, 'expiresMs' | 'created' | 'owner'>
 
 /**
  * Adds the optional fields to an entry. An argument of 0 or an empty string means that the field is absent, as in the
  * protobuf encoding.
  */
-export function withTraits<T extends object>(entry: T, expiresMs: number, created: number, owner: string): T & Traits {
-  const traits: { -readonly [name in keyof Traits]: Traits[name] } = entry
-  if (expiresMs !== 0) traits.expiresMs = expiresMs
-  if (created !== 0) traits.created = created
-  if (owner !== '') traits.owner = owner
+export function withAttributes<T extends object>(
+  entry: T,
+  expiresMs: number,
+  created: number,
+  owner: string,
+): T & Attributes {
+  const attributes: { -readonly [name in keyof Attributes]: Attributes[name] } = entry
+  if (expiresMs !== 0) attributes.expiresMs = expiresMs
+  if (created !== 0) attributes.created = created
+  if (owner !== '') attributes.owner = owner
   return entry
 }
 
@@ -64,7 +69,7 @@ export interface Session {
 
 export function entryOfRow({ slot, revision, version, value, expiresMs, created, owner }: EntryRow): Entry {
   const entry = { slot, revision, version, value: value === undefined ? null : trustedValue(value) }
-  return withTraits(entry, expiresMs, created, owner)
+  return withAttributes(entry, expiresMs, created, owner)
 }
 
 export function encodeEntry(entry: Entry): Uint8Array {
@@ -75,7 +80,7 @@ export function encodeEntry(entry: Entry): Uint8Array {
     writeCount(writer, EntryRowTag.version, version)
     if (value === null) return
     writeValueField(writer, EntryRowTag.value, value)
-    writeTraits(writer, entry)
+    writeAttributes(writer, entry)
   })
 }
 
@@ -83,7 +88,7 @@ export function encodeEntry(entry: Entry): Uint8Array {
  * Writes an entry's optional fields. Their field numbers are the same in every message and record that contains
  * entries.
  */
-export function writeTraits(writer: BinaryWriter, { expiresMs = 0, created = 0, owner = '' }: Traits): void {
+export function writeAttributes(writer: BinaryWriter, { expiresMs = 0, created = 0, owner = '' }: Attributes): void {
   writeCount(writer, EntryRowTag.expiresMs, expiresMs)
   writeCount(writer, EntryRowTag.created, created)
   if (owner !== '') writer.uint32(EntryRowTag.owner).string(owner)
@@ -108,7 +113,7 @@ export function decodeEntry(bytes: Uint8Array, readValue: ReadValue = readTruste
     else reader.skipUnknownField(tag, end)
   }
   reader.expectEnd(end)
-  return withTraits(requireSlot({ slot, revision, version, value }), expiresMs, created, owner)
+  return withAttributes(requireSlot({ slot, revision, version, value }), expiresMs, created, owner)
 }
 
 /** Like `decodeEntry`, but does not decode the value. A live entry gets a placeholder value. */
@@ -172,7 +177,7 @@ export function lifetimeOfRow(bytes: Uint8Array): number | string | undefined {
 }
 
 /** An entry's expiry time or its owner's key, or undefined if it has neither. */
-export function lifetimeOf(entry: Traits | undefined): number | string | undefined {
+export function lifetimeOf(entry: Attributes | undefined): number | string | undefined {
   return entry?.expiresMs ?? entry?.owner
 }
 

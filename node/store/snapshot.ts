@@ -2,9 +2,9 @@ import { createHash } from 'node:crypto'
 import { readChunk } from './chunk.ts'
 import { positionOf } from './cursor.ts'
 import { closedError, unlessDamaged } from './errors.ts'
-import type { Ledger } from './ledger.ts'
 import { isDeadRow, slotOf } from './rows.ts'
 import { readState } from './state.ts'
+import type { StateOverlay } from './state-overlay.ts'
 import { type Pausable, type Row, type Rows, type Snapshot, type Table, type Tables, textOf, walk } from './tables.ts'
 
 /** A point-in-time view of all data on disk. Reading the snapshot does not block writes. */
@@ -18,7 +18,7 @@ export type StoreSnapshot = ReturnType<typeof takeSnapshot>
  */
 export function takeSnapshot(
   tables: Tables,
-  { storedThrough, view }: Pick<Ledger, 'storedThrough' | 'view'>,
+  { storedThrough, view }: Pick<StateOverlay, 'storedThrough' | 'view'>,
   read: <T>(work: Pausable<T>) => Promise<T>,
   released: () => void,
 ) {
@@ -31,7 +31,10 @@ export function takeSnapshot(
   }
   const rows: Rows = { rows: (table, after) => open().rows(table, after) }
   const state = () => {
-    const { marks, sync, revision, timeMs, expires, isSecured, isTracked, hasModules } = readState(open(), place).state
+    const { marks, sync, revision, timeMs, hasUsedExpiry, hasUsedTokens, storesCreation, hasModules } = readState(
+      open(),
+      place,
+    ).state
     return {
       /** The highest slot whose decree the snapshot includes. */
       slot: marks.applied,
@@ -43,12 +46,12 @@ export function takeSnapshot(
       /** Number of entries. */
       count,
       /**
-       * These flags record which features the store has ever used: expiring keys (`expires`), access tokens
-       * (`isSecured`), the `created` and `owner` fields (`isTracked`), and modules (`hasModules`).
+       * These flags record which features the store has ever used: expiring keys (`hasUsedExpiry`), access tokens
+       * (`hasUsedTokens`), the `created` and `owner` fields (`storesCreation`), and modules (`hasModules`).
        */
-      expires,
-      isSecured,
-      isTracked,
+      hasUsedExpiry,
+      hasUsedTokens,
+      storesCreation,
       hasModules,
     }
   }

@@ -15,7 +15,10 @@ import type { LogPosition } from './wal/log.ts'
  */
 export interface NodeState
   extends Omit<Restored, 'accepted' | 'recent'>,
-    Pick<ReadView, 'revision' | 'timeMs' | 'expires' | 'isSecured' | 'isTracked' | 'hasModules' | 'hasTypes'> {
+    Pick<
+      ReadView,
+      'revision' | 'timeMs' | 'hasUsedExpiry' | 'hasUsedTokens' | 'storesCreation' | 'hasModules' | 'hasTypes'
+    > {
   /** Tombstones up to this revision may have been dropped. See `CollectedRevision`. */
   readonly collectedRevision: number
   /** The rows that are known to be damaged, as snapshot cursors. */
@@ -31,9 +34,9 @@ const EMPTY_STATE: NodeState = {
   sync: null,
   revision: 0,
   timeMs: 0,
-  expires: false,
-  isSecured: false,
-  isTracked: false,
+  hasUsedExpiry: false,
+  hasUsedTokens: false,
+  storesCreation: false,
   hasModules: false,
   hasTypes: false,
   collectedRevision: 0,
@@ -51,9 +54,21 @@ export interface StoreLog {
 }
 
 export function stateChange(state: NodeState, accepted: Accepted | null, log: StoreLog): RowChange {
-  const { identity, pledge, config, promised, marks, sync, revision, timeMs, expires, isSecured, isTracked } = state
+  const {
+    identity,
+    pledge,
+    config,
+    promised,
+    marks,
+    sync,
+    revision,
+    timeMs,
+    hasUsedExpiry,
+    hasUsedTokens,
+    storesCreation,
+  } = state
   const { hasModules: modules, hasTypes: types } = state
-  const format = newestOf({ expiry: expires, tokens: isSecured, owners: isTracked, modules, types }).disk
+  const format = newestOf({ expiry: hasUsedExpiry, tokens: hasUsedTokens, owners: storesCreation, modules, types }).disk
   const record: WireState = {
     format,
     identity: identity ?? '',
@@ -69,9 +84,9 @@ export function stateChange(state: NodeState, accepted: Accepted | null, log: St
     log: log.position,
     collectedRevision: state.collectedRevision,
     damaged: [...state.damaged],
-    expires: format > FEATURES.expiry.disk && expires,
-    secured: format > FEATURES.tokens.disk && isSecured,
-    tracked: format > FEATURES.owners.disk ? isTracked : undefined,
+    expires: format > FEATURES.expiry.disk && hasUsedExpiry,
+    secured: format > FEATURES.tokens.disk && hasUsedTokens,
+    tracked: format > FEATURES.owners.disk ? storesCreation : undefined,
   }
   return { table: 'state', key: STATE_KEY, value: WireState.encode(record).finish() }
 }
@@ -110,9 +125,9 @@ export function readState(
       sync: sync ?? null,
       revision,
       timeMs,
-      expires: format === FEATURES.expiry.disk || record.expires,
-      isSecured: format === FEATURES.tokens.disk || record.secured,
-      isTracked: format === FEATURES.owners.disk || record.tracked === true,
+      hasUsedExpiry: format === FEATURES.expiry.disk || record.expires,
+      hasUsedTokens: format === FEATURES.tokens.disk || record.secured,
+      storesCreation: format === FEATURES.owners.disk || record.tracked === true,
       hasModules: format >= FEATURES.modules.disk,
       hasTypes: format >= FEATURES.types.disk,
       collectedRevision,

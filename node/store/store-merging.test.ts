@@ -18,7 +18,7 @@ describeStores('a store', (subject) => {
       await subject.store.write([merge(3, { entries: { a: null } })])
       expect(subject.store.view.get('a')).toBeUndefined()
       await subject.reopen()
-      expect(subject.store.view.held).toMatchObject({ entries: 0, tombstones: 1 })
+      expect(subject.store.view.rowCounts).toMatchObject({ entries: 0, tombstones: 1 })
       await subject.store.write([merge(2, { entries: { a: 'late' } })])
       expect(subject.store.view.get('a')).toBeUndefined()
       await subject.store.write([merge(4, { entries: { a: 'new' } })])
@@ -39,7 +39,7 @@ describeStores('a store', (subject) => {
       if (isReopened) await subject.reopen()
       expect(subject.store.view.get('a')).toBeUndefined()
       expect(subject.store.view.session('s2')).toBeUndefined()
-      expect(subject.store.view.held).toMatchObject({ entries: 0, sessions: 0 })
+      expect(subject.store.view.rowCounts).toMatchObject({ entries: 0, sessions: 0 })
     })
   })
 

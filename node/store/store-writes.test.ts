@@ -33,7 +33,7 @@ describeStores('a store', (subject) => {
       expect(subject.store.view.get('a')).toBeUndefined()
       expect(subject.store.view.session('s1')).toBeUndefined()
       expect([...subject.store.view.sessionTimes('')]).toEqual([])
-      expect(subject.store.view.held).toEqual({ entries: 0, tombstones: 0, sessions: 0, expiredSessions: 0 })
+      expect(subject.store.view.rowCounts).toEqual({ entries: 0, tombstones: 0, sessions: 0, expiredSessions: 0 })
       expect(subject.store.view.revision).toBe(0)
       expect(subject.store.view.timeMs).toBe(0)
     })

@@ -48,24 +48,24 @@ export interface ReadView {
    */
   expiring(timeMs: number, isSkipped?: (key: string) => boolean): Iterable<string>
   /** Whether the store has ever held an entry with an expiry time or an owner. */
-  readonly expires: boolean
+  readonly hasUsedExpiry: boolean
   /**
    * Yields the keys that belong to `owner`, in order, starting at `from`. May also yield keys that no longer belong to
    * it. As with `scan`, finish iterating within one event loop turn, before anything is written.
    */
   owned(owner: string, from?: string): Iterable<string>
   /** Whether the store has ever held an access token. */
-  readonly isSecured: boolean
+  readonly hasUsedTokens: boolean
   /**
    * Whether the store tracks key creation and ownership. Becomes permanently true once an entry is stored with a
    * `created` or `owner` field.
    */
-  readonly isTracked: boolean
+  readonly storesCreation: boolean
   /** Whether the store has ever held a module, or a token that grants access to stored programs. */
   readonly hasModules: boolean
   /** Whether the store has ever held a module that needs `FEATURES.types`. */
   readonly hasTypes: boolean
-  readonly held: RecordCounts
+  readonly rowCounts: RecordCounts
   /** The highest revision among the decrees that have been merged into the store. */
   readonly revision: number
   /** The timestamp of the latest decree merged into the store, in ms since 1970. It never decreases. */

@@ -2,8 +2,8 @@ import { afterEach, expect, it, vi } from 'vitest'
 import { NO_MARKS } from '../core/types.ts'
 import { Entries } from './entries.ts'
 import { createMemoryDisk, hashState, openMemoryStore, type Store } from './index.ts'
-import { Ledger } from './ledger.ts'
 import { MemoryTables } from './memory-tables.ts'
+import { StateOverlay } from './state-overlay.ts'
 import { marks, merge, NO_FEATURES_USED } from './testing/conformance.ts'
 
 const turn = () => new Promise((resolve) => setImmediate(resolve))
@@ -54,7 +54,7 @@ it.each([120, 140, 160, 180, 200])(
     const store = await openMemoryStore(disk)
     // Pretend that another member has only reached slot 2, so the tombstones of slot 3 must stay.
     await store.write([marks(3, 2)])
-    const freeze = vi.spyOn(Ledger.prototype, 'freeze')
+    const freeze = vi.spyOn(StateOverlay.prototype, 'freeze')
     for (let count = 0; count < 1_000; count += 1) await turn()
     expect(freeze.mock.calls.length).toBeLessThan(5)
     await store.close()

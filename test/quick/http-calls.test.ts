@@ -1,7 +1,7 @@
 import { status } from '@grpc/grpc-js'
 import { describe, expect, it, vi } from 'vitest'
 import { nodeChannel } from '../../client/frontends/shared/node-channel.ts'
-import type { Ending, Greeting, Line } from '../../client/session/channel.ts'
+import type { Ending, FrameStream, Greeting } from '../../client/session/channel.ts'
 import { ServedThreadCall } from '../../node/api/index.ts'
 import { ServerFrame } from '../../proto/gen/decree/v1/store.ts'
 import { PLAIN_CREDENTIALS } from '../../proto/transport/channel.ts'
@@ -26,8 +26,8 @@ function open() {
     credentials: PLAIN_CREDENTIALS,
     callNode: (threadCall) => void calls.push(new ServedThreadCall(threadCall)),
   })
-  const line: Line = channel.open({
-    taken: (greeting) => void greetings.push(greeting),
+  const line: FrameStream = channel.open({
+    onAccepted: (greeting) => void greetings.push(greeting),
     received: ({ responses }) => void numbers.push(...responses.map(({ number }) => number)),
     ended: (ending) => void endings.push(ending),
   })

@@ -55,7 +55,7 @@ describe('a Redis that becomes unavailable', () => {
     await store.close()
     const again = await openRedisStore(server.url)
     expect(again.view.revision).toBe(slot)
-    expect(again.view.held.entries).toBe(slot)
+    expect(again.view.rowCounts.entries).toBe(slot)
     await again.close()
   })
 

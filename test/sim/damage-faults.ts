@@ -1,6 +1,6 @@
 import { isOfKind } from '../../node/codec/session-name.ts'
 import { FILE_TABLES, type FileTable } from '../../node/store/checked/checksum.ts'
-import { recover } from '../../node/store/recorder.ts'
+import { recover } from '../../node/store/checkpointer.ts'
 import { readState } from '../../node/store/state.ts'
 import { Framing, HEAD_BYTES } from '../../node/store/wal/frame.ts'
 import { SegmentLogPlace } from '../../node/store/wal/segments.ts'
@@ -202,7 +202,7 @@ export const STATE_LOSS_FAULTS: readonly Fault[] = [
       const { disk, damage, identity } = machine
       if (machine.engine === null || !mayLoseStore(world, machine)) return false
       const { tables, files } = disk.durable()
-      const { promised, accepted } = recover(tables, new SegmentLogPlace(files, () => undefined)).ledger.restored
+      const { promised, accepted } = recover(tables, new SegmentLogPlace(files, () => undefined)).overlay.restored
       const revert = disk.takeImage()
       world.schedule.after(random.between(50, 1_000), () => {
         if (!world.isStorm || machine.identity !== identity || !mayLoseStore(world, machine)) return

@@ -10,11 +10,11 @@ import type { HistoryBounds, RowsRead } from '../../node/history/index.ts'
 import type { PeerMessage } from '../../node/peer/index.ts'
 import type { EventLoop } from '../../node/shared/event-loop.ts'
 import { TICK_MS } from '../../node/shared/tick.ts'
+import { type CheckpointerOptions, recover } from '../../node/store/checkpointer.ts'
 import { type DurableStore, openStore } from '../../node/store/durable-store.ts'
 import { RewrittenError, unlessDamaged, WriteError } from '../../node/store/errors.ts'
-import type { Ledger } from '../../node/store/ledger.ts'
-import { type RecorderOptions, recover } from '../../node/store/recorder.ts'
 import { hashRows } from '../../node/store/snapshot.ts'
+import type { StateOverlay } from '../../node/store/state-overlay.ts'
 import type { ReadView } from '../../node/store/store.ts'
 import type { Pausable } from '../../node/store/tables.ts'
 import { recordCount } from '../../node/store/wal/frame.ts'
@@ -48,7 +48,7 @@ export interface MachineOptions {
    * only some nodes keep a history.
    */
   readonly historyShare: number
-  readonly store: RecorderOptions & SegmentLogOptions
+  readonly store: CheckpointerOptions & SegmentLogOptions
   /** The encoded size of a snapshot chunk. */
   readonly chunkBytes: number
   /** Ticks between successive chunks when the node compares its data with a peer's. */
@@ -222,8 +222,8 @@ export class Machine {
 
   #crash(kind: CrashKind): void {
     this.#note(`crashes: ${kind}`)
-    if (this.#store?.recorder.isWriting === true) this.#world.witness.record('crash while a checkpoint was written')
-    if (this.#store?.recorder.isDeferring === true) this.#world.witness.record('deferred record lost in a crash')
+    if (this.#store?.checkpointer.isWriting === true) this.#world.witness.record('crash while a checkpoint was written')
+    if (this.#store?.checkpointer.isDeferring === true) this.#world.witness.record('deferred record lost in a crash')
     this.disk.crash(kind)
     if (this.#isRunning) this.#onExit()
   }
@@ -510,9 +510,9 @@ export class Machine {
     return Buffer.from(runToCompletion(hashRows(this.#durable().rows))).toString('hex')
   }
 
-  #durable(): Ledger {
+  #durable(): StateOverlay {
     const { tables, files } = this.disk.durable()
-    return recover(tables, new SegmentLogPlace(files, () => undefined)).ledger
+    return recover(tables, new SegmentLogPlace(files, () => undefined)).overlay
   }
 
   /** Opens the store for a new process. */
@@ -537,7 +537,7 @@ export class Machine {
       },
       saving: () => {
         // A backlog of patches would postpone the checkpoint, which would then include later writes too.
-        this.#store?.recorder.ledger.mergePending()
+        this.#store?.checkpointer.overlay.mergePending()
         const writes = [...[...this.#unsynced].flat(), ...this.#unwritten]
         return () => this.#onFilesRewritten(writes)
       },
@@ -590,8 +590,8 @@ export class Machine {
       write: (writes, durable, isDeferred) => {
         if (generation === this.#generation) this.#unwritten.push({ id, writes, view: store.view })
         storage.write(writes, () => this.#ifAlive(generation, durable), isDeferred)
-        if (store.recorder.ledger.isUnsettled) this.#world.witness.record('patch merge deferred')
-        if (store.recorder.isHolding) this.#world.witness.record('writes waited for a checkpoint')
+        if (store.checkpointer.overlay.isUnsettled) this.#world.witness.record('patch merge deferred')
+        if (store.checkpointer.isHolding) this.#world.witness.record('writes waited for a checkpoint')
       },
       flush: () => {
         this.#world.witness.record('deferred record flushed')
@@ -833,7 +833,7 @@ export class Machine {
 /** A batch of writes that a node has submitted to its store. */
 interface Writes {
   readonly id: string
-  readonly writes: Parameters<Ledger['apply']>[0]
+  readonly writes: Parameters<StateOverlay['apply']>[0]
   readonly view: ReadView
 }
 

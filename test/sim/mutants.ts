@@ -255,7 +255,7 @@ export const MUTANTS: readonly Mutant[] = [
     name: 'some nodes merge the wrong timestamp into sessions',
     changes: [
       change(
-        'node/store/ledger.ts',
+        'node/store/state-overlay.ts',
         'this.#sessions.merge(id, { slot, timeMs, dropped, acked, results })',
         "this.#sessions.merge(id, { slot, timeMs: timeMs + ((this.restored?.identity ?? '') < '4' ? 1 : 0), dropped, acked, results })",
       ),
@@ -283,7 +283,7 @@ export const MUTANTS: readonly Mutant[] = [
   mutant('sync without sessions', 'node/store/chunk.ts', 'chunk.sessions.push(', 'void ('),
   mutant(
     'accepted decrees are replayed as chosen',
-    'node/store/ledger.ts',
+    'node/store/state-overlay.ts',
     '      this.#apply(prepare(write))\n',
     "      this.#apply(prepare(write))\n      if (write.type === 'accepted') this.#apply(prepare({ ...write, type: 'merge' }))\n",
   ),
@@ -291,7 +291,7 @@ export const MUTANTS: readonly Mutant[] = [
     name: 'a scan misses a patch that is being merged',
     changes: [
       {
-        file: 'node/store/ledger.ts',
+        file: 'node/store/state-overlay.ts',
         from: '      this.mergePending()\n      return this\n',
         to: '      return this\n',
       },
@@ -300,13 +300,13 @@ export const MUTANTS: readonly Mutant[] = [
   },
   mutant(
     'a read of one key misses a patch that is being merged',
-    'node/store/ledger.ts',
+    'node/store/state-overlay.ts',
     'this.#pending.mergeEntry(key)',
     '',
   ),
   mutant(
     'a read of a session misses a patch that is being merged',
-    'node/store/ledger.ts',
+    'node/store/state-overlay.ts',
     'this.#pending.mergeSession(id)',
     '',
   ),
@@ -326,57 +326,61 @@ export const MUTANTS: readonly Mutant[] = [
     name: 'a checkpoint records its end position instead of its start',
     changes: [
       change(
-        'node/store/ledger.ts',
+        'node/store/state-overlay.ts',
         '    return {\n      size: entries.size',
         '    const now = () => [journal.accepted, stateChange(this.#state, this.#journal.accepted, log)]\n    return {\n      get late() {\n        return now()\n      },\n      size: entries.size',
       ),
       change(
-        'node/store/recorder.ts',
+        'node/store/checkpointer.ts',
         '    const { position } = this.#requireLog()\n',
         '    const log = this.#requireLog()\n    const position = { get segment() { return log.position.segment }, get offset() { return log.position.offset }, get sequence() { return log.position.sequence } }\n',
       ),
-      change('node/store/recorder.ts', 'this.#commit(pass.checkpoint.state, ', 'this.#commit(pass.checkpoint.late, '),
+      change(
+        'node/store/checkpointer.ts',
+        'this.#commit(pass.checkpoint.state, ',
+        'this.#commit(pass.checkpoint.late, ',
+      ),
     ],
   },
   mutant(
     'the log is truncated before its checkpoint is written',
-    'node/store/recorder.ts',
+    'node/store/checkpointer.ts',
     '    this.#stepSoon(this.#runningCheckpoint)\n  }\n\n  #stepSoon',
     '    this.#stepSoon(this.#runningCheckpoint)\n    this.#requireLog().truncate(position)\n  }\n\n  #stepSoon',
   ),
   mutant(
     'a checkpoint finishes while rows are still being written',
-    'node/store/recorder.ts',
+    'node/store/checkpointer.ts',
     'if (pass.underWay === 0) this.#finish(pass)',
     'this.#finish(pass)',
   ),
   mutant(
     'checkpoints without sessions',
-    'node/store/ledger.ts',
+    'node/store/state-overlay.ts',
     'chain(entries.changes, sessions.changes, journal.changes, expiries.changes)',
     'chain(entries.changes, journal.changes, expiries.changes)',
   ),
   mutant(
     'a checkpoint begins while writes wait for the disk',
-    'node/store/recorder.ts',
+    'node/store/checkpointer.ts',
     'else this.#requireLog().whenQuiet(() => this.#beginCheckpoint())',
     'else this.#beginCheckpoint()',
   ),
   mutant(
     'rows are gone from memory before they are on the disk',
-    'node/store/recorder.ts',
+    'node/store/checkpointer.ts',
     '    const [slices, done]',
     '    this.ledger.thaw()\n    const [slices, done]',
   ),
   mutant(
     'writes are reported as durable after the files are deleted',
-    'node/store/recorder.ts',
+    'node/store/checkpointer.ts',
     'if (this.#hasLostLog) this.#unloggedBytes += next.record.length',
     'if (this.#hasLostLog) this.#host.soon(next.durable)',
   ),
   mutant(
     'deleted files are saved without the latest checkpoint',
-    'node/store/recorder.ts',
+    'node/store/checkpointer.ts',
     '    this.#checkpointRequests.push(done)\n',
     '    if (this.#hasLostLog) return this.#host.soon(done)\n    this.#checkpointRequests.push(done)\n',
   ),
@@ -388,7 +392,7 @@ export const MUTANTS: readonly Mutant[] = [
   ),
   mutant(
     'a vote overtakes a deferred record',
-    'node/store/recorder.ts',
+    'node/store/checkpointer.ts',
     'this.#queuedWrites.push({ record, durable })',
     "this.#queuedWrites[this.isDeferring ? 'unshift' : 'push']({ record, durable })",
   ),
@@ -789,7 +793,7 @@ export const MUTANTS: readonly Mutant[] = [
   mutant('watches treat a partial decree as whole', 'node/exec/layers.ts', '    else this.isWhole = false\n', ''),
   mutant(
     'the history continues through a snapshot',
-    'node/store/ledger.ts',
+    'node/store/state-overlay.ts',
     '      this.#observer?.close()\n',
     '      if (this.#state.marks.complete < 0) this.#observer?.close()\n',
   ),

@@ -4,7 +4,7 @@ import type { Http2Call } from './connection.ts'
 import { encodeResponse } from './encoding.ts'
 import { EtcdError, etcdError, unsupportedFeature } from './errors.ts'
 import { LIMITS } from './limits.ts'
-import { converse, type Method, type Port, unknownMethod } from './methods.ts'
+import { type Method, type Port, serveStream, unknownMethod } from './methods.ts'
 
 /** Serves a gRPC call. `disconnected` fires when the connection closes. Never rejects. */
 export async function serveGrpc(grpc: Http2Call, port: Port, disconnected: AbortSignal): Promise<void> {
@@ -27,7 +27,7 @@ export async function serveGrpc(grpc: Http2Call, port: Port, disconnected: Abort
     const send = (response: unknown) => grpc.send(encodeResponse(method.responseType, response))
     if (method.answer === undefined) {
       grpc.respond()
-      await converse(method, call, requestsOf(grpc, method), send, port, needsLeader)
+      await serveStream(method, call, requestsOf(grpc, method), send, port, needsLeader)
     } else {
       const request = await grpc.receive()
       if (request === null) throw unsupportedFeature('calls without a complete request', 'Send one message.')

@@ -7,7 +7,7 @@ import { etcdError } from './errors.ts'
 import type { Exchange } from './exchange.ts'
 import { parseRequests } from './json-requests.ts'
 import { LIMITS } from './limits.ts'
-import { converse, type Port, unknownMethod } from './methods.ts'
+import { type Port, serveStream, unknownMethod } from './methods.ts'
 
 /** Maps the paths under `/v3` to gRPC methods. Some clients expect the lease methods under `/kv`. */
 const PATHS: { readonly [path: string]: string } = {
@@ -101,7 +101,7 @@ export async function serveJson(exchange: Exchange, port: Port): Promise<void> {
       yield first
       yield* requests
     }
-    await converse(method, call, all(), send, port, needsLeader)
+    await serveStream(method, call, all(), send, port, needsLeader)
     exchange.end('')
   } catch (error) {
     const { code, message, limit } = etcdError(error, token)

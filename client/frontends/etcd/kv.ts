@@ -8,7 +8,7 @@ import type {
   TxnResponse,
 } from '../../../proto/gen/etcd.ts'
 import { readsOf, unexpectedResponse } from '../../program/requests.ts'
-import { snapshotEntries } from '../../watch/moment.ts'
+import { snapshotEntries } from '../../watch/snapshot-entries.ts'
 import { type EtcdCall, headerAt, headerNow, headerOf, run, type ServiceHandlers, withSession } from './call.ts'
 import { compareAndSwap } from './compare-and-swap.ts'
 import { foundEntry, keyValue } from './entries.ts'

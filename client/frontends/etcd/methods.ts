@@ -21,13 +21,13 @@ import { watches } from './watches.ts'
 
 /**
  * An etcd API method, served over both gRPC and JSON. A unary method sets `answer`, and a streaming method sets
- * `converse`.
+ * `serveStream`.
  */
 export interface Method {
   readonly requestType: Codec<unknown>
   readonly responseType: Codec<unknown>
   readonly answer?: (call: EtcdCall, request: unknown) => Promise<unknown>
-  readonly converse?: (call: EtcdCall, requests: AsyncIterable<unknown>, send: Send<unknown>) => Promise<void>
+  readonly serveStream?: (call: EtcdCall, requests: AsyncIterable<unknown>, send: Send<unknown>) => Promise<void>
   /** Whether the method can block indefinitely while waiting for another client, as acquiring a lock does. */
   readonly waits: boolean
 }
@@ -66,7 +66,7 @@ export function methodsOf(place: EtcdEndpoint, hasHistory: boolean): ReadonlyMap
   const methods = services.flatMap(([{ fullName, methods }, serving]) =>
     Object.entries(serving).map(([key, serve]) => {
       const { name, responseStream, ...types } = (methods as Readonly<Record<string, unknown>>)[key] as Definition
-      const act = responseStream ? { converse: serve } : { answer: serve }
+      const act = responseStream ? { serveStream: serve } : { answer: serve }
       return [`/${fullName}/${name}`, { ...types, ...act, waits: BLOCKING_METHODS.has(serve) }]
     }),
   )
@@ -79,7 +79,7 @@ export function methodsOf(place: EtcdEndpoint, hasHistory: boolean): ReadonlyMap
  * The returned promise rejects when the node stops, or if `needsLeader` is set and the node can no longer find a leader.
  * The rejection does not stop the handler, so the caller must also close the RPC.
  */
-export function converse(
+export function serveStream(
   method: Method,
   call: EtcdCall,
   requests: AsyncIterable<unknown>,
@@ -95,7 +95,7 @@ export function converse(
       unsubscribe?.()
       streams.delete(reject)
     }
-    method.converse?.(call, requests, send).then(resolve, reject)
+    method.serveStream?.(call, requests, send).then(resolve, reject)
   }).finally(() => forget?.())
 }
 

@@ -57,8 +57,8 @@ export function nodeChannel({ address, callNode, token, isEtcd = false, credenti
     open(events) {
       const line = channel.open({
         ...events,
-        taken: (greeting) =>
-          events.taken({ ...greeting, forwardsRequests: greeting.forwardsRequests || greeting.forwardsOnRequest }),
+        onAccepted: (greeting) =>
+          events.onAccepted({ ...greeting, forwardsRequests: greeting.forwardsRequests || greeting.forwardsOnRequest }),
       })
       return { write: (frame) => line.write({ passOn: true, ...frame }), cancel: line.cancel }
     },
@@ -74,7 +74,7 @@ export function withoutMembers(channel: Channel): Channel {
     open: (events) =>
       channel.open({
         ...events,
-        taken: (greeting) => events.taken({ ...greeting, members: undefined }),
+        onAccepted: (greeting) => events.onAccepted({ ...greeting, members: undefined }),
         received: (frame) => events.received({ ...frame, members: undefined }),
       }),
   }

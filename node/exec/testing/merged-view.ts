@@ -32,7 +32,7 @@ export class MergedView implements ReadView {
     }
   }
 
-  get expires(): boolean {
+  get hasUsedExpiry(): boolean {
     return [...this.entries.values()].some(({ expiresMs, owner }) => expiresMs !== undefined || owner !== undefined)
   }
 
@@ -44,7 +44,7 @@ export class MergedView implements ReadView {
     return [...this.entries.keys()].some(isModuleKey)
   }
 
-  get isSecured(): boolean {
+  get hasUsedTokens(): boolean {
     return this.entries.has(ACCESS_KEY)
   }
 
@@ -58,11 +58,11 @@ export class MergedView implements ReadView {
     return ownedBy(this.entries, owner, from)
   }
 
-  get isTracked(): boolean {
+  get storesCreation(): boolean {
     return [...this.entries.values()].some(({ created, owner }) => created !== undefined || owner !== undefined)
   }
 
-  get held(): RecordCounts {
+  get rowCounts(): RecordCounts {
     const entries = [...this.entries.values()].filter(({ value }) => value !== null).length
     const sessions = [...this.sessions.values()].filter(({ dropped }) => !dropped).length
     const [tombstones, expiredSessions] = [this.entries.size - entries, this.sessions.size - sessions]

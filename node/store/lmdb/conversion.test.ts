@@ -73,7 +73,7 @@ describe('a data directory in an older format', () => {
     const [done, all] = reports.at(-1) ?? []
     expect(done).toBeGreaterThan(10_000)
     expect(done).toBe(all)
-    expect(store.view.held).toEqual({ entries: 2, tombstones: 5_000, sessions: 1, expiredSessions: 5_001 })
+    expect(store.view.rowCounts).toEqual({ entries: 2, tombstones: 5_000, sessions: 1, expiredSessions: 5_001 })
     expect(await hashOf(store)).toBe(hash)
     expect(Array.from(store.view.scan('', ''), ([key]) => key)).toEqual(['a', 'm'])
     // After the conversion, the tombstones must still prevent a delayed write from resurrecting deleted rows.
@@ -93,7 +93,7 @@ describe('a data directory in an older format', () => {
       }
       const converted = await openLmdbStore(directory, { onConversion })
       expect(isConverting).toBe(expected)
-      expect(converted.view.held).toEqual({ entries: 2, tombstones: 2, sessions: 1, expiredSessions: 3 })
+      expect(converted.view.rowCounts).toEqual({ entries: 2, tombstones: 2, sessions: 1, expiredSessions: 3 })
       expect(await hashOf(converted)).toBe(hash)
       await converted.close()
     }

@@ -35,7 +35,7 @@ const INCONSISTENT = 'Entries and access tokens may be missing or outdated, and 
 type Checkpoint = ReturnType<typeof readState>
 
 /**
- * The readable entries of a stopped node's directory, which is never modified. Unlike `Ledger`, this class needs no
+ * The readable entries of a stopped node's directory, which is never modified. Unlike `StateOverlay`, this class needs no
  * particular row or page to be intact. It keeps the keys and the log's writes in memory, but not the stored values.
  */
 export class Salvage {

@@ -22,9 +22,9 @@ export const NODE = '0123456789abcdef'
 export const CONFIG: Config = { cluster: 'c0ffee', version: 1, members: [{ id: NODE, address: '127.0.0.1:50051' }] }
 /** The feature flags of a store that has never used an optional feature. */
 export const NO_FEATURES_USED = {
-  expires: false,
-  isSecured: false,
-  isTracked: false,
+  hasUsedExpiry: false,
+  hasUsedTokens: false,
+  storesCreation: false,
   hasModules: false,
   hasTypes: false,
 }

@@ -23,7 +23,7 @@ const JUMP_DETECTION_MS = 2_000
  * Any node may become the leader, so every node tracks the uptime. A newly started node learns the uptime from its
  * peers.
  */
-export class ClusterTime {
+export class Uptime {
   readonly #clock: Distances['clock']
   /** Monotonic time. */
   readonly #nowMs: () => number

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
 import type { Config } from '../core/index.ts'
-import { ClusterClock } from './cluster-clock.ts'
+import { MajorityClock } from './majority-clock.ts'
 
 const [A, B, C] = ['000000000000000a', '000000000000000b', '000000000000000c']
 const T = 1_700_000_000_000
@@ -14,8 +14,8 @@ function config(...ids: string[]): Config {
  * Creates the cluster clock of node `A`, whose local clock reads `T + ownMs`. `peers` maps each responding peer to its
  * clock's offset from `T`, or to null if the peer does not report its time.
  */
-function clockOf(ownMs: number, peers: Readonly<Record<string, number | null>>, members = [A, B, C]): ClusterClock {
-  const clock = new ClusterClock(A, () => T + ownMs)
+function clockOf(ownMs: number, peers: Readonly<Record<string, number | null>>, members = [A, B, C]): MajorityClock {
+  const clock = new MajorityClock(A, () => T + ownMs)
   for (const [id, ms] of Object.entries(peers)) clock.recordSample(id, ms === null ? 0 : T + ms, 0, 0)
   clock.compareClocks(config(...members), 0)
   return clock
@@ -43,7 +43,7 @@ test('the cluster time is unknown without a majority', () => {
 
 test("a new cluster starts from its leader's clock and ignores later jumps", () => {
   let own = T
-  const clock = new ClusterClock(A, () => own)
+  const clock = new MajorityClock(A, () => own)
   expect(clock.readInitial(10)).toBe(T)
   own = T + HOUR
   expect(clock.readInitial(30)).toBe(T + 20)
@@ -51,7 +51,7 @@ test("a new cluster starts from its leader's clock and ignores later jumps", () 
 
 test('a jump of the local clock has no effect before or after the next comparison', () => {
   let own = T
-  const clock = new ClusterClock(A, () => own)
+  const clock = new MajorityClock(A, () => own)
   for (const id of [B, C]) clock.recordSample(id, T, 0, 0)
   clock.compareClocks(config(A, B, C), 0)
   own = T + HOUR
@@ -63,7 +63,7 @@ test('a jump of the local clock has no effect before or after the next compariso
 })
 
 test('stale samples and samples with a long round trip are ignored', () => {
-  const clock = new ClusterClock(A, () => T)
+  const clock = new MajorityClock(A, () => T)
   for (const id of [B, C]) clock.recordSample(id, T, 900, 0)
   clock.compareClocks(config(A, B, C), 0)
   expect(clock.read(0)).toBeNull()

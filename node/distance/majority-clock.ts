@@ -30,7 +30,7 @@ interface ClockSample {
  * Between comparisons, the cluster clock advances with the monotonic clock, so a wall clock jump is detected before it
  * can affect a decree.
  */
-export class ClusterClock {
+export class MajorityClock {
   readonly #id: NodeId
   readonly #wallClockMs: () => number
   readonly #samples = new Map<NodeId, ClockSample>()

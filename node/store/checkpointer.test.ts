@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest'
 import type { Write } from '../core/index.ts'
+import { Checkpointer, type CheckpointerOptions, recover } from './checkpointer.ts'
 import { MemoryTables } from './memory-tables.ts'
-import { Recorder, type RecorderOptions, recover } from './recorder.ts'
 import type { RowChange, Tables } from './tables.ts'
 import { marks, merge } from './testing/conformance.ts'
 import type { LogPlace, WriteAheadLog } from './wal/log.ts'
@@ -38,20 +38,20 @@ class Harness {
     begin: (_, done) => done(this.#log()),
   }
 
-  recorder(options: Partial<RecorderOptions> = {}): Recorder {
+  checkpointer(options: Partial<CheckpointerOptions> = {}): Checkpointer {
     const host = {
       soon: (run: () => void) => void this.#soon.push(run),
       newStoreId: () => new Uint8Array(16),
       failed: (failure: unknown) => void this.failures.push(failure),
     }
-    const recorder = new Recorder(this.tables, this.place, host, options)
+    const checkpointer = new Checkpointer(this.tables, this.place, host, options)
     let isReady = false
-    recorder.begin(() => {
+    checkpointer.begin(() => {
       isReady = true
     })
     this.completeCommits()
     expect(isReady).toBe(true)
-    return recorder
+    return checkpointer
   }
 
   /** Makes the waiting log records durable. */
@@ -118,41 +118,41 @@ const put = (slot: number, key = `k${slot}`): Write[] => [
   marks(slot),
 ]
 
-describe('a recorder', () => {
-  it.each<[string, (recorder: Recorder) => void]>([
-    ['the next write', (recorder) => recorder.write(put(2), () => undefined)],
-    ['a flush', (recorder) => recorder.flush()],
-    ['a checkpoint', (recorder) => recorder.checkpoint(() => undefined)],
+describe('a checkpointer', () => {
+  it.each<[string, (checkpointer: Checkpointer) => void]>([
+    ['the next write', (checkpointer) => checkpointer.write(put(2), () => undefined)],
+    ['a flush', (checkpointer) => checkpointer.flush()],
+    ['a checkpoint', (checkpointer) => checkpointer.checkpoint(() => undefined)],
   ])('neither logs nor acknowledges a deferred write until %s', (_, act) => {
     const bench = new Harness()
-    const recorder = bench.recorder()
+    const checkpointer = bench.checkpointer()
     let isDurable = false
-    recorder.write(put(1), () => (isDurable = true), true)
+    checkpointer.write(put(1), () => (isDurable = true), true)
     bench.turn()
     bench.sync()
-    expect(recorder.ledger.view.get('k1')?.value).toBe(1n)
-    act(recorder)
+    expect(checkpointer.overlay.view.get('k1')?.value).toBe(1n)
+    act(checkpointer)
     bench.turn()
     expect([isDurable, bench.records, bench.commits]).toEqual([false, [], []])
     bench.sync()
     expect(isDurable).toBe(true)
-    expect(recover(bench.tables, bench.place).ledger.view.get('k1')?.value).toBe(1n)
+    expect(recover(bench.tables, bench.place).overlay.view.get('k1')?.value).toBe(1n)
   })
 
   it('does not defer a write while a checkpoint is waiting for the log', () => {
     const bench = new Harness()
-    const recorder = bench.recorder()
-    recorder.write(put(1), () => undefined)
-    recorder.checkpoint(() => undefined)
-    recorder.write(put(2), () => undefined, true)
+    const checkpointer = bench.checkpointer()
+    checkpointer.write(put(1), () => undefined)
+    checkpointer.checkpoint(() => undefined)
+    checkpointer.write(put(2), () => undefined, true)
     expect(bench.waiting).toHaveLength(2)
   })
 
   it('acknowledges a write once its log record is durable, without writing to the tables', () => {
     const bench = new Harness()
-    const recorder = bench.recorder()
+    const checkpointer = bench.checkpointer()
     let isDurable = false
-    recorder.write(put(1), () => {
+    checkpointer.write(put(1), () => {
       isDurable = true
     })
     bench.turn()
@@ -160,15 +160,15 @@ describe('a recorder', () => {
     bench.sync()
     expect(isDurable).toBe(true)
     expect(bench.commits).toEqual([])
-    expect(recover(bench.tables, bench.place).ledger.view.get('k1')?.value).toBe(1n)
+    expect(recover(bench.tables, bench.place).overlay.view.get('k1')?.value).toBe(1n)
   })
 
   it('writes a hot key once per checkpoint', () => {
     const bench = new Harness()
-    const recorder = bench.recorder({ checkpointRows: 1_000, checkpointBytes: 4_000 })
+    const checkpointer = bench.checkpointer({ checkpointRows: 1_000, checkpointBytes: 4_000 })
     const written: string[] = []
     for (let slot = 1; slot <= 300; slot++) {
-      recorder.write([...put(slot, 'hot'), { type: 'forget', through: slot }], () => undefined)
+      checkpointer.write([...put(slot, 'hot'), { type: 'forget', through: slot }], () => undefined)
       bench.sync()
       bench.turn()
       for (const { changes } of bench.commits) {
@@ -186,13 +186,13 @@ describe('a recorder', () => {
   it('checkpoints early to shorten recovery when many records change few rows', () => {
     const read = (key: (slot: number) => string): readonly [records: number, checkpoints: number] => {
       const bench = new Harness()
-      const recorder = bench.recorder({ checkpointRecords: 100 })
+      const checkpointer = bench.checkpointer({ checkpointRecords: 100 })
       let checkpoints = 0
       for (let slot = 1; slot <= 1_000; slot++) {
-        recorder.write([...put(slot, key(slot)), { type: 'forget', through: slot - 1 }], () => undefined)
+        checkpointer.write([...put(slot, key(slot)), { type: 'forget', through: slot - 1 }], () => undefined)
         bench.sync()
         bench.turn()
-        if (recorder.isWriting) checkpoints += 1
+        if (checkpointer.isWriting) checkpoints += 1
         bench.settle()
       }
       bench.crash()
@@ -209,45 +209,45 @@ describe('a recorder', () => {
   it('throttles writes on a slow disk to bound memory and log size, and loses nothing', () => {
     const bench = new Harness()
     const checkpointRows = 50
-    const recorder = bench.recorder({ checkpointRows, sliceRows: 5, slicesMax: 2 })
+    const checkpointer = bench.checkpointer({ checkpointRows, sliceRows: 5, slicesMax: 2 })
     let [durable, most, held] = [0, 0, 0]
     for (let slot = 1; slot <= 1_000; slot++) {
-      recorder.write(put(slot), () => {
+      checkpointer.write(put(slot), () => {
         durable += 1
       })
       // Wait until this write is durable before issuing the next one.
       for (let patience = 0; durable < slot && patience < 100; patience++) {
-        if (recorder.isHolding) held += 1
+        if (checkpointer.isHolding) held += 1
         bench.sync()
         if (durable < slot) bench.completeCommits(1)
         bench.turn()
       }
       expect(durable).toBe(slot)
-      most = Math.max(most, recorder.ledger.changes)
+      most = Math.max(most, checkpointer.overlay.changes)
     }
     expect(held).toBeGreaterThan(100)
     expect(most).toBeLessThanOrEqual(checkpointRows + 2)
     expect(bench.records.length).toBeLessThan(3 * checkpointRows)
-    const { ledger } = recover(bench.tables, bench.place)
-    for (let slot = 1; slot <= 1_000; slot++) expect(ledger.view.get(`k${slot}`)?.value).toBe(BigInt(slot))
-    expect(ledger.restored.marks.applied).toBe(1_000)
+    const { overlay } = recover(bench.tables, bench.place)
+    for (let slot = 1; slot <= 1_000; slot++) expect(overlay.view.get(`k${slot}`)?.value).toBe(BigInt(slot))
+    expect(overlay.restored.marks.applied).toBe(1_000)
   })
 
   it('recovers exactly the durable writes at every point during a checkpoint', () => {
     const bench = new Harness()
-    const recorder = bench.recorder({ checkpointRows: 4, sliceRows: 1, slicesMax: 3 })
+    const checkpointer = bench.checkpointer({ checkpointRows: 4, sliceRows: 1, slicesMax: 3 })
     let durable = 0
     const check = () => {
-      const { ledger } = recover(bench.tables, bench.place)
-      expect(ledger.restored.marks.applied).toBe(durable)
-      expect(ledger.view.revision).toBe(durable)
+      const { overlay } = recover(bench.tables, bench.place)
+      expect(overlay.restored.marks.applied).toBe(durable)
+      expect(overlay.view.revision).toBe(durable)
       for (let slot = 1; slot <= durable + 2; slot++) {
-        expect(ledger.view.get(`k${slot}`)?.value).toBe(slot <= durable ? BigInt(slot) : undefined)
+        expect(overlay.view.get(`k${slot}`)?.value).toBe(slot <= durable ? BigInt(slot) : undefined)
       }
-      expect(ledger.restored.recent.map(({ slot }) => slot)).toEqual(Array.from({ length: durable }, (_, n) => n + 1))
+      expect(overlay.restored.recent.map(({ slot }) => slot)).toEqual(Array.from({ length: durable }, (_, n) => n + 1))
     }
     for (let slot = 1; slot <= 60; slot++) {
-      recorder.write(put(slot), () => {
+      checkpointer.write(put(slot), () => {
         durable += 1
       })
       check()
@@ -265,29 +265,29 @@ describe('a recorder', () => {
 
   it('checkpoints all earlier writes on request', () => {
     const bench = new Harness()
-    const recorder = bench.recorder()
-    recorder.write(put(1), () => undefined)
+    const checkpointer = bench.checkpointer()
+    checkpointer.write(put(1), () => undefined)
     let isDone = false
-    recorder.checkpoint(() => {
+    checkpointer.checkpoint(() => {
       isDone = true
       expect(bench.records).toEqual([])
       expect(recover(bench.tables, bench.place).records).toBe(0)
     })
     bench.settle()
     expect(isDone).toBe(true)
-    expect(recorder.hasUnsavedWrites).toBe(false)
-    expect(recover(bench.tables, bench.place).ledger.view.get('k1')?.value).toBe(1n)
+    expect(checkpointer.hasUnsavedWrites).toBe(false)
+    expect(recover(bench.tables, bench.place).overlay.view.get('k1')?.value).toBe(1n)
   })
 
   it('resumes where it left off across repeated restarts', () => {
     const bench = new Harness()
     let durable = 0
     for (let life = 0; life < 7; life++) {
-      const recorder = bench.recorder({ checkpointRows: 7, sliceRows: 2 })
-      expect(recorder.ledger.restored.marks.applied).toBe(durable)
+      const checkpointer = bench.checkpointer({ checkpointRows: 7, sliceRows: 2 })
+      expect(checkpointer.overlay.restored.marks.applied).toBe(durable)
       const next = durable + 1
       for (let slot = next; slot < next + 5; slot++) {
-        recorder.write(put(slot), () => {
+        checkpointer.write(put(slot), () => {
           durable += 1
         })
         bench.sync()
@@ -297,15 +297,15 @@ describe('a recorder', () => {
       bench.crash()
     }
     expect(durable).toBeGreaterThan(14)
-    const { ledger } = recover(bench.tables, bench.place)
-    for (let one = 1; one <= durable; one++) expect(ledger.view.get(`k${one}`)?.value).toBe(BigInt(one))
+    const { overlay } = recover(bench.tables, bench.place)
+    for (let one = 1; one <= durable; one++) expect(overlay.view.get(`k${one}`)?.value).toBe(BigInt(one))
   })
 
   it('reports a failed commit', () => {
     const bench = new Harness()
-    const recorder = bench.recorder()
-    recorder.write(put(1), () => undefined)
-    recorder.checkpoint(() => expect.unreachable())
+    const checkpointer = bench.checkpointer()
+    checkpointer.write(put(1), () => undefined)
+    checkpointer.checkpoint(() => expect.unreachable())
     bench.sync()
     bench.turn()
     bench.commits.shift()?.done('no room')

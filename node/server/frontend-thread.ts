@@ -54,7 +54,7 @@ const NODE_STARTING = { code: status.UNAVAILABLE, details: 'This node is startin
  * A worker thread that runs the HTTP or etcd frontend. It acts as an ordinary client of the cluster, subject to the
  * same token and permission checks. The thread is restarted if it dies.
  */
-export class HttpThread {
+export class FrontendThread {
   readonly #options: ServingOptions
   readonly #log: Pick<ServerLog, 'info' | 'warn' | 'error'>
   readonly #frontend: Frontend
@@ -162,7 +162,7 @@ export function startFrontends(
   let allConnectionsMax = 0
   const isPlain = tls === null || tls.isOptional
   const hasHistory = postgresUrlOf(settings) === null
-  const threads: HttpThread[] = []
+  const threads: FrontendThread[] = []
   let server: ClientServer | null = null
   const leaderlessMs = new Int32Array(new SharedArrayBuffer(Int32Array.BYTES_PER_ELEMENT)).fill(LEADER_REPORT_MS)
   // Tell the etcd frontend, through shared memory, how long the node has been without a leader. Add up timer intervals
@@ -177,7 +177,7 @@ export function startFrontends(
     const connectionsMax = Math.min(CONNECTIONS_MAX, Math.floor(clients / 4))
     allConnectionsMax += connectionsMax
     const options = { ...own, servers, tls, connectionsMax, hasHistory, leaderlessMs, version: VERSION }
-    const thread = new HttpThread(FRONTENDS[name], options, log)
+    const thread = new FrontendThread(FRONTENDS[name], options, log)
     threads.push(thread)
     try {
       await thread.open()

@@ -1,6 +1,6 @@
 import { describe, expect, it, vi } from 'vitest'
 import type { ServingOptions } from '../../client/frontends/shared/options.ts'
-import { HttpThread } from './http-thread.ts'
+import { FrontendThread } from './frontend-thread.ts'
 
 const OPTIONS: ServingOptions = {
   address: '127.0.0.1:0',
@@ -12,20 +12,20 @@ const OPTIONS: ServingOptions = {
 }
 
 /**
- * Creates an `HttpThread` that runs `code` instead of the HTTP server. In `code`, `node` is the parent message port.
+ * Creates an `FrontendThread` that runs `code` instead of the HTTP server. In `code`, `node` is the parent message port.
  */
 function threadOf(code: string) {
   const logged: string[] = []
   const say = (_fields: object, message: string) => void logged.push(message)
   const script = new URL(`data:text/javascript,${encodeURIComponent(`${IMPORT_PARENT_PORT}${code}`)}`)
-  return { thread: new HttpThread({ name: 'HTTP', script }, OPTIONS, { info: say, warn: say, error: say }), logged }
+  return { thread: new FrontendThread({ name: 'HTTP', script }, OPTIONS, { info: say, warn: say, error: say }), logged }
 }
 
 const IMPORT_PARENT_PORT = `import { parentPort as node } from 'node:worker_threads'\n`
 const LISTENING = `node.postMessage({ type: 'listening' })\n`
 const until = (condition: () => void) => vi.waitFor(condition, { timeout: 50_000, interval: 5 })
 
-describe('HttpThread', () => {
+describe('FrontendThread', () => {
   it('is restarted when it dies', async () => {
     const { thread, logged } = threadOf(`${LISTENING}setTimeout(() => { throw new Error('broken') }, 1)`)
     await thread.open()

@@ -18,7 +18,7 @@ import { decodePatch, type Patch, type PatchEntry } from './patch.ts'
 import { PendingPatches } from './pending-patches.ts'
 import { RecentDecrees } from './recent-decrees.ts'
 import { decodeWrite, encodeWrite } from './record.ts'
-import { type Entry, withTraits } from './rows.ts'
+import { type Entry, withAttributes } from './rows.ts'
 import { Sessions } from './sessions.ts'
 import { type NodeState, readState, type StoreLog, stateChange } from './state.ts'
 import type { IdentityWrite, ReadView, Restored } from './store.ts'
@@ -42,11 +42,11 @@ export interface Checkpoint extends FrozenRows {
 }
 
 /**
- * Holds a node's state as an in-memory layer on top of the stored tables. The ledger applies the core's writes, encodes
- * them as log records, and prepares rows for checkpoints. The ledger is synchronous and never writes to disk; the
+ * Holds a node's state as an in-memory layer on top of the stored tables. The overlay applies the core's writes, encodes
+ * them as log records, and prepares rows for checkpoints. The overlay is synchronous and never writes to disk; the
  * caller must write the log and the tables.
  */
-export class Ledger {
+export class StateOverlay {
   readonly restored: Restored
   readonly view: ReadView
   readonly merged: MergedRows
@@ -54,7 +54,7 @@ export class Ledger {
   readonly log: StoreLog | null
   /** The store's name in error messages. */
   readonly place: string
-  readonly #journal: RecentDecrees
+  readonly #recentDecrees: RecentDecrees
   readonly #entries: Entries
   readonly #sessions: Sessions
   readonly #collected: CollectedRevision
@@ -82,10 +82,10 @@ export class Ledger {
    *
    * Throws a StoreError `newer_format` or `corrupt` if the data cannot be read.
    */
-  static open(tables: Tables, read: (log: StoreLog) => Iterable<Uint8Array>): Ledger {
+  static open(tables: Tables, read: (log: StoreLog) => Iterable<Uint8Array>): StateOverlay {
     const snapshot = tables.snapshot()
     try {
-      return new Ledger(tables, snapshot, read)
+      return new StateOverlay(tables, snapshot, read)
     } catch (thrown) {
       throw unreadable(`A record in ${tables.place}`, thrown)
     } finally {
@@ -98,14 +98,14 @@ export class Ledger {
     this.log = log
     this.place = tables.place
     this.#state = { ...state }
-    this.#journal = new RecentDecrees(snapshot, accepted, tables.integrity)
+    this.#recentDecrees = new RecentDecrees(snapshot, accepted, tables.integrity)
     this.#entries = new Entries(tables, state.marks, state)
     this.#sessions = new Sessions(tables, state.marks)
     this.#collected = new CollectedRevision(state.collectedRevision, state.revision)
     this.#damage = new Damage({
       entries: this.#entries,
       sessions: this.#sessions,
-      journal: this.#journal,
+      recentDecrees: this.#recentDecrees,
       state: this.#state,
       integrity: tables.integrity,
       mergePending: () => this.mergePending(),
@@ -114,8 +114,8 @@ export class Ledger {
     if (log !== null) for (const record of read(log)) this.#replay(record)
     this.mergePending()
     const { identity, pledge, config, promised, marks, sync } = this.#state
-    const recent = this.#journal.takeRestored()
-    this.restored = { identity, pledge, config, promised, accepted: this.#journal.accepted, marks, sync, recent }
+    const recent = this.#recentDecrees.takeRestored()
+    this.restored = { identity, pledge, config, promised, accepted: this.#recentDecrees.accepted, marks, sync, recent }
     const settled = (): this => {
       this.mergePending()
       return this
@@ -154,11 +154,11 @@ export class Ledger {
       get isMerging() {
         return !pending.isEmpty
       },
-      get expires() {
+      get hasUsedExpiry() {
         return entries.expiries.isUsed
       },
-      get isSecured() {
-        return entries.had.isSecured
+      get hasUsedTokens() {
+        return entries.had.hasUsedTokens
       },
       get hasTypes() {
         return entries.had.hasTypes
@@ -166,10 +166,10 @@ export class Ledger {
       get hasModules() {
         return entries.had.hasModules
       },
-      get isTracked() {
-        return entries.had.isTracked
+      get storesCreation() {
+        return entries.had.storesCreation
       },
-      get held() {
+      get rowCounts() {
         const { living, dead: tombstones } = settled().#entries
         const { living: sessions, dead: expiredSessions } = settled().#sessions
         return { entries: living, tombstones, sessions, expiredSessions }
@@ -193,7 +193,7 @@ export class Ledger {
     const prepared = writes.map(prepare)
     const records = prepared.map((one) => {
       this.#assertValid(one.write)
-      const record = encodeWrite(one.write, this.#journal.accepted)
+      const record = encodeWrite(one.write, this.#recentDecrees.accepted)
       this.#apply(one)
       return record
     })
@@ -234,7 +234,7 @@ export class Ledger {
     return (
       this.#entries.changes +
       this.#sessions.changes +
-      this.#journal.changes +
+      this.#recentDecrees.changes +
       expiries +
       Number(this.#damage.wantsCheckpoint)
     )
@@ -257,14 +257,24 @@ export class Ledger {
     this.#damage.wantsCheckpoint = false
     const { complete } = this.#state.marks
     const [entries, sessions] = [this.#entries.freeze(complete), this.#sessions.freeze(complete)]
-    const [journal, expiries] = [this.#journal.freeze(), this.#entries.expiries.freeze()]
+    const [recentDecrees, expiries] = [this.#recentDecrees.freeze(), this.#entries.expiries.freeze()]
     const { revision: collectedRevision } = this.#collected
     const { expiries: ends, had } = this.#entries
-    const state = { ...this.#state, ...had, expires: ends.isUsed, collectedRevision, damaged: [...this.#damage.rows()] }
+    const state = {
+      ...this.#state,
+      ...had,
+      hasUsedExpiry: ends.isUsed,
+      collectedRevision,
+      damaged: [...this.#damage.rows()],
+    }
     return {
-      size: entries.size + sessions.size + journal.size + expiries.size,
-      changes: chain(entries.changes, sessions.changes, journal.changes, expiries.changes),
-      state: [journal.accepted, ...this.#entries.expiries.mark, stateChange(state, this.#journal.accepted, log)],
+      size: entries.size + sessions.size + recentDecrees.size + expiries.size,
+      changes: chain(entries.changes, sessions.changes, recentDecrees.changes, expiries.changes),
+      state: [
+        recentDecrees.accepted,
+        ...this.#entries.expiries.mark,
+        stateChange(state, this.#recentDecrees.accepted, log),
+      ],
     }
   }
 
@@ -293,7 +303,7 @@ export class Ledger {
   #assertValid(write: Write | IdentityWrite): void {
     const { identity, promised, marks } = this.#state
     if (write.type === 'promised') assertPromise(promised, write.ballot)
-    else if (write.type === 'accepted') assertVote(voteOf(this.#journal.accepted), voteOf(write))
+    else if (write.type === 'accepted') assertVote(voteOf(this.#recentDecrees.accepted), voteOf(write))
     else if (write.type === 'marks') assertMarks(marks, write)
     else if (write.type === 'identity') assert(identity === null, 'a node gets one id', { identity, id: write.id })
   }
@@ -301,7 +311,7 @@ export class Ledger {
   #replay(record: Uint8Array): void {
     this.mergePending()
     for (const each of LogRecord.decode(record).writes) {
-      const write = decodeWrite(each, this.#journal.accepted)
+      const write = decodeWrite(each, this.#recentDecrees.accepted)
       this.#apply(prepare(write))
     }
   }
@@ -317,7 +327,7 @@ export class Ledger {
       this.#collected.merged(slot, prepared.patch.revision)
       this.#detectRestore(prepared.patch)
       this.#learnConfig(decree.header.next ?? decree.header.config)
-      return this.#journal.choose(slot, decree)
+      return this.#recentDecrees.choose(slot, decree)
     }
     if ('chunk' in prepared) {
       this.#observer?.close()
@@ -354,10 +364,10 @@ export class Ledger {
       case 'accepted': {
         const { ballot, slot, origin, decree } = write
         this.#learnConfig(decree.header.config)
-        return this.#journal.accept({ ballot, slot, origin, decree })
+        return this.#recentDecrees.accept({ ballot, slot, origin, decree })
       }
       case 'forget':
-        return this.#journal.forget(write.through)
+        return this.#recentDecrees.forget(write.through)
       default:
         return write satisfies never
     }
@@ -407,7 +417,7 @@ export class Ledger {
  */
 function toStoredEntry(slot: number, entry: PatchEntry): Entry {
   const { revision, version, value, expiresMs = 0, created = 0, owner = '' } = entry
-  return withTraits({ slot, revision, version, value }, expiresMs, created, owner)
+  return withAttributes({ slot, revision, version, value }, expiresMs, created, owner)
 }
 
 function* chain<T>(...parts: readonly Iterable<T>[]): Iterable<T> {

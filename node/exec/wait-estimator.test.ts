@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { WaitEstimator } from './pace.ts'
+import { WaitEstimator } from './wait-estimator.ts'
 
 test('the estimate is 0 until 100 ms have been measured', () => {
   const pace = new WaitEstimator(0)

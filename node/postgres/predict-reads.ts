@@ -6,7 +6,7 @@ import type { Layers } from '../exec/index.ts'
  * Dry-runs a program to find out which keys it needs, so that we can fetch them together instead of one per round trip.
  * When the program reads an unfetched key, the miss is recorded and the key appears not to exist.
  */
-export function explore(
+export function predictReads(
   program: Program,
   layers: Layers,
   parameters: ReadonlyMap<string, Value>,

@@ -1,13 +1,13 @@
 import { TimeBudget, type WorkClock } from '../../proto/util/time-budget.ts'
 import type { Write } from '../core/index.ts'
 import { StoreError } from './errors.ts'
-import { type Checkpoint, Ledger } from './ledger.ts'
+import { type Checkpoint, StateOverlay } from './state-overlay.ts'
 import type { IdentityWrite } from './store.ts'
 import type { RowChange, Tables } from './tables.ts'
 import type { LogPlace, LogPosition, LogReading, WriteAheadLog } from './wal/log.ts'
 
-/** The environment in which a `Recorder` runs. */
-export interface RecorderHost {
+/** The environment in which a `Checkpointer` runs. */
+export interface CheckpointerHost {
   /** Calls `run` in a later turn of the event loop, after any work that is already queued. */
   soon(run: () => void): void
   /** Measures how long merging takes. Defaults to the process clock. */
@@ -16,13 +16,13 @@ export interface RecorderHost {
   newStoreId(): Uint8Array
   /**
    * Called when the disk has failed. If a table commit failed, the host can retry the commit with the `again` callback.
-   * The recorder stays stopped until a retry succeeds.
+   * The checkpointer stays stopped until a retry succeeds.
    */
   failed(failure: unknown, again?: () => void): void
 }
 
 /** Options that control when checkpoints begin and how they are written. */
-export interface RecorderOptions {
+export interface CheckpointerOptions {
   /** A checkpoint begins after this many bytes of log records. Default 32 MiB. */
   readonly checkpointBytes: number
   /** A checkpoint also begins after this many changed rows. Default 100,000. */
@@ -45,7 +45,7 @@ export interface RecorderOptions {
   readonly slicesMax: number
 }
 
-export const RECORDER_DEFAULTS: RecorderOptions = {
+export const CHECKPOINTER_DEFAULTS: CheckpointerOptions = {
   checkpointBytes: 32 * 2 ** 20,
   checkpointRows: 100_000,
   checkpointRecords: 2_000,
@@ -54,7 +54,7 @@ export const RECORDER_DEFAULTS: RecorderOptions = {
   slicesMax: 16,
 }
 
-/** How many milliseconds the recorder may spend merging patches before it yields to the event loop. */
+/** How many milliseconds the checkpointer may spend merging patches before it yields to the event loop. */
 const MERGE_MS_MAX = 5
 
 /**
@@ -85,10 +85,10 @@ interface RunningCheckpoint {
 }
 
 /**
- * Persists a `Ledger`. Writes are first made durable in the log. A **checkpoint** later copies them to the tables in
+ * Persists a `StateOverlay`. Writes are first made durable in the log. A **checkpoint** later copies them to the tables in
  * the background, one slice per turn of the event loop.
  *
- * A checkpoint freezes the ledger's content at a moment when every write is durable. Later changes are kept separately
+ * A checkpoint freezes the overlay's content at a moment when every write is durable. Later changes are kept separately
  * in memory. The checkpoint writes the frozen rows in any order. It finishes by writing the state record, which
  * contains the log position at which the checkpoint began.
  *
@@ -99,14 +99,14 @@ interface RunningCheckpoint {
  * New writes continue during a checkpoint, but are throttled if the checkpoint cannot keep up. This limits memory to
  * about twice `checkpointRows` rows, and the log to about twice `checkpointBytes`.
  */
-export class Recorder {
-  readonly ledger: Ledger
+export class Checkpointer {
+  readonly overlay: StateOverlay
   /** The state that was recovered from disk at startup. */
   readonly recovered: Recovered
   readonly #tables: Tables
   readonly #logPlace: LogPlace
-  readonly #host: RecorderHost
-  readonly #options: RecorderOptions
+  readonly #host: CheckpointerHost
+  readonly #options: CheckpointerOptions
   readonly #mergeBudget: TimeBudget
   #storeId: Uint8Array
   #log: WriteAheadLog | null = null
@@ -131,20 +131,20 @@ export class Recorder {
   #unloggedBytes = 0
 
   /**
-   * Recovers the ledger from the tables and the log, without writing anything. Call `begin` next.
+   * Recovers the overlay from the tables and the log, without writing anything. Call `begin` next.
    *
    * If the stored data cannot be read, throws a StoreError with the code `newer_format` or `corrupt`.
    */
-  constructor(tables: Tables, place: LogPlace, host: RecorderHost, options: Partial<RecorderOptions> = {}) {
+  constructor(tables: Tables, place: LogPlace, host: CheckpointerHost, options: Partial<CheckpointerOptions> = {}) {
     this.#tables = tables
     this.#logPlace = place
     this.#host = host
-    this.#options = { ...RECORDER_DEFAULTS, ...options }
+    this.#options = { ...CHECKPOINTER_DEFAULTS, ...options }
     this.#mergeBudget = new TimeBudget(MERGE_MS_MAX, host.workClock)
     this.recovered = recover(tables, place)
-    this.ledger = this.recovered.ledger
+    this.overlay = this.recovered.overlay
     this.#records = this.recovered.records
-    this.#storeId = this.ledger.log?.storeId ?? new Uint8Array()
+    this.#storeId = this.overlay.log?.storeId ?? new Uint8Array()
   }
 
   /**
@@ -161,29 +161,29 @@ export class Recorder {
     if (reading !== null) return reading.resume(go)
     this.#storeId = this.#host.newStoreId()
     this.#logPlace.begin(this.#storeId, (log) => {
-      const { changes, state } = this.ledger.freeze({ storeId: this.#storeId, position: log.position })
+      const { changes, state } = this.overlay.freeze({ storeId: this.#storeId, position: log.position })
       const rows = [...changes].filter((change) => change !== undefined)
       this.#commit([...rows, ...state], () => {
-        this.ledger.thaw()
+        this.overlay.thaw()
         go(log)
       })
     })
   }
 
   /**
-   * Applies the writes to the ledger immediately. Calls `durable`, always asynchronously, once they are durable in the
+   * Applies the writes to the overlay immediately. Calls `durable`, always asynchronously, once they are durable in the
    * log. If `isDeferred` is set, the record may stay in memory until the next write, checkpoint or `flush`.
    *
-   * Throws the same errors as `Ledger.apply`. They are fatal for the store.
+   * Throws the same errors as `StateOverlay.apply`. They are fatal for the store.
    */
   write(writes: readonly (Write | IdentityWrite)[], durable: () => void, isDeferred = false): void {
-    const record = this.ledger.apply(writes)
+    const record = this.overlay.apply(writes)
     this.#records += 1
     this.#queuedWrites.push({ record, durable })
     // A checkpoint must not contain a write that the log lacks.
     if (!isDeferred || this.#isBeginning) this.flush()
     this.#beginIfDue()
-    if (this.ledger.isUnsettled) this.#scheduleMerge()
+    if (this.overlay.isUnsettled) this.#scheduleMerge()
   }
 
   /**
@@ -199,7 +199,7 @@ export class Recorder {
   #mergeSlice(): void {
     if (this.#hasEnded) return
     try {
-      if (!this.ledger.mergePending(this.#mergeBudget.renew())) return this.#host.soon(() => this.#mergeSlice())
+      if (!this.overlay.mergePending(this.#mergeBudget.renew())) return this.#host.soon(() => this.#mergeSlice())
     } catch (thrown) {
       return this.#host.failed(thrown)
     }
@@ -214,7 +214,7 @@ export class Recorder {
   }
 
   /**
-   * Tells the recorder that the write-ahead log is lost. Later writes are never reported as durable, so the node stops
+   * Tells the checkpointer that the write-ahead log is lost. Later writes are never reported as durable, so the node stops
    * sending votes and promises. Checkpoints continue, and include every write that was already reported as durable.
    */
   loseLog(): void {
@@ -233,7 +233,7 @@ export class Recorder {
   get hasUnsavedWrites(): boolean {
     if (this.#queuedWrites.length > 0) return true
     // Also check `changes`, because replacing a damaged row does not add a log record.
-    return this.#runningCheckpoint !== null || this.#recordBytes > this.#bytesBefore || this.ledger.changes > 0
+    return this.#runningCheckpoint !== null || this.#recordBytes > this.#bytesBefore || this.overlay.changes > 0
   }
 
   /** Bytes of log records that are not in the tables yet. */
@@ -287,17 +287,17 @@ export class Recorder {
   #load(): number {
     const { checkpointBytes, checkpointRows } = this.#options
     const bytes = this.#recordBytes - this.#bytesBefore
-    return Math.max(bytes / checkpointBytes, this.ledger.changes / checkpointRows)
+    return Math.max(bytes / checkpointBytes, this.overlay.changes / checkpointRows)
   }
 
   get #isDue(): boolean {
     if (this.#checkpointRequests.length > 0 || this.#load() >= 1) return true
-    if (this.ledger.changes + this.ledger.urgency >= this.#options.checkpointRows) return true
-    return this.#records >= this.#options.checkpointRecords + RECORDS_PER_ROW * this.ledger.changes
+    if (this.overlay.changes + this.overlay.urgency >= this.#options.checkpointRows) return true
+    return this.#records >= this.#options.checkpointRecords + RECORDS_PER_ROW * this.overlay.changes
   }
 
   #requireLog(): WriteAheadLog {
-    if (this.#log === null) throw new Error(`the log in ${this.ledger.place} is not open yet`)
+    if (this.#log === null) throw new Error(`the log in ${this.overlay.place} is not open yet`)
     return this.#log
   }
 
@@ -319,8 +319,8 @@ export class Recorder {
     try {
       // `freeze` merges all pending patches in one go, which could block the event loop. So postpone the checkpoint if
       // the backlog is large. `#mergeSlice` will clear the backlog and then try again.
-      if (this.#load() < LOAD_DEFERRED_MAX && !this.ledger.mergePending(this.#mergeBudget.renew())) return
-      checkpoint = this.ledger.freeze({ storeId: this.#storeId, position })
+      if (this.#load() < LOAD_DEFERRED_MAX && !this.overlay.mergePending(this.#mergeBudget.renew())) return
+      checkpoint = this.overlay.freeze({ storeId: this.#storeId, position })
     } catch (thrown) {
       // A row that the checkpoint needs is unreadable, so report a disk failure.
       return this.#host.failed(thrown)
@@ -361,7 +361,7 @@ export class Recorder {
 
   #finish(pass: RunningCheckpoint): void {
     this.#commit(pass.checkpoint.state, () => {
-      this.ledger.thaw()
+      this.overlay.thaw()
       this.#runningCheckpoint = null
       this.#bytesWritten = this.#bytesBefore
       if (!this.#hasLostLog) this.#requireLog().truncate(pass.position)
@@ -400,7 +400,7 @@ export class Recorder {
 
 /** The state that was recovered from disk when the store was opened. */
 export interface Recovered {
-  readonly ledger: Ledger
+  readonly overlay: StateOverlay
   /** The log reader used for replay, or null if there is no log yet. */
   readonly reading: LogReading | null
   /** Number of log records replayed on top of the tables. */
@@ -408,14 +408,14 @@ export interface Recovered {
 }
 
 /**
- * Recovers the ledger by reading the tables and replaying the log from the position recorded in them. Writes nothing.
+ * Recovers the overlay by reading the tables and replaying the log from the position recorded in them. Writes nothing.
  *
  * Throws a StoreError `newer_format` or `corrupt` if the data cannot be read.
  */
 export function recover(tables: Tables, place: LogPlace): Recovered {
   let reading: LogReading | null = null
   let records = 0
-  const ledger = Ledger.open(tables, function* ({ storeId, position }) {
+  const overlay = StateOverlay.open(tables, function* ({ storeId, position }) {
     reading = place.read(storeId, position)
     for (const record of reading.records()) {
       records += 1
@@ -427,5 +427,5 @@ export function recover(tables: Tables, place: LogPlace): Recovered {
   if (reading === null && place.hasRecords()) {
     throw new StoreError('corrupt', `The write-ahead log in ${tables.place} belongs to a data file that is missing.`)
   }
-  return { ledger, reading, records }
+  return { overlay, reading, records }
 }

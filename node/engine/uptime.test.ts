@@ -1,16 +1,16 @@
 import { beforeEach, expect, test } from 'vitest'
 import type { Distances } from '../distance/index.ts'
-import { ClusterTime } from './cluster-time.ts'
+import { Uptime } from './uptime.ts'
 
 let nowMs: number
 /** The time that the fake cluster clock returns. */
 let clockMs: number | null
-let time: ClusterTime
+let time: Uptime
 
 beforeEach(() => {
   nowMs = 0
   clockMs = null
-  time = new ClusterTime(
+  time = new Uptime(
     { read: () => clockMs, readInitial: () => 7 } satisfies Partial<
       Distances['clock']
     > as unknown as Distances['clock'],

@@ -5,15 +5,15 @@ import { latestTokens } from './access.ts'
 import type { Batch } from './host.ts'
 import { KeyExpiry } from './key-expiry.ts'
 import { type HeldResponse, Layers } from './layers.ts'
-import { WaitEstimator } from './pace.ts'
 import { WaitingReads } from './reads.ts'
 import { latestRestore, type Restore } from './restore-record.ts'
 import type { Deployment } from './stored-programs.ts'
+import { WaitEstimator } from './wait-estimator.ts'
 
 type Waiting = Pick<HeldResponse, 'respond'>
 
 /** The state that a leader keeps from winning an election until it steps down. */
-export class Term {
+export class LeaderState {
   /**
    * Whether the new leader may send responses. If the leader re-proposed a decree after its election, this stays false
    * until that decree is chosen.

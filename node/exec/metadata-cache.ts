@@ -2,7 +2,7 @@ import { valueBytes } from '../../lang/index.ts'
 import type { PatchEntry, ReadView } from '../store/index.ts'
 
 /**
- * Thrown by `Heads.get` when its byte budget is spent. The interrupted operation has had no effect, and must be retried
+ * Thrown by `MetadataCache.get` when its byte budget is spent. The interrupted operation has had no effect, and must be retried
  * in a later turn of the event loop.
  */
 export class Interrupted extends Error {
@@ -24,7 +24,7 @@ const CACHED_MAX = 50_000
  * values. This class therefore throws `Interrupted` after a set number of bytes, and the caller retries later. The
  * metadata is cached, so each retry makes progress.
  */
-export class Heads {
+export class MetadataCache {
   readonly #view: ReadView
   readonly #cached = new Map<string, PatchEntry>()
   #bytesLeft = 0
