@@ -27,8 +27,8 @@ import {
 import { createRequester, programOf, type Request, stateOf } from './program/requests.ts'
 import {
   type CallResult,
-  decodeAnswer,
   decodeConclusion,
+  decodeResponse,
   type Ended,
   type Result,
   withoutReads,
@@ -535,8 +535,8 @@ export class Database implements AsyncDisposable {
     checkFlag(reads, 'reads')
     checkFlag(noteWarnings, 'noteWarnings')
     try {
-      const answer = await this.#session.execute(encodeProgram(text, parameters, !reads), mayWrite(text), options)
-      const result = decodeAnswer(reads ? answer : withoutReads(answer))
+      const response = await this.#session.execute(encodeProgram(text, parameters, !reads), mayWrite(text), options)
+      const result = decodeResponse(reads ? response : withoutReads(response))
       if (noteWarnings && result.notes !== undefined) NOTE_WARNINGS.emit(text, result.notes)
       return result
     } catch (error) {

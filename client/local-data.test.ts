@@ -33,8 +33,8 @@ test('an openLocal directory can be backed up and restored into another director
   // Repeating a completed restore changes nothing. Restoring a different backup is rejected.
   expect(await runClient(['restore', file, '--directory', second])).toMatchObject({ status: 0 })
   await runClient(['backup', file, '--directory', second])
-  const refused = await runClient(['restore', file, '--directory', second])
-  expect(refused).toMatchObject({ status: 1, stderr: expect.stringMatching(/^error: The cluster has entries\./) })
+  const rejected = await runClient(['restore', file, '--directory', second])
+  expect(rejected).toMatchObject({ status: 1, stderr: expect.stringMatching(/^error: The cluster has entries\./) })
 })
 
 test('backup rejects a directory that has no data or contains unrelated files', async () => {

@@ -22,13 +22,13 @@ export async function openLocalData(directory: string) {
   const node = () => cluster.nodes[0]?.running?.administration
   return {
     async *backup(): AsyncGenerator<BackupPiece> {
-      yield* decodePieces(directory, node()?.backup() ?? [])
+      yield* decodeChunks(directory, node()?.backup() ?? [])
     },
     /** Restores entries from a backup and returns their count. Throws a DecreeError if the restore is rejected. */
     async restore(request: RestoreRequest): Promise<number> {
-      const answer = await node()?.restore(request)
-      if (answer?.why === '') return answer.restored
-      throw invalid(answer?.why ?? 'the store was closed')
+      const response = await node()?.restore(request)
+      if (response?.why === '') return response.restored
+      throw invalid(response?.why ?? 'the store was closed')
     },
     /**
      * Opens a session that runs programs on the data. The session must be closed before the data directory is closed.
@@ -40,12 +40,12 @@ export async function openLocalData(directory: string) {
 
 /** Yields a backup of what is readable in a stopped node's directory, without modifying it. Throws a DecreeError. */
 export function salvageLocalData(directory: string): AsyncGenerator<BackupPiece> {
-  return decodePieces(directory, salvageBackup(directory))
+  return decodeChunks(directory, salvageBackup(directory))
 }
 
-async function* decodePieces(directory: string, pieces: AsyncIterable<Uint8Array> | []): AsyncGenerator<BackupPiece> {
+async function* decodeChunks(directory: string, chunks: AsyncIterable<Uint8Array> | []): AsyncGenerator<BackupPiece> {
   try {
-    for await (const piece of pieces) yield BackupPiece.decode(piece)
+    for await (const chunk of chunks) yield BackupPiece.decode(chunk)
   } catch (cause) {
     throw new DecreeError('invalid_argument', `${directory} cannot be backed up: ${(cause as Error).message}`, {
       cause,

@@ -408,16 +408,18 @@ describe('cluster membership', () => {
     const { cluster } = await start({ rotateMs: 0 })
     const other = await start({ nodes: 1 })
     const [stranger] = other.cluster.nodes as [ClusterNode]
-    const refused = (message: RegExp) => ({ code: 'invalid_argument', message: expect.stringMatching(message) })
-    expect(await failure(cluster.remove(stranger))).toMatchObject(refused(/node-1:50051 is not a node of this cluster/))
-    expect(await failure(cluster.remove(undefined as never))).toMatchObject(refused(/is not a node of this cluster/))
-    expect(await failure(other.cluster.remove(stranger))).toMatchObject(refused(/only node; add another one first/))
+    const rejected = (message: RegExp) => ({ code: 'invalid_argument', message: expect.stringMatching(message) })
+    expect(await failure(cluster.remove(stranger))).toMatchObject(
+      rejected(/node-1:50051 is not a node of this cluster/),
+    )
+    expect(await failure(cluster.remove(undefined as never))).toMatchObject(rejected(/is not a node of this cluster/))
+    expect(await failure(other.cluster.remove(stranger))).toMatchObject(rejected(/only node; add another one first/))
     const [first, second, third] = cluster.nodes as [ClusterNode, ClusterNode, ClusterNode]
     await first.kill()
-    expect(await failure(cluster.remove(third))).toMatchObject(refused(/would have no majority.*: node-1:50051$/))
+    expect(await failure(cluster.remove(third))).toMatchObject(rejected(/would have no majority.*: node-1:50051$/))
     await second.kill()
-    expect(await failure(cluster.add())).toMatchObject(refused(/has no majority.*: node-1:50051, node-2:50051$/))
-    expect(await failure(cluster.remove(first))).toMatchObject(refused(/would have no majority.*: node-2:50051$/))
+    expect(await failure(cluster.add())).toMatchObject(rejected(/has no majority.*: node-1:50051, node-2:50051$/))
+    expect(await failure(cluster.remove(first))).toMatchObject(rejected(/would have no majority.*: node-2:50051$/))
     expect(names(cluster)).toEqual(['node-1', 'node-2', 'node-3'])
     await cluster.close()
     expect(await failure(cluster.add())).toMatchObject({ code: 'closed' })
@@ -428,11 +430,11 @@ describe('cluster membership', () => {
 describe('invalid options', () => {
   test.each([Number.NaN, 0, '5s'])('a timeoutMs of %j is rejected everywhere', async (given) => {
     const timeoutMs = given as number
-    const refused = { code: 'invalid_argument', message: expect.stringMatching(/^timeoutMs is .* above 0$/) }
-    expect(await failure(startCluster({ timeoutMs }))).toMatchObject(refused)
-    expect(await failure(openLocal({ timeoutMs }))).toMatchObject(refused)
+    const rejected = { code: 'invalid_argument', message: expect.stringMatching(/^timeoutMs is .* above 0$/) }
+    expect(await failure(startCluster({ timeoutMs }))).toMatchObject(rejected)
+    expect(await failure(openLocal({ timeoutMs }))).toMatchObject(rejected)
     const { cluster } = await start({ nodes: 1 })
-    expect(await failure(cluster.leader({ timeoutMs }))).toMatchObject(refused)
+    expect(await failure(cluster.leader({ timeoutMs }))).toMatchObject(rejected)
   })
 })
 
@@ -567,9 +569,9 @@ describe('custom storage', () => {
 
   test('cannot be combined with a directory', async () => {
     const storage = createStorage(new MapBackend())
-    const refusal = { code: 'invalid_argument', message: 'directory and storage cannot be used together' }
-    await expect(openLocal({ storage, directory: '/x' })).rejects.toMatchObject(refusal)
-    await expect(startCluster({ storage: () => storage, directory: '/x' })).rejects.toMatchObject(refusal)
+    const rejection = { code: 'invalid_argument', message: 'directory and storage cannot be used together' }
+    await expect(openLocal({ storage, directory: '/x' })).rejects.toMatchObject(rejection)
+    await expect(startCluster({ storage: () => storage, directory: '/x' })).rejects.toMatchObject(rejection)
   })
 
   test.each<[what: string, options: object, message: string]>([

@@ -1,4 +1,4 @@
-import { type EngineOptions, InProcessServer, PostgresEngine, PostgresRefusal } from '../node/postgres/index.ts'
+import { type EngineOptions, InProcessServer, PostgresEngine, PostgresRejection } from '../node/postgres/index.ts'
 import { DecreeError } from './errors.ts'
 import { localChannel } from './in-process/channel.ts'
 import type { Dial } from './session/channel.ts'
@@ -8,7 +8,7 @@ export async function openEngine(options: EngineOptions): Promise<PostgresEngine
   try {
     return await PostgresEngine.open(options)
   } catch (error) {
-    if (!(error instanceof PostgresRefusal)) throw error
+    if (!(error instanceof PostgresRejection)) throw error
     throw new DecreeError(error.code, error.message, { cause: error })
   }
 }

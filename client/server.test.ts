@@ -192,7 +192,7 @@ describe('a server started from code', () => {
     await start(options)
   })
 
-  test.each<[what: string, thrown: Error, refusal: object]>([
+  test.each<[what: string, thrown: Error, rejection: object]>([
     [
       'cannot be opened',
       new TypeError('fetch failed'),
@@ -206,10 +206,10 @@ describe('a server started from code', () => {
         message: expect.stringMatching(/^The bucket is damaged; .* with join and an empty storage\.$/),
       },
     ],
-  ])('fails to start if its storage %s', async (_, thrown, refusal) => {
+  ])('fails to start if its storage %s', async (_, thrown, rejection) => {
     const [address = ''] = await freeAddresses(1)
     const storage = createStorage({ name: 'the bucket', open: () => Promise.reject(thrown) })
-    await expect(start({ myIp: address, nodeIps: address, storage })).rejects.toMatchObject(refusal)
+    await expect(start({ myIp: address, nodeIps: address, storage })).rejects.toMatchObject(rejection)
   })
 
   test('fails to start if its data directory is corrupt', async () => {

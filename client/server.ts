@@ -5,7 +5,7 @@ import {
   type ServerEnd as End,
   type Log,
   type Network,
-  PostgresRefusal,
+  PostgresRejection,
   type SettingOptions,
   type Storage,
   startEmbedded,
@@ -106,7 +106,7 @@ function checkStorageOptions({ storage, ...settings }: ServerOptions): void {
 
 function convertStartError(error: unknown): DecreeError {
   if (error instanceof UsageError) return new DecreeError('invalid_argument', error.message, { cause: error })
-  if (error instanceof PostgresRefusal) return new DecreeError(error.code, error.message, { cause: error })
+  if (error instanceof PostgresRejection) return new DecreeError(error.code, error.message, { cause: error })
   const { code, message } = startError(error)
   return new DecreeError(code, withOptionNames(message), { cause: error })
 }

@@ -101,8 +101,8 @@ test('run accepts type arguments for the return value and the abort value', asyn
   expect(sum + other.value).toBe(42)
 
   const result = await db.run<number, { refused: number }>(add, { by: -1 })
-  const refused: number = result.status === 'aborted' ? result.value.refused : result.value
-  expect(refused).toBe(-1)
+  const rejected: number = result.status === 'aborted' ? result.value.refused : result.value
+  expect(rejected).toBe(-1)
 
   const found = await db.run<User | null>('return get $key;', { key: 'user/nobody' })
   expect(found.value?.address?.city).toBeUndefined()
@@ -114,19 +114,19 @@ test('run accepts type arguments for the return value and the abort value', asyn
 })
 
 test('invalid values are rejected both at compile time and at run time', async () => {
-  const refused = { code: 'invalid_argument' }
+  const rejected = { code: 'invalid_argument' }
   // @ts-expect-error: a date
-  await expect(db.put('k', { when: new Date() })).rejects.toMatchObject(refused)
+  await expect(db.put('k', { when: new Date() })).rejects.toMatchObject(rejected)
   // @ts-expect-error: undefined in a list
-  await expect(db.put('k', [ann, undefined])).rejects.toMatchObject(refused)
+  await expect(db.put('k', [ann, undefined])).rejects.toMatchObject(rejected)
   // @ts-expect-error: undefined
-  await expect(db.put('k', undefined)).rejects.toMatchObject(refused)
+  await expect(db.put('k', undefined)).rejects.toMatchObject(rejected)
   // @ts-expect-error: undefined as a parameter
-  await expect(db.run('return $a;', { a: undefined })).rejects.toMatchObject(refused)
+  await expect(db.run('return $a;', { a: undefined })).rejects.toMatchObject(rejected)
   // @ts-expect-error: a Map in a list of otherwise valid values
-  await expect(db.run('return $a;', { a: [ann, new Map()] })).rejects.toMatchObject(refused)
+  await expect(db.run('return $a;', { a: [ann, new Map()] })).rejects.toMatchObject(rejected)
   // @ts-expect-error: a date
-  await expect(db.change('k', () => ({ when: new Date() }))).rejects.toMatchObject(refused)
+  await expect(db.change('k', () => ({ when: new Date() }))).rejects.toMatchObject(rejected)
   // @ts-expect-error: without a type argument, the result is not typed as a number
   const count: number | null = await db.get('k')
   expect(count).toBeNull()

@@ -40,13 +40,13 @@ export async function* readBackup(store: Store, cluster: string, request: Backup
       ...rest
     } = snapshot.state()
     const state = { ...rest, expires, cluster, entries: count, tokens, tracked, modules }
-    const pieces = request.skipDamaged
-      ? readablePieces(state, snapshot.entries, [])
-      : allPieces(state, snapshot, request)
+    const chunks = request.skipDamaged
+      ? readableChunks(state, snapshot.entries, [])
+      : allChunks(state, snapshot, request)
     let startedMs = performance.now()
-    for (const piece of pieces) {
+    for (const chunk of chunks) {
       const pauseMs = restMs(performance.now() - startedMs)
-      if (piece.length > 0 || request.verifyFirst || request.skipDamaged) yield piece
+      if (chunk.length > 0 || request.verifyFirst || request.skipDamaged) yield chunk
       await after(pauseMs)
       startedMs = performance.now()
     }
@@ -62,7 +62,7 @@ export async function* readBackup(store: Store, cluster: string, request: Backup
 export async function* salvageBackup(directory: string): AsyncGenerator<Uint8Array> {
   const salvage = await Salvage.open(directory)
   try {
-    yield* readablePieces(salvage.head, (onDamaged) => salvage.entries(onDamaged), [...salvage.warnings])
+    yield* readableChunks(salvage.head, (onDamaged) => salvage.entries(onDamaged), [...salvage.warnings])
   } finally {
     salvage.close()
   }
@@ -73,14 +73,14 @@ export function salvageAdvice(directory: string): string {
   return `To save what is readable, run \`decree-client backup --skip-damaged --directory ${directory} FILE\`.`
 }
 
-function* allPieces(state: BackupState, snapshot: StoreSnapshot, { verifyFirst }: BackupRequest): Iterable<Uint8Array> {
+function* allChunks(state: BackupState, snapshot: StoreSnapshot, { verifyFirst }: BackupRequest): Iterable<Uint8Array> {
   if (verifyFirst) for (const _ of snapshot.entries()) yield encodeRows([])
   yield encoded(BackupPiece, { state, entries: [] })
   for (const rows of snapshot.entries()) yield encodeRows(rows)
 }
 
 /** Reads the entries twice: first to decide what to skip, and then to send the rest. */
-function* readablePieces(
+function* readableChunks(
   head: Omit<BackupState, 'entries'>,
   read: ReadEntries,
   warnings: string[],

@@ -36,7 +36,7 @@ export interface AbsentNode {
 /** A server that returned no status. */
 export interface NoStatus extends AbsentNode {
   /** The server is reachable, but one side rejected the other's token or certificate. */
-  readonly isRefusal?: boolean
+  readonly isRejection?: boolean
   /** The node has responded with UNAUTHENTICATED: it does not accept the caller's token or certificate. */
   readonly isUnauthenticated?: boolean
   /** The host refused the connection: nothing is listening at this address. */
@@ -152,21 +152,21 @@ export function subjectOfStatus({ code, details, metadata }: ServiceError): stri
   return metadata?.get(SUBJECT_TRAILER)[0]?.toString() ?? legacySubject('not_allowed', details)
 }
 
-function classifyStatusError(error: ServiceError): Pick<NoStatus, 'isRefusal' | 'isUnauthenticated' | 'isStopped'> {
+function classifyStatusError(error: ServiceError): Pick<NoStatus, 'isRejection' | 'isUnauthenticated' | 'isStopped'> {
   const { code, details } = error
   // Detect a rejected token by the error's subject. The status code is not enough: a node that is cut off from the
   // cluster rejects unknown tokens with UNAVAILABLE rather than UNAUTHENTICATED.
   const isAboutAccess = code === codes.PERMISSION_DENIED || subjectOfStatus(error) === TOKEN_SUBJECT
   return {
-    isRefusal: isAboutAccess || describeTlsError(details) !== undefined,
+    isRejection: isAboutAccess || describeTlsError(details) !== undefined,
     isUnauthenticated: code === codes.UNAUTHENTICATED,
     isStopped: /ECONNREFUSED/.test(details),
   }
 }
 
 /** Formats a table cell that explains why a server returned no status. */
-export function formatAbsentNode({ why, isRefusal = false }: NoStatus): string {
-  return `${isRefusal ? 'refused' : 'unreachable'}: ${why}`
+export function formatAbsentNode({ why, isRejection = false }: NoStatus): string {
+  return `${isRejection ? 'refused' : 'unreachable'}: ${why}`
 }
 
 /** Describes a server that returned no status, for use in machine-readable output. */

@@ -37,14 +37,14 @@ export async function handOff(
   let leader = route.address
   for (let tries = 0; tries < ATTEMPTS_MAX; tries += 1) {
     const client = new AdminClient(leader, access.credentials, OWN_CONNECTION_OPTIONS)
-    const answer = await callNode(client, leader, request, { signal: access.signal, timeoutMs })
+    const response = await callNode(client, leader, request, { signal: access.signal, timeoutMs })
     client.close()
-    if ('error' in answer) return { from, leader: null, error: answer.error }
-    if (answer.why === '' && (to === undefined || answer.leader === to)) return { from, leader: answer.leader }
-    if (answer.leader === '' || answer.leader === leader) {
-      return { from, leader: answer.leader || null, error: new AdminRejection(answer.why) }
+    if ('error' in response) return { from, leader: null, error: response.error }
+    if (response.why === '' && (to === undefined || response.leader === to)) return { from, leader: response.leader }
+    if (response.leader === '' || response.leader === leader) {
+      return { from, leader: response.leader || null, error: new AdminRejection(response.why) }
     }
-    leader = answer.leader
+    leader = response.leader
     if (leader === to) return { from, leader }
   }
   const why = 'Leadership keeps moving to other members. Try again.'

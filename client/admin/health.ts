@@ -34,8 +34,8 @@ export interface Health {
 }
 
 export function assessHealth(servers: readonly ServerStatus[]): Health {
-  const answers = servers.flatMap((server) => (server.reached ? [server.status] : []))
-  const formed = answers.filter(({ cluster }) => cluster !== '')
+  const responses = servers.flatMap((server) => (server.reached ? [server.status] : []))
+  const formed = responses.filter(({ cluster }) => cluster !== '')
   const clusters = new Set(formed.map(({ cluster }) => cluster))
   const members = authoritativeStatus(servers)?.members ?? []
   const running = members.filter((member) => isUp(servers, member))
@@ -56,9 +56,9 @@ export function assessHealth(servers: readonly ServerStatus[]): Health {
     return { ...head, isHealthy: false, standstill, summary }
   }
 
-  const isRefused = servers.some((server) => !server.reached && server.isRefusal)
-  if (answers.length === 0) {
-    return isRefused
+  const isRejected = servers.some((server) => !server.reached && server.isRejection)
+  if (responses.length === 0) {
+    return isRejected
       ? unhealthy('no node can be queried: a token or a certificate is wrong', 'no-access')
       : unhealthy('no node can be reached', 'no-answer')
   }
@@ -67,18 +67,18 @@ export function assessHealth(servers: readonly ServerStatus[]): Health {
     return unhealthy(summary, 'several-clusters')
   }
   if (formed.length === 0) {
-    const empty = listText(answers.map(({ address }) => address))
+    const empty = listText(responses.map(({ address }) => address))
     // With the wrong credentials, a healthy cluster can look empty. Nodes with data reject our request, but empty nodes
     // accept it because they do not require an access token.
-    if (isRefused) {
+    if (isRejected) {
       const why = 'and the other nodes cannot be queried: a token or a certificate is wrong'
-      return unhealthy(`${empty} ${answers.length === 1 ? 'has' : 'have'} no data, ${why}`, 'no-access')
+      return unhealthy(`${empty} ${responses.length === 1 ? 'has' : 'have'} no data, ${why}`, 'no-access')
     }
-    const knownMembers = answers.find((node) => node.members.length > 0)?.members ?? []
+    const knownMembers = responses.find((node) => node.members.length > 0)?.members ?? []
     if (knownMembers.length > 0) {
       const cluster = `the cluster of ${listText(knownMembers.map(({ address }) => address).sort())}`
       return unhealthy(
-        `${empty} ${answers.length === 1 ? 'is' : 'are'} outside ${cluster}, which cannot be reached from here`,
+        `${empty} ${responses.length === 1 ? 'is' : 'are'} outside ${cluster}, which cannot be reached from here`,
         'no-answer',
       )
     }

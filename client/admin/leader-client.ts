@@ -153,14 +153,14 @@ export class LeaderClient {
       const route = routeToLeader(servers)
       if ('why' in route) {
         const { standstill } = assessHealth(servers)
-        const [refusal] = servers.flatMap((server) =>
+        const [rejection] = servers.flatMap((server) =>
           !server.reached && server.isUnauthenticated ? [`${server.address}: ${server.why}`] : [],
         )
         // A leader that rejects our token looks unreachable, but the correct error is `not_allowed`. The leader starts
         // enforcing authentication before the followers do, so it can reject our token while they still report a
         // healthy cluster (`standstill` is null).
         const isLocked = standstill === 'no-access' || standstill === null
-        const lock = isLocked ? refusal : undefined
+        const lock = isLocked ? rejection : undefined
         const code = lock === undefined ? 'unreachable' : 'not_allowed'
         const subject = lock === undefined ? undefined : TOKEN_SUBJECT
         const error = new DecreeError(code, lock ?? route.why, { outcome: this.#outcome, subject })

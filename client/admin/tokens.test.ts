@@ -15,7 +15,7 @@ const NO_TOKEN = { code: status.UNAUTHENTICATED, details: 'This cluster can only
 
 it("returns the first token's secret even if the connection breaks after the cluster has added the token", async () => {
   let added: Buffer | undefined
-  const refused = (_call: unknown, send: sendUnaryData<never>) => send(NO_TOKEN)
+  const rejected = (_call: unknown, send: sendUnaryData<never>) => send(NO_TOKEN)
   const addOne = (
     { request, metadata }: { readonly request: AddTokenRequest; readonly metadata: Metadata },
     send: sendUnaryData<TokensResponse>,
@@ -31,10 +31,10 @@ it("returns the first token's secret even if the connection breaks after the clu
   }
   const server = new Server()
   server.addService(AdminService, {
-    ...{ handOff: refused, changeMembers: refused, backup: () => {}, restore: refused },
-    ...{ addToken: addOne, revokeToken: refused, listTokens: refused },
+    ...{ handOff: rejected, changeMembers: rejected, backup: () => {}, restore: rejected },
+    ...{ addToken: addOne, revokeToken: rejected, listTokens: rejected },
   })
-  server.addService(StoreService, { session: () => {}, execute: refused, watch: () => {}, status: refused })
+  server.addService(StoreService, { session: () => {}, execute: rejected, watch: () => {}, status: rejected })
   const address = await listen(server)
   try {
     const access = { servers: [address], credentials: PLAIN_CREDENTIALS }

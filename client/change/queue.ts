@@ -200,9 +200,9 @@ class ChangeQueue {
     // Deleting a key that does not exist requires no write.
     if (isAbsent && state.revision === 0n) return this.#succeed(made, state)
     try {
-      const answer = await this.#commit(made, state.revision, value)
-      if (answer.$case === 'aborted') return this.#requeueAfterConflict(made)
-      return this.#succeed(made, { value, revision: isAbsent ? 0n : BigInt(answer.value.revision) })
+      const response = await this.#commit(made, state.revision, value)
+      if (response.$case === 'aborted') return this.#requeueAfterConflict(made)
+      return this.#succeed(made, { value, revision: isAbsent ? 0n : BigInt(response.value.revision) })
     } catch (thrown) {
       const error = DecreeError.from(thrown)
       const others = made.slice(0, -1)
@@ -259,9 +259,9 @@ class ChangeQueue {
   #requestOf([first]: readonly PendingChange[]): Request {
     return async (program) => {
       const askedAtMs = performance.now()
-      const answer = await this.#ask(program, first?.deadline.options() ?? {})
+      const response = await this.#ask(program, first?.deadline.options() ?? {})
       this.#latencyMs = performance.now() - askedAtMs
-      return answer
+      return response
     }
   }
 }

@@ -101,8 +101,8 @@ export async function confirm(
   }
   stderr.write(`${warning} ${act.charAt(0).toUpperCase()}${act.slice(1)}? [y/N] `)
   const lines = createInterface({ input: stdin })
-  const [answer] = (await Promise.race([once(lines, 'line'), once(lines, 'close')])) as [string?]
+  const [response] = (await Promise.race([once(lines, 'line'), once(lines, 'close')])) as [string?]
   lines.close()
-  if (/^\s*y(es)?\s*$/i.test(answer ?? '')) return true
+  if (/^\s*y(es)?\s*$/i.test(response ?? '')) return true
   throw new DecreeError('cancelled', 'Nothing was changed.')
 }

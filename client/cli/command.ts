@@ -7,7 +7,7 @@ import { handOff } from '../admin/hand-off.ts'
 import { fetchStatusAwaitingLeader } from '../admin/leader-client.ts'
 import { statusOf } from '../admin/status.ts'
 import { misspelledVariable, VARIABLES } from '../environment.ts'
-import { answerJson } from '../json/answer.ts'
+import { responseJson } from '../json/response.ts'
 import { requestText } from '../program/dry-run.ts'
 import { notesIn } from '../program/notes.ts'
 import { encodeProgram, mayWrite } from '../program/program.ts'
@@ -32,7 +32,7 @@ import { addDeployCommand, addModuleCommands } from './modules/deploy.ts'
 import { addTypesCommand } from './modules/types.ts'
 import { describeNotes, reportCommandFailure } from './output.ts'
 import { parseParameters } from './parameters.ts'
-import { formatAnswer } from './pretty.ts'
+import { formatResponse } from './pretty.ts'
 import { historyFile } from './repl/history.ts'
 import { repl } from './repl/repl.ts'
 import {
@@ -128,10 +128,10 @@ function defineClient(streams: Streams, exit: (status: number) => void): Command
       if (word !== undefined) throw new UsageError(unknownCommandMessage(word, command))
       exit(await run(given, streams))
     })
-  const defining = (group: Command, ...refused: readonly (keyof SharedOptions)[]) =>
-    createCommandDefiner(group, refused, exit)
-  const group = (name: string, description: string, ...refused: readonly (keyof SharedOptions)[]) =>
-    defining(command.command(name).description(description), ...PROGRAM_OPTIONS, ...refused)
+  const defining = (group: Command, ...rejected: readonly (keyof SharedOptions)[]) =>
+    createCommandDefiner(group, rejected, exit)
+  const group = (name: string, description: string, ...rejected: readonly (keyof SharedOptions)[]) =>
+    defining(command.command(name).description(description), ...PROGRAM_OPTIONS, ...rejected)
   const define = defining(command, ...PROGRAM_OPTIONS)
   const defineStatus = defining(command, 'execute', 'file')
   const defineWithoutText = defining(command, ...PROGRAM_OPTIONS, 'encoding')
@@ -232,13 +232,13 @@ async function run(given: SharedOptions, streams: Streams): Promise<0 | 1> {
     }
     const program = encodeProgram(requestText(text, given.dryRun), parameters)
     const willWrite = mayWrite(program.text)
-    const answer = await withConnection(await connect(willWrite), (session) =>
+    const response = await withConnection(await connect(willWrite), (session) =>
       session.execute(program, willWrite, { timeoutMs }),
     )
-    stdout.write(`${given.json ? answerJson(answer) : formatAnswer(answer, text, stdout)}\n`)
+    stdout.write(`${given.json ? responseJson(response) : formatResponse(response, text, stdout)}\n`)
     // Print any warnings about the program. The JSON output already includes them.
-    if (!given.json) for (const note of describeNotes(notesIn(answer.value), text)) stderr.write(`${note}\n`)
-    return answer.$case === 'committed' ? 0 : 1
+    if (!given.json) for (const note of describeNotes(notesIn(response.value), text)) stderr.write(`${note}\n`)
+    return response.$case === 'committed' ? 0 : 1
   } catch (error) {
     return reportCommandFailure(error, given.json, streams, text)
   }

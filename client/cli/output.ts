@@ -4,7 +4,7 @@ import { quoted } from '../../lang/tools/visible.ts'
 import type { KeyChange } from '../../proto/gen/decree/v1/store.ts'
 import { countText } from '../admin/words.ts'
 import { DecreeError, type Note, type Position } from '../errors.ts'
-import { errorJson } from '../json/answer.ts'
+import { errorJson } from '../json/response.ts'
 import { formatEntries, formatValue } from '../json/value.ts'
 import { writesIn } from '../program/dry-run.ts'
 import type { ProgramResult } from '../session/call.ts'
@@ -15,13 +15,13 @@ import type { Streams } from './shared-options.ts'
  * Formats a transaction result for output to a file or pipe. The first line, `result: {…}`, lists the reads. A second
  * line shows the `return` or `abort` value, if any.
  */
-export function describeAnswer(answer: ProgramResult): readonly string[] {
-  const { value, reads } = answer.value
+export function describeResponse(response: ProgramResult): readonly string[] {
+  const { value, reads } = response.value
   const after = (name: string) => name + formatValue(value, 'spaced')
   const result = `result: ${formatEntries(reads, 'spaced')}`
-  if (answer.$case === 'aborted') return [result, after('aborted: ')]
-  if (!answer.value.complete) return ['committed; the result is no longer available']
-  const writes = writesIn(answer)
+  if (response.$case === 'aborted') return [result, after('aborted: ')]
+  if (!response.value.complete) return ['committed; the result is no longer available']
+  const writes = writesIn(response)
   if (writes !== undefined) return [...(isNull(value) ? [] : [after('value: ')]), ...describeWrites(writes)]
   return isNull(value) ? [result] : [result, after('value: ')]
 }
@@ -29,9 +29,9 @@ export function describeAnswer(answer: ProgramResult): readonly string[] {
 /**
  * Formats the result of a stored program call. Omits the `result:` line, because such calls do not report their reads.
  */
-export function describeCallResult(answer: ProgramResult): string {
+export function describeCallResult(response: ProgramResult): string {
   return (
-    describeAnswer(answer)
+    describeResponse(response)
       .filter((line) => !line.startsWith('result: '))
       .join('\n') || 'committed'
   )

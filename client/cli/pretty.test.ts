@@ -1,11 +1,11 @@
 import { expect, test } from 'vitest'
 import { encodeValue, type Input } from '../value.ts'
-import { prettyAnswer } from './pretty.ts'
+import { prettyResponse } from './pretty.ts'
 
 function lines(value: Input, text = 'return x;'): readonly string[] {
   const reads = [{ key: 'k', value: encodeValue(1, 'read') }]
   const result = { revision: 1, complete: true, reads, value: encodeValue(value, 'value') }
-  return prettyAnswer({ $case: 'committed', value: result }, text, { columns: 30, hasColours: false }).split('\n')
+  return prettyResponse({ $case: 'committed', value: result }, text, { columns: 30, hasColours: false }).split('\n')
 }
 
 test.each([

@@ -8,7 +8,7 @@ import { writesIn } from '../program/dry-run.ts'
 import { callText } from '../program/named.ts'
 import type { ProgramResult } from '../session/call.ts'
 import { asList, asPairs, isNull, mapValue } from '../wire/parts.ts'
-import { describeAnswer, describeCallResult } from './output.ts'
+import { describeCallResult, describeResponse } from './output.ts'
 import { colourJson, showsColours } from './repl/colours.ts'
 import type { OutputStream } from './shared-options.ts'
 import { type Display, listTable } from './value-table.ts'
@@ -23,25 +23,25 @@ export function displayOf(output: OutputStream): Display | undefined {
  * Formats a program's result. `text` is the program's source. If `output` is not a terminal, each value is printed on
  * one line, so that scripts can parse it.
  */
-export function formatAnswer(answer: ProgramResult, text: string, output: OutputStream): string {
+export function formatResponse(response: ProgramResult, text: string, output: OutputStream): string {
   const display = displayOf(output)
-  return display ? prettyAnswer(answer, text, display) : describeAnswer(answer).join('\n')
+  return display ? prettyResponse(response, text, display) : describeResponse(response).join('\n')
 }
 
-/** Like `formatAnswer`, but formats the result of calling a stored program. */
-export function formatCallAnswer(answer: ProgramResult, name: string, output: OutputStream): string {
+/** Like `formatResponse`, but formats the result of calling a stored program. */
+export function formatCallResponse(response: ProgramResult, name: string, output: OutputStream): string {
   const display = displayOf(output)
-  return display ? prettyAnswer(answer, callText(name), display) : describeCallResult(answer)
+  return display ? prettyResponse(response, callText(name), display) : describeCallResult(response)
 }
 
 /**
  * Formats a program's result for a terminal. `text` is the program's source. Shows the return value if there is one.
  * Otherwise shows the entries that the program read.
  */
-export function prettyAnswer(answer: ProgramResult, text: string, display: Display): string {
-  const { value, reads } = answer.value
-  if (answer.$case === 'aborted') return prettyJson(value, display, 'aborted: ')
-  if (!answer.value.complete || writesIn(answer) !== undefined) return describeAnswer(answer).join('\n')
+export function prettyResponse(response: ProgramResult, text: string, display: Display): string {
+  const { value, reads } = response.value
+  if (response.$case === 'aborted') return prettyJson(value, display, 'aborted: ')
+  if (!response.value.complete || writesIn(response) !== undefined) return describeResponse(response).join('\n')
   if (isNull(value) && !returnsValue(text)) {
     return calledName(text) === undefined ? prettyJson(mapValue(reads), display, 'result: ') : 'committed'
   }

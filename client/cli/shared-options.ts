@@ -71,7 +71,7 @@ export type Define = <G extends SharedOptions>(
  */
 export function createCommandDefiner(
   group: Command,
-  refused: readonly (keyof SharedOptions)[],
+  rejected: readonly (keyof SharedOptions)[],
   end: (status: number) => void,
 ): Define {
   const before = group.parent === null ? '' : `${group.name()} `
@@ -85,7 +85,7 @@ export function createCommandDefiner(
         const name = before + command.name()
         if (given.dryRun && !DRY_RUN_COMMANDS.includes(name))
           throw new UsageError(`--dry-run cannot be used with ${name}.`)
-        rejectOptions(name, given, refused)
+        rejectOptions(name, given, rejected)
         end(await run(command.optsWithGlobals(), command.args))
       })
 }

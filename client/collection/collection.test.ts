@@ -74,11 +74,11 @@ describe('a collection', () => {
 
   test('rejects a value that does not match the schema, naming the key and path', async () => {
     const message = 'the value for "user/eve" does not match the schema: name: Too small'
-    const refused = { code: 'invalid_argument', message: expect.stringContaining(message) }
+    const rejected = { code: 'invalid_argument', message: expect.stringContaining(message) }
     const wrong = { ...ann, name: '' }
     const error = await failure(users.put('eve', wrong))
-    expect(error).toMatchObject({ ...refused, cause: [{ path: ['name'] }] })
-    expect(await failure(users.change('eve', () => wrong))).toMatchObject(refused)
+    expect(error).toMatchObject({ ...rejected, cause: [{ path: ['name'] }] })
+    expect(await failure(users.change('eve', () => wrong))).toMatchObject(rejected)
     // @ts-expect-error: the value does not match the schema
     expect(await failure(users.put('eve', { born: 5 }))).toMatchObject({ code: 'invalid_argument' })
     expect(await users.get('eve')).toBeNull()

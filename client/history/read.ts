@@ -37,12 +37,12 @@ export function readRows(session: Pick<Connection, 'execute'>, query: Query, opt
 /** Sends a query. If `asksOldHistory` is false, the caller handles the rejection by a node up to 0.2.0. */
 export async function requestRows(request: Request, query: Query, asksOldHistory = true): Promise<RowsPage> {
   const value = { ...DEFAULTS, ...query }
-  const answer = await request({ $case: 'rows', value }).catch((error: unknown) => {
+  const response = await request({ $case: 'rows', value }).catch((error: unknown) => {
     if (asksOldHistory && isUnknownKind(error)) return request(queryAsProgram(value))
     throw error
   })
-  if (answer.$case !== 'committed') throw unexpectedResponse('a range read')
-  const { rows, revision, inexact } = answer.value
+  if (response.$case !== 'committed') throw unexpectedResponse('a range read')
+  const { rows, revision, inexact } = response.value
   if (rows === undefined) throw new DecreeError('version_mismatch', NO_HISTORY)
   return { ...rows, current: revision, isExact: inexact !== true }
 }

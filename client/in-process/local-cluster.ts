@@ -187,9 +187,9 @@ export class LocalCluster implements Cluster {
       checkMajority(others, `without ${address}, the cluster would have no majority`)
       const end = deadlineOf(options, CHANGE_TIMEOUT_MS)
       await this.#pollUntil(end, `${address} has not been removed`, ({ running }) => {
-        const answer = running?.administration.changeMembers({ type: 'remove', address })
-        if (answer?.temporary === false && answer.why !== '') throw invalid(answer.why)
-        return answer?.why === ''
+        const response = running?.administration.changeMembers({ type: 'remove', address })
+        if (response?.temporary === false && response.why !== '') throw invalid(response.why)
+        return response?.why === ''
       })
       await this.#waitForMembership(end, address, false)
       await this.#discardNode(node)

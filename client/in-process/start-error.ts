@@ -13,7 +13,7 @@ export function startError(error: unknown): DecreeError {
   if (!(error instanceof Error)) return DecreeError.from(error)
   // The node throws a plain `Error` if the caller gave it an unsuitable data directory. Any other failure (a system
   // error, a failed write or a bug) has a `code` or uses a subclass of `Error`.
-  const isRefusal = error.constructor === Error && !('code' in error)
-  const code = error instanceof StoreError ? CODES[error.code] : isRefusal ? 'invalid_argument' : 'internal'
+  const isRejection = error.constructor === Error && !('code' in error)
+  const code = error instanceof StoreError ? CODES[error.code] : isRejection ? 'invalid_argument' : 'internal'
   return new DecreeError(code, error.message, { cause: error })
 }

@@ -50,9 +50,9 @@ export async function openProgress(request: Request, key: string) {
      */
     async write([from, to]: Range, puts: Puts, below: number): Promise<ProgramResult | null> {
       const numbers = { from: encodeValue(from, 'from'), to: encodeValue(to, 'to'), below: encodeValue(below, 'below') }
-      const answer = await request(programOf(write(puts), { at, ...numbers, ...puts.parameters }))
-      if (answer.$case === 'committed') return answer
-      const now = decodeValue(answer.value.value)
+      const response = await request(programOf(write(puts), { at, ...numbers, ...puts.parameters }))
+      if (response.$case === 'committed') return response
+      const now = decodeValue(response.value.value)
       if (now === null) throw invalid(`the key ${name()} was deleted while the load was using it`)
       if (!isRanges(now)) throw unexpectedResponse('a load')
       stored = now

@@ -66,8 +66,8 @@ export function openWriter(
       entry === null
         ? request(programOf(puts.text + (puts.usesTtl ? RETURN_EXPIRED : ''), puts.parameters))
         : entry.write(part.range, puts, below)
-    const answer = await (puts.usesTtl ? requireTtlSupport(sent) : sent)
-    return answer === null ? null : Number(decodeValue(answer.value.value))
+    const response = await (puts.usesTtl ? requireTtlSupport(sent) : sent)
+    return response === null ? null : Number(decodeValue(response.value.value))
   }
 
   const write = async (part: LoadBatch): Promise<void> => {

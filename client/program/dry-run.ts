@@ -3,7 +3,7 @@ import { DRY_RUN_PREFIX } from '../../proto/wire/modules.ts'
 import { DecreeError, type Note } from '../errors.ts'
 import type { ProgramResult } from '../session/call.ts'
 import { decodeValue, type Value } from '../value.ts'
-import { decodeAnswer, withJson } from './result.ts'
+import { decodeResponse, withJson } from './result.ts'
 
 /** Makes `run` or `call` return the program's writes instead of committing them. */
 export interface DryRunOption {
@@ -42,15 +42,15 @@ export function requestText(text: string, isDryRun: boolean | undefined): string
 }
 
 /** The writes in the response to a dry run. Undefined for an aborted program or an ordinary run. */
-export function writesIn(answer: ProgramResult): readonly KeyChange[] | undefined {
-  return answer.$case === 'committed' ? answer.value.rows?.entries : undefined
+export function writesIn(response: ProgramResult): readonly KeyChange[] | undefined {
+  return response.$case === 'committed' ? response.value.rows?.entries : undefined
 }
 
 /** Awaits the response to a dry run. Throws `version_mismatch` if an older node rejected it or dropped its writes. */
 export async function requireDryRuns(response: Promise<ProgramResult>): Promise<ProgramResult> {
   try {
-    const answer = await response
-    if (answer.$case === 'aborted' || writesIn(answer) !== undefined) return answer
+    const result = await response
+    if (result.$case === 'aborted' || writesIn(result) !== undefined) return result
   } catch (error) {
     // Only a node that takes the prefix for a part of the program quotes it.
     const isOld = error instanceof DecreeError && error.code === 'syntax_error' && error.position?.line === 1
@@ -59,9 +59,9 @@ export async function requireDryRuns(response: Promise<ProgramResult>): Promise<
   throw new DecreeError('version_mismatch', 'the servers are too old for dry runs; upgrade all nodes')
 }
 
-export function decodeDryRun(answer: ProgramResult): DryRunResult {
-  const result = decodeAnswer(answer)
-  const writes = (writesIn(answer) ?? []).map(decodeWrite)
+export function decodeDryRun(response: ProgramResult): DryRunResult {
+  const result = decodeResponse(response)
+  const writes = (writesIn(response) ?? []).map(decodeWrite)
   return withJson({ ...result, status: result.status === 'aborted' ? 'aborted' : 'dry_run', writes })
 }
 

@@ -5,7 +5,7 @@ import type { CallOptions, ProgramResult } from '../session/call.ts'
 import { decodeValue, type Input, type Value } from '../value.ts'
 import { encodeProgram, type Parameters } from './program.ts'
 import type { SendProgram } from './requests.ts'
-import { decodeAnswer, withJson } from './result.ts'
+import { decodeResponse, withJson } from './result.ts'
 import { checkTtl, type PutOptions, requireTtlSupport, ttlFor } from './ttl.ts'
 
 /** The result of a write. */
@@ -51,7 +51,7 @@ export class Entries {
 
   /** Reads several keys. Keys that do not exist are omitted from the result. */
   async getMany(keys: readonly string[], options?: CallOptions): Promise<ReadonlyMap<string, Value>> {
-    return decodeAnswer(await this.#run('for key in $keys { get key; }', { keys }, options, WITH_READS)).reads
+    return decodeResponse(await this.#run('for key in $keys { get key; }', { keys }, options, WITH_READS)).reads
   }
 
   async has(key: string, options?: CallOptions): Promise<boolean> {
@@ -108,7 +108,7 @@ export function checkKeys(keys: Iterable<string>): readonly string[] {
 }
 
 function isTrue(result: ProgramResult): boolean {
-  return decodeAnswer(result).value === true
+  return decodeResponse(result).value === true
 }
 
 function toWriteResult(result: ProgramResult): Written {

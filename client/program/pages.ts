@@ -31,12 +31,12 @@ export async function* programPages(
   sizeMax: number = LIMITS.pageEntriesMax,
 ) {
   for (let size = sizeMax; left > 0; ) {
-    const [answer, asked] = await withinLimits(Math.min(size, left), (limit) =>
+    const [response, asked] = await withinLimits(Math.min(size, left), (limit) =>
       run({ after: encodeValue(after, 'after'), limit: encodeValue(limit, 'limit') }),
     )
-    const rows = listOf(answer.value.value).map(rowOf)
+    const rows = listOf(response.value.value).map(rowOf)
     const last = rows[asked - 1]?.key ?? null
-    yield { answer, rows, after, last }
+    yield { response, rows, after, last }
     if (last === null) return
     after = last
     left -= asked

@@ -61,8 +61,8 @@ export type Reads = ReadonlyMap<string, WireValue | undefined>
  * Maps each key that a program read to its value. Prefer this function to collecting the values in the program itself,
  * where the enclosing list or map could push a value over the nesting limit.
  */
-export function readsOf(answer: ProgramResult): Reads {
-  return new Map(answer.value.reads.map(({ key, value }) => [key, value]))
+export function readsOf(response: ProgramResult): Reads {
+  return new Map(response.value.reads.map(({ key, value }) => [key, value]))
 }
 
 /** Identifies the store state observed by a read. */
@@ -77,9 +77,9 @@ export interface State {
 }
 
 /** The state that a read-only program saw. */
-export function stateOf(answer: ProgramResult): State {
-  if (answer.$case !== 'committed') throw unexpectedResponse('a read')
-  return { at: BigInt(answer.value.revision), isExact: answer.value.inexact !== true }
+export function stateOf(response: ProgramResult): State {
+  if (response.$case !== 'committed') throw unexpectedResponse('a read')
+  return { at: BigInt(response.value.revision), isExact: response.value.inexact !== true }
 }
 
 /** A key's value in its wire encoding, which preserves the distinction between ints and floats. */
@@ -94,10 +94,10 @@ const READ = 'get $key; return revision $key;'
 
 /** Reads a key's value and revision. */
 export async function readKey(request: Request, key: WireValue): Promise<StoredValue> {
-  const answer = await request(programOf(READ, { key }, false))
-  const revision = asInt(answer.value.value)
+  const response = await request(programOf(READ, { key }, false))
+  const revision = asInt(response.value.value)
   if (revision === undefined) throw unexpectedResponse('a read')
-  return { value: answer.value.reads[0]?.value, revision, ...stateOf(answer) }
+  return { value: response.value.reads[0]?.value, revision, ...stateOf(response) }
 }
 
 /**

@@ -58,34 +58,34 @@ export type Ended<Returned extends Value = Value, Aborted extends Value = Return
   | { readonly status: 'not_executed' }
 
 /** Decodes a response. Throws `protocol_error` for a value of unknown type. */
-export function decodeAnswer(answer: ProgramResult): Result {
-  const reads = new Map(answer.value.reads.map(({ key, value }) => [key, decodeValue(value)]))
-  const held = answer.$case === 'aborted' || answer.value.complete
-  const value = held ? decodeValue(answer.value.value) : null
-  const found = notesIn(answer.value)
+export function decodeResponse(response: ProgramResult): Result {
+  const reads = new Map(response.value.reads.map(({ key, value }) => [key, decodeValue(value)]))
+  const held = response.$case === 'aborted' || response.value.complete
+  const value = held ? decodeValue(response.value.value) : null
+  const found = notesIn(response.value)
   const notes = found.length === 0 ? {} : { notes: found }
-  if (answer.$case === 'aborted') return withJson({ status: 'aborted', value, reads, ...notes })
-  const { revision, complete } = answer.value
+  if (response.$case === 'aborted') return withJson({ status: 'aborted', value, reads, ...notes })
+  const { revision, complete } = response.value
   return withJson({ status: 'committed', revision: BigInt(revision), reads, value, complete, ...notes })
 }
 
 /** Empties a response's `reads` list. This is needed because older servers ignore the request's `omitReads` flag. */
-export function withoutReads<Answer extends ProgramResult>(answer: Answer): Answer {
-  return answer.value.reads.length === 0 ? answer : { ...answer, value: { ...answer.value, reads: [] } }
+export function withoutReads<Response extends ProgramResult>(response: Response): Response {
+  return response.value.reads.length === 0 ? response : { ...response, value: { ...response.value, reads: [] } }
 }
 
 /** Decodes the outcome of an earlier request. Throws `protocol_error` for a value of unknown type. */
 export function decodeConclusion(conclusion: Conclusion): Ended {
   if (conclusion.$case === 'failed') return { status: 'failed', error: conclusion.error }
-  return conclusion.$case === 'not_executed' ? { status: 'not_executed' } : decodeAnswer(conclusion)
+  return conclusion.$case === 'not_executed' ? { status: 'not_executed' } : decodeResponse(conclusion)
 }
 
 /**
  * Adds a `toJSON` method to a result. Without it `JSON.stringify` throws on a bigint and writes a Map as `{}`. The
  * method is not enumerable, so it does not appear in comparisons, copies or logs.
  */
-export function withJson<T extends object>(answer: T): T {
-  return Object.defineProperty(answer, 'toJSON', { value: toJson, configurable: true, writable: true })
+export function withJson<T extends object>(response: T): T {
+  return Object.defineProperty(response, 'toJSON', { value: toJson, configurable: true, writable: true })
 }
 
 function toJson(this: object): unknown {

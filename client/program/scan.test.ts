@@ -113,7 +113,7 @@ describe('scan', () => {
   })
 
   test('rejects an invalid prefix or invalid options', async () => {
-    for (const refused of [
+    for (const rejected of [
       db.scan(7 as never),
       db.scan('\ud800'),
       db.scan('a', { limit: -1 }),
@@ -125,7 +125,7 @@ describe('scan', () => {
       db.scan('a', { timeoutMs: 0 }),
       db.scan('a', 'b' as never),
     ]) {
-      expect(await failure(all(refused))).toMatchObject({ code: 'invalid_argument', outcome: 'none' })
+      expect(await failure(all(rejected))).toMatchObject({ code: 'invalid_argument', outcome: 'none' })
     }
   })
 
@@ -141,9 +141,9 @@ test('a scan fetches each page on demand in one request, and retries it if the c
   for (let n = 0; n < 1_001; n++) store.put(`k${String(n).padStart(4, '0')}`, BigInt(n))
   let count = 0
   const server = await serve((request) => {
-    const answer = store.execute(request)
+    const response = store.execute(request)
     if (!isGreeting(request.request) && count++ === 2) request.hangUp()
-    else request.reply(answer)
+    else request.reply(response)
   })
   const db = await join(server)
   const pages: number[] = []

@@ -27,10 +27,10 @@ test('an owned key is deleted with its owner, even after it has been modified', 
   expect((await db.run('return [get "k", owned("owner")];')).value).toEqual([3, ['k']])
   await db.delete('owner')
   expect(await db.has('k')).toBe(false)
-  const refused = { code: 'invalid_argument', outcome: 'none' }
-  expect(await failure(db.put('k', 1, { owner: 'absent' }))).toMatchObject(refused)
-  expect(await failure(db.put('k', 1, { owner: 'k', ttlMs: 5 }))).toMatchObject(refused)
-  expect(await failure(db.put('k', 1, { owner: 5 } as object))).toMatchObject(refused)
+  const rejected = { code: 'invalid_argument', outcome: 'none' }
+  expect(await failure(db.put('k', 1, { owner: 'absent' }))).toMatchObject(rejected)
+  expect(await failure(db.put('k', 1, { owner: 'k', ttlMs: 5 }))).toMatchObject(rejected)
+  expect(await failure(db.put('k', 1, { owner: 5 } as object))).toMatchObject(rejected)
 })
 
 test('a transaction applies the deletion of an owner in call order', async () => {

@@ -60,8 +60,8 @@ return rows;`
       return run(page)
     }
   }
-  for await (const { answer, rows, ...ends } of programPages(run, after, limit, size)) {
-    const values = readsOf(answer)
+  for await (const { response, rows, ...ends } of programPages(run, after, limit, size)) {
+    const values = readsOf(response)
     const entries = rows.map(({ key, columns: [revision, version, expires, owner] }) => ({
       key,
       value: values.get(key) ?? NULL_VALUE,
@@ -70,6 +70,6 @@ return rows;`
       expiresMs: Number(asInt(expires) ?? 0),
       owner: asString(owner) ?? '',
     }))
-    yield { entries, ...ends, ...stateOf(answer) }
+    yield { entries, ...ends, ...stateOf(response) }
   }
 }

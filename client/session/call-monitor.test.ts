@@ -4,7 +4,13 @@ import { SessionCall } from './call.ts'
 import { isSilent } from './call-monitor.ts'
 import { Stream } from './stream.ts'
 
-const OWNER = { acked: () => 1, onAccepted: () => {}, answered: () => {}, onMembers: () => {}, onStreamError: () => {} }
+const OWNER = {
+  acked: () => 1,
+  onAccepted: () => {},
+  responded: () => {},
+  onMembers: () => {},
+  onStreamError: () => {},
+}
 
 /** Creates a pending call of size `bytes`, sent at time 0. Increase `line.arrived` to simulate incoming data. */
 function createPendingCall(bytes: number) {

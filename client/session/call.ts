@@ -41,7 +41,7 @@ export interface CallStart {
   readonly mayWrite: boolean
   /** The session that the call must be sent in; undefined if any session will do. */
   readonly session?: number | undefined
-  readonly resolve: (answer: Conclusion) => void
+  readonly resolve: (response: Conclusion) => void
   readonly reject: (error: DecreeError) => void
 }
 
@@ -50,7 +50,7 @@ export class SessionCall implements CallStart {
   readonly kind: RequestKind
   readonly bytes: number
   readonly mayWrite: boolean
-  readonly resolve: (answer: Conclusion) => void
+  readonly resolve: (response: Conclusion) => void
   readonly reject: (error: DecreeError) => void
   /** When the call times out. Like all timestamps in this class, it uses the `performance.now()` clock. */
   readonly deadlineMs: number

@@ -35,10 +35,10 @@ export class Deadline {
 
   /**
    * Returns the delay before a retry, using exponential backoff with jitter. `conflicts` is the number of consecutive
-   * conflicts. The base delay is the observed response time, `answerMs`.
+   * conflicts. The base delay is the observed response time, `responseMs`.
    */
-  backoffMs(conflicts: number, answerMs: number): number {
-    return Math.min(answerMs * 2 ** conflicts, LIMITS.conflictLastMs, this.timeoutMs / 4) * Math.random()
+  backoffMs(conflicts: number, responseMs: number): number {
+    return Math.min(responseMs * 2 ** conflicts, LIMITS.conflictLastMs, this.timeoutMs / 4) * Math.random()
   }
 
   /**

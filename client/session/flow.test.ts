@@ -3,8 +3,8 @@ import { LIMITS } from '../limits.ts'
 import { idleCall } from '../testing/call.ts'
 import { Flow, queueTimeoutError } from './flow.ts'
 
-function answers(flow: Flow, count: number, tookMs = 10): Flow {
-  for (let n = 0; n < count; n += 1) flow.answered(tookMs)
+function responses(flow: Flow, count: number, tookMs = 10): Flow {
+  for (let n = 0; n < count; n += 1) flow.responded(tookMs)
   return flow
 }
 
@@ -14,9 +14,9 @@ describe('the concurrency limit', () => {
     expect(flow.limit).toBe(LIMITS.inFlightMax)
     flow.overloaded(1_000, 1_000, 1_010)
     expect(flow.limit).toBe(700)
-    answers(flow, 700)
+    responses(flow, 700)
     expect(flow.limit).toBe(715)
-    answers(flow, 1_000_000)
+    responses(flow, 1_000_000)
     expect(flow.limit).toBe(LIMITS.inFlightMax)
   })
 
@@ -36,14 +36,14 @@ describe('the concurrency limit', () => {
 })
 
 test('the response time estimate tracks recent responses', () => {
-  const flow = answers(new Flow(), 1_000, 80)
-  expect(flow.answerMs).toBeGreaterThan(79)
-  expect(flow.answerMs).toBeLessThan(81)
+  const flow = responses(new Flow(), 1_000, 80)
+  expect(flow.responseMs).toBeGreaterThan(79)
+  expect(flow.responseMs).toBeLessThan(81)
   // Calls that get no response also raise the response time estimate.
   for (let n = 0; n < 200; n += 1) flow.overloaded(1_000, 100, 1_400)
-  expect(flow.answerMs).toBeGreaterThan(380)
-  answers(flow, 1_000, 20)
-  expect(flow.answerMs).toBeLessThan(30)
+  expect(flow.responseMs).toBeGreaterThan(380)
+  responses(flow, 1_000, 20)
+  expect(flow.responseMs).toBeLessThan(30)
 })
 
 describe('a call that runs out of time in the queue', () => {

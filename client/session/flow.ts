@@ -46,12 +46,12 @@ export class Flow {
   }
 
   /** An upper estimate of the current response time, in milliseconds. */
-  get answerMs(): number {
+  get responseMs(): number {
     return this.#meanMs + DEVIATIONS * this.#deviationMs
   }
 
   /** Records a response that took `tookMs`. `isWaiting` is true if the limit is holding back other calls. */
-  answered(tookMs: number, isWaiting = false): void {
+  responded(tookMs: number, isWaiting = false): void {
     this.#recordResponseTime(tookMs)
     this.#uncongestedResponses = isWaiting ? 0 : this.#uncongestedResponses + 1
     const isOver = this.#uncongestedResponses > WINDOWS_UNTIL_RESET * this.#limit
@@ -82,7 +82,7 @@ export class Flow {
 }
 
 /**
- * Whether the call is too close to its deadline to be sent, given the expected response time `answerMs`. A timeout
+ * Whether the call is too close to its deadline to be sent, given the expected response time `responseMs`. A timeout
  * after sending would leave the application with an unknown outcome.
  *
  * Two kinds of call are always worth sending:
@@ -90,20 +90,20 @@ export class Flow {
  * - A query for an earlier call's outcome. While that call is unresolved, the cluster cannot free the results of later
  *   calls.
  */
-export function isTooLate({ kind, attemptsInDoubt, deadlineMs }: SessionCall, answerMs = 0): boolean {
+export function isTooLate({ kind, attemptsInDoubt, deadlineMs }: SessionCall, responseMs = 0): boolean {
   return (
     kind.$case !== 'outcome' &&
     attemptsInDoubt === 0 &&
-    deadlineMs - performance.now() < Math.max(LIMITS.lastSendMs, answerMs)
+    deadlineMs - performance.now() < Math.max(LIMITS.lastSendMs, responseMs)
   )
 }
 
 /**
  * Builds the `overloaded` error for a call that ran out of time in the queue. The error suggests retrying after
- * `answerMs`, the current response time.
+ * `responseMs`, the current response time.
  */
-export function queueTimeoutError(call: SessionCall, answerMs: number): DecreeError {
+export function queueTimeoutError(call: SessionCall, responseMs: number): DecreeError {
   const why = 'more calls are queued than the cluster can answer in time'
   const { code, message, outcome, requestId } = failureOf(call, 'overloaded', why)
-  return new DecreeError(code, message, { outcome, requestId, retryAfterMs: answerMs })
+  return new DecreeError(code, message, { outcome, requestId, retryAfterMs: responseMs })
 }

@@ -62,7 +62,7 @@ test('a call does not fail if a probe finds that the first server has become inc
   first.forwardsRequests = true
   const db = await connectAndFailOver(first, second)
   const before = first.programs.length
-  first.behave = programs(({ refuse }) => refuse(status.UNIMPLEMENTED, 'no such service'))
+  first.behave = programs(({ reject }) => reject(status.UNIMPLEMENTED, 'no such service'))
   second.behave = programs((received) => setTimeout(defaultBehaviour, 30, received))
   for (const untilMs = performance.now() + 2 * LIMITS.failbackMs; performance.now() < untilMs; )
     await db.run('put "a" 1;')

@@ -51,7 +51,7 @@ export class Liveness {
    * Records that `count` responses were received. Requests arrive in order, so n responses prove that the first n
    * requests have arrived.
    */
-  answered(count: number): void {
+  responded(count: number): void {
     this.#inTransit.splice(0, count)
   }
 

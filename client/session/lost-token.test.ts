@@ -28,14 +28,14 @@ async function writeWithExpiringToken(write: (db: Database) => Promise<unknown>,
     const { kind } = received.request
     // Each token has a separate session.
     if (kind?.$case === 'open') return received.reply({ $case: 'opened', value: { session: ++sessions } })
-    const answer = store.execute(received)
+    const response = store.execute(received)
     const isWrite = kind?.$case === 'program' && /put|delete/.test(kind.value.text)
-    if (!isWrite || !isLosing) return received.reply(answer)
+    if (!isWrite || !isLosing) return received.reply(response)
     writes += 1
-    if (writes > 1) return received.reply(answer)
+    if (writes > 1) return received.reply(response)
     secret = 'second'
     server.token = secret
-    received.refuse(status.UNAUTHENTICATED, 'the access token is not valid')
+    received.reject(status.UNAUTHENTICATED, 'the access token is not valid')
   })
   server.token = secret
   await using db = await connect({ servers: server.address, token: isRenewed ? () => secret : secret })

@@ -70,25 +70,25 @@ describe('the outcome of a call that got no response', () => {
     await db.run('put "other" 1;')
     expect(server.frames.at(-1)).toMatchObject({ acked: 3 })
     isMute = false
-    for (const answer of questions) answer()
+    for (const respond of questions) respond()
     expect(await db.outcome(requestId)).toMatchObject({ status: 'not_executed' })
     await db.run('put "other" 1;')
     expect(server.frames.at(-1)?.acked).toBeGreaterThan(3)
   })
 
   test('can be determined by a late response', async () => {
-    let answer = () => {}
+    let respond = () => {}
     const store = new Store()
     const server = await serve((received) => {
       if (received.request.number !== 3) return store.handle(received)
       if (!isProgram(received)) return
-      answer = () => received.reply(store.execute(received))
+      respond = () => received.reply(store.execute(received))
       expireCalls()
     })
     const db = await join(server)
     const { requestId = '' } = await failure(db.run(WRITE))
     const outcome = db.outcome(requestId)
-    answer()
+    respond()
     expect(await outcome).toMatchObject({ status: 'committed', value: 'done' })
   })
 

@@ -54,15 +54,15 @@ export class RenewableSession implements Connection {
     return this.#session.outcome(request, options)
   }
 
-  async renewed(routes: Routes, refusal: DecreeError): Promise<void> {
+  async renewed(routes: Routes, rejection: DecreeError): Promise<void> {
     let isNew: boolean
     try {
       isNew = routes !== this.routes || (await this.#refreshToken())
     } catch (cause) {
       const why = DecreeError.from(cause).message
-      throw new DecreeError('not_allowed', `${refusal.message}; no other token could be used: ${why}`, { cause })
+      throw new DecreeError('not_allowed', `${rejection.message}; no other token could be used: ${why}`, { cause })
     }
-    if (!isNew) throw refusal
+    if (!isNew) throw rejection
   }
 
   close(): void {

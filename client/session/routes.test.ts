@@ -21,7 +21,7 @@ function routesTo(...named: readonly string[]) {
   const owner = {
     acked: () => 1,
     onAccepted: () => undefined,
-    answered: () => undefined,
+    responded: () => undefined,
     onMembers: () => undefined,
     onStreamError: (stream: Stream) => routes.lost(stream),
   }

@@ -41,11 +41,11 @@ describe('finding the leader', () => {
   })
 
   test('servers are tried in turn until a leader is elected', async () => {
-    let refusals = 0
-    const undecided: Behaviour = programs(({ reply }) => reply(++refusals < 10 ? redirect('') : committed({})))
+    let rejections = 0
+    const undecided: Behaviour = programs(({ reply }) => reply(++rejections < 10 ? redirect('') : committed({})))
     const db = await join(await serve(undecided), await serve(undecided))
     expect(await db.run('put "a" 1;')).toMatchObject({ status: 'committed' })
-    expect(refusals).toBe(10)
+    expect(rejections).toBe(10)
   })
 
   test('a server that refuses connections is skipped', async () => {
@@ -54,8 +54,8 @@ describe('finding the leader', () => {
   })
 
   test('a call fails once every server has rejected the client, even if the rejections are slow', async () => {
-    const refusing: Behaviour = programs(({ refuse }) => setTimeout(refuse, 250, status.UNAUTHENTICATED, 'revoked'))
-    const db = await join(await serve(refusing), await serve(refusing), await serve(refusing))
+    const rejecting: Behaviour = programs(({ reject }) => setTimeout(reject, 250, status.UNAUTHENTICATED, 'revoked'))
+    const db = await join(await serve(rejecting), await serve(rejecting), await serve(rejecting))
     expect(await failure(db.run('get "a";'))).toMatchObject({ code: 'not_allowed', outcome: 'none' })
   })
 
@@ -72,9 +72,9 @@ describe('finding the leader', () => {
   })
 
   test('a call is retried if the server is overloaded', async () => {
-    let refusals = 0
+    let rejections = 0
     const server = await serve(
-      programs(({ reply }) => reply(++refusals < 3 ? failed('overloaded', 'too much') : committed({}))),
+      programs(({ reply }) => reply(++rejections < 3 ? failed('overloaded', 'too much') : committed({}))),
     )
     expect(await (await join(server)).run('put "a" 1;')).toMatchObject({ status: 'committed' })
   })
@@ -150,9 +150,9 @@ describe('broken streams', () => {
   })
 
   test('a distant server is not mistaken for a silent one', async () => {
-    const answerAfter = (ms: number) => (received: ReceivedRequest) => setTimeout(defaultBehaviour, ms, received)
-    const far = await serve(answerAfter(2 * LIMITS.silenceMs))
-    const farther = await serve(answerAfter(4 * LIMITS.silenceMs))
+    const respondAfter = (ms: number) => (received: ReceivedRequest) => setTimeout(defaultBehaviour, ms, received)
+    const far = await serve(respondAfter(2 * LIMITS.silenceMs))
+    const farther = await serve(respondAfter(4 * LIMITS.silenceMs))
     const db = await join(far, farther)
     // On a busy machine, a response may really be late, and the client is then right to try the other server. Count
     // those responses, so that the final assertion can allow for them.
@@ -255,15 +255,15 @@ describe('deadlines', () => {
   })
 
   test('a late response to a timed-out call settles its sequence number', async () => {
-    let answer = () => {}
+    let respond = () => {}
     const { server, db } = await expire(
       'put "a" 1;',
       programs(({ request, reply }) => {
-        if (request.number === 3) answer = () => reply(committed({}))
+        if (request.number === 3) respond = () => reply(committed({}))
         else reply(committed({}))
       }),
     )
-    answer()
+    respond()
     await vi.waitFor(async () => {
       await db.run('')
       const last = server.frames.at(-1)

@@ -7,10 +7,10 @@ import type { Dial } from './channel.ts'
 import { Session } from './session.ts'
 
 type Kind = NonNullable<Response['kind']>
-type Answer = (kind: Kind) => void
+type Respond = (kind: Kind) => void
 
 /** The current test's request handler. It is not called for the client's initial greeting or for opening a session. */
-let serve: (request: ClientFrame['requests'][number], answer: Answer) => void
+let serve: (request: ClientFrame['requests'][number], response: Respond) => void
 let frames: ClientFrame[]
 /** If set, every connection attempt fails with this error. */
 let outage: DecreeError | undefined
@@ -24,13 +24,13 @@ const dial: Dial = () => ({
       if (error !== undefined) return void setTimeout(() => events.ended({ error, fatal: false, arrived: false }), 1)
       frames.push(frame)
       for (const request of frame.requests) {
-        const answer: Answer = (kind) => {
+        const respond: Respond = (kind) => {
           const frame = { responses: [{ number: request.number, kind }], members: undefined }
           setTimeout(() => events.received(frame), 1)
         }
-        if (request.kind?.$case === 'open') answer({ $case: 'opened', value: { session: 7 } })
-        else if (isGreeting(request)) answer(committed({}))
-        else serve(request, answer)
+        if (request.kind?.$case === 'open') respond({ $case: 'opened', value: { session: 7 } })
+        else if (isGreeting(request)) respond(committed({}))
+        else serve(request, respond)
       }
     },
     cancel: () => {},
@@ -70,23 +70,23 @@ function run(timeoutMs: number): Promise<{ readonly end: string; readonly atMs: 
 test('calls that are too close to their deadlines do not hold up new calls', async () => {
   // Respond slowly, so that the client expects each call to take a second. Then report an overload, so that the client
   // lowers its in-flight limit to 16.
-  serve = (_, answer) => setTimeout(() => answer(committed({})), 1_000)
+  serve = (_, respond) => setTimeout(() => respond(committed({})), 1_000)
   const first = Array.from({ length: 300 }, () => run(20_000))
   await vi.advanceTimersByTimeAsync(1_500)
   await Promise.all(first)
-  serve = (_, answer) => answer(failed('overloaded', 'too much', false, 60_000))
-  const refused = run(3_000)
+  serve = (_, respond) => respond(failed('overloaded', 'too much', false, 60_000))
+  const rejected = run(3_000)
   await vi.advanceTimersByTimeAsync(50)
-  expect(await refused).toMatchObject({ end: 'overloaded none' })
+  expect(await rejected).toMatchObject({ end: 'overloaded none' })
   // Send 16 calls to reach the in-flight limit. The server holds the calls and then redirects them. By that point, the
   // client estimates that there is too little time left to retry.
-  const held: Answer[] = []
-  serve = (_, answer) => held.push(answer)
+  const held: Respond[] = []
+  serve = (_, response) => held.push(response)
   const late = Array.from({ length: 16 }, () => run(3_000))
   await vi.advanceTimersByTimeAsync(1_600)
   expect(held).toHaveLength(16)
-  serve = (_, answer) => answer(committed({}))
-  for (const answer of held) answer(redirect(''))
+  serve = (_, respond) => respond(committed({}))
+  for (const respond of held) respond(redirect(''))
   await vi.advanceTimersByTimeAsync(5)
   const sentMs = performance.now()
   const next = run(60_000)
@@ -98,10 +98,10 @@ test('calls that are too close to their deadlines do not hold up new calls', asy
 })
 
 test('an outage right after an overload is reported as a timeout with its cause and outcome none', async () => {
-  serve = (_, answer) => answer(failed('overloaded', 'too much', false, 60_000))
-  const refused = run(1_000)
+  serve = (_, respond) => respond(failed('overloaded', 'too much', false, 60_000))
+  const rejected = run(1_000)
   await vi.advanceTimersByTimeAsync(50)
-  expect(await refused).toMatchObject({ end: 'overloaded none' })
+  expect(await rejected).toMatchObject({ end: 'overloaded none' })
   outage = new DecreeError('unreachable', 'server:1 refuses the connection')
   const errors = Array.from({ length: 40 }, () =>
     session.execute(PROGRAM, true, { timeoutMs: 3_000 }).catch((error: DecreeError) => error),
@@ -113,12 +113,12 @@ test('an outage right after an overload is reported as a timeout with its cause 
 })
 
 test('a call is sent when an outage ends, even shortly before its deadline', async () => {
-  serve = (_, answer) => answer(failed('overloaded', 'too much', false, 60_000))
-  const refused = run(1_000)
+  serve = (_, respond) => respond(failed('overloaded', 'too much', false, 60_000))
+  const rejected = run(1_000)
   await vi.advanceTimersByTimeAsync(50)
-  await refused
+  await rejected
   outage = new DecreeError('unreachable', 'server:1 refuses the connection')
-  serve = (_, answer) => answer(committed({}))
+  serve = (_, respond) => respond(committed({}))
   const waiting = Array.from({ length: 40 }, () => run(3_000))
   await vi.advanceTimersByTimeAsync(2_700)
   outage = undefined
@@ -128,18 +128,18 @@ test('a call is sent when an outage ends, even shortly before its deadline', asy
 
 test('acked does not advance past a call with an unknown outcome, even as later calls complete', async () => {
   let programs = 0
-  serve = (request, answer) => {
+  serve = (request, respond) => {
     // Never respond to the first call or to outcome queries, so that the first call's outcome stays unknown. Calls 2
     // through 1,499 succeed.
-    if (request.kind?.$case === 'program' && ++programs > 1 && programs < 1_500) answer(committed({}))
+    if (request.kind?.$case === 'program' && ++programs > 1 && programs < 1_500) respond(committed({}))
   }
-  const unanswered = run(500)
+  const pending = run(500)
   for (let n = 1; n < 1_500; n += 1) {
     void run(20_000)
     if (n % 300 === 0) await vi.advanceTimersByTimeAsync(5)
   }
   await vi.advanceTimersByTimeAsync(1_000)
-  expect(await unanswered).toMatchObject({ end: 'timeout unknown' })
+  expect(await pending).toMatchObject({ end: 'timeout unknown' })
   const asked = frames.findIndex(({ requests }) => requests.some(({ kind }) => kind?.$case === 'outcome'))
   expect(asked).toBeGreaterThan(0)
   void run(20_000)

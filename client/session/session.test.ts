@@ -145,12 +145,12 @@ describe('frames', () => {
   })
 
   test('acked does not advance past the oldest unsettled call', async () => {
-    let answerFirst = () => {}
+    let respondToFirst = () => {}
     const server = await serve(
       programs(({ request, reply }) => {
-        const answer = () => reply(committed({}))
-        if (request.number === 2) answerFirst = answer
-        else answer()
+        const respond = () => reply(committed({}))
+        if (request.number === 2) respondToFirst = respond
+        else respond()
       }),
     )
     const db = await join(server)
@@ -158,7 +158,7 @@ describe('frames', () => {
     await db.run('')
     await db.run('')
     expect(server.frames.at(-1)?.acked).toBe(2)
-    answerFirst()
+    respondToFirst()
     await first
     await db.run('')
     expect(server.frames.at(-1)?.acked).toBe(5)
@@ -170,9 +170,9 @@ describe('frames', () => {
     const db = await join(server)
     const calls = Array.from({ length: 5_000 }, () => db.run('', {}, { timeoutMs: 60_000 }))
     await vi.waitFor(() => expect(held).toHaveLength(4_096), { timeout: 20_000 })
-    for (const answer of held.splice(0)) answer()
+    for (const respond of held.splice(0)) respond()
     await vi.waitFor(() => expect(held).toHaveLength(904), { timeout: 20_000 })
-    for (const answer of held.splice(0)) answer()
+    for (const respond of held.splice(0)) respond()
     expect(await Promise.all(calls)).toHaveLength(5_000)
   })
 
@@ -200,8 +200,8 @@ describe('connecting', () => {
   })
 
   test('fails all waiting calls if a session cannot be opened, and tries again on the next call', async () => {
-    const refuse: Behaviour = ({ reply }) => reply(failed('version_mismatch', 'version 2 only'))
-    const server = await serve(refuse)
+    const reject: Behaviour = ({ reply }) => reply(failed('version_mismatch', 'version 2 only'))
+    const server = await serve(reject)
     const db = await join(server)
     const failures = await Promise.all([1, 2, 3].map((value) => failure(db.put('a', value))))
     expect(failures.map(({ code }) => code)).toEqual(['version_mismatch', 'version_mismatch', 'version_mismatch'])
@@ -212,12 +212,12 @@ describe('connecting', () => {
   })
 
   test('fails with version_mismatch or protocol_error if the server is incompatible', async () => {
-    const newer = await serve(({ refuse }) => refuse(status.FAILED_PRECONDITION, 'version 2 only'))
+    const newer = await serve(({ reject }) => reject(status.FAILED_PRECONDITION, 'version 2 only'))
     expect(await failure(connect(newer.address))).toMatchObject({ code: 'version_mismatch' })
-    const strict = await serve(({ refuse }) => refuse(status.INVALID_ARGUMENT, 'no hello'))
+    const strict = await serve(({ reject }) => reject(status.INVALID_ARGUMENT, 'no hello'))
     expect(await failure(connect(strict.address))).toMatchObject({ code: 'protocol_error' })
-    const refusing = await serve(({ reply }) => reply(failed('version_mismatch', 'version 2 only')))
-    const db = await join(refusing)
+    const rejecting = await serve(({ reply }) => reply(failed('version_mismatch', 'version 2 only')))
+    const db = await join(rejecting)
     expect(await failure(db.run(''))).toMatchObject({ code: 'version_mismatch' })
   })
 

@@ -167,7 +167,7 @@ export class Session implements StreamOwner {
     for (const { channel } of this.routes.all) channel.connect?.()
   }
 
-  answered(stream: Stream, response: Response): void {
+  responded(stream: Stream, response: Response): void {
     const call = this.#calls.get(response.number)
     const { kind } = response
     if (call === undefined) {
@@ -181,7 +181,7 @@ export class Session implements StreamOwner {
       case 'committed':
       case 'aborted':
         this.#onLeaderResponse(stream, call)
-        this.#window.answered(call)
+        this.#window.responded(call)
         this.#removeCall(call)
         call.resolve(kind)
         break
@@ -215,9 +215,9 @@ export class Session implements StreamOwner {
       if (!arrived) call.forgetCopy()
       // Give up once every server has rejected the call at least once. Do not wait for pending retries, because with
       // slow servers there might always be one in flight.
-      const isRefused = fatal && call.recordRejection(stream, this.routes.all)
+      const isRejected = fatal && call.recordRejection(stream, this.routes.all)
       // Keep waiting if the request is still in flight to another server.
-      if (call.isInFlight && !isRefused) continue
+      if (call.isInFlight && !isRejected) continue
       if (fatal) this.#fail(call, failureOf(call, error.code, error.message, error))
       else if (call.number === oversized) this.#fail(call, tooLargeForProxy(call, error))
       else this.#sendLater(call)
@@ -267,7 +267,7 @@ export class Session implements StreamOwner {
     for (let call = this.#window.next(); call !== undefined; call = this.#window.next()) {
       this.#send(call, this.routes.leader)
     }
-    for (const call of this.#window.takeLate()) this.#fail(call, queueTimeoutError(call, this.#window.answerMs))
+    for (const call of this.#window.takeLate()) this.#fail(call, queueTimeoutError(call, this.#window.responseMs))
   }
 
   #send(call: SessionCall, stream: Stream): void {

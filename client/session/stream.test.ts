@@ -20,7 +20,13 @@ describe('a stream', () => {
       close: () => undefined,
     }
     const nothing = () => undefined
-    const owner = { acked: () => 1, onAccepted: nothing, answered: nothing, onMembers: nothing, onStreamError: nothing }
+    const owner = {
+      acked: () => 1,
+      onAccepted: nothing,
+      responded: nothing,
+      onMembers: nothing,
+      onStreamError: nothing,
+    }
     const stream = new Stream('a:1', channel, owner)
     const send = (number: number) => {
       const kind = { $case: 'open', value: {} } as const

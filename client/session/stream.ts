@@ -26,7 +26,7 @@ export interface StreamOwner {
   acked(session: number): number
   /** Called when the server accepts the stream. This proves that the server is a compatible Decree node. */
   onAccepted(stream: Stream): void
-  answered(stream: Stream, response: Response): void
+  responded(stream: Stream, response: Response): void
   /** Called when the server announces the members of its cluster. */
   onMembers(stream: Stream, members: Membership): void
   /**
@@ -217,7 +217,7 @@ export class Stream {
     // Mark this frame's bytes as seen, so that `checkActivity` does not later count them as new activity.
     this.#arrived = this.arrivedBytes
     this.lastError = undefined
-    this.#liveness?.answered(frame.responses.length)
+    this.#liveness?.responded(frame.responses.length)
     if (this.#soleRequest !== undefined) {
       this.#soleRequest = undefined
       this.#write()
@@ -226,7 +226,7 @@ export class Stream {
     for (const response of frame.responses) {
       // Stop if the owner closed this stream while handling the previous response.
       if (line !== this.#line) return
-      this.#owner.answered(this, response)
+      this.#owner.responded(this, response)
     }
   }
 

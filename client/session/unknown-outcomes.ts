@@ -92,14 +92,14 @@ export function needsOutcomeQuery({ kind, session }: SessionCall, { code, outcom
   return outcome === 'unknown' && canAsk && kind.$case === 'program' && session !== undefined
 }
 
-function compactResult(answer: Conclusion): Conclusion {
-  if (answer.$case !== 'committed' && answer.$case !== 'aborted') return answer
-  const { reads, value } = answer.value
+function compactResult(response: Conclusion): Conclusion {
+  if (response.$case !== 'committed' && response.$case !== 'aborted') return response
+  const { reads, value } = response.value
   const bytes = reads.reduce((sum, read) => sum + read.key.length + valueBytes(read.value), valueBytes(value))
-  if (bytes <= LIMITS.retainedResultBytesMax) return copyResult(answer)
+  if (bytes <= LIMITS.retainedResultBytesMax) return copyResult(response)
   const nothing = { reads: [], value: NULL_VALUE } as const
-  if (answer.$case === 'aborted') return { $case: 'aborted', value: { ...nothing, reads: [] } }
-  return { $case: 'committed', value: { ...answer.value, ...nothing, reads: [], complete: false } }
+  if (response.$case === 'aborted') return { $case: 'aborted', value: { ...nothing, reads: [] } }
+  return { $case: 'committed', value: { ...response.value, ...nothing, reads: [], complete: false } }
 }
 
 /**

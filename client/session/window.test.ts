@@ -29,13 +29,13 @@ function simulateOverload(window: Window): void {
 
 /**
  * Creates a `Window` and simulates overload until it allows only a few calls in flight. The window's estimated response
- * time is `answerMs`.
+ * time is `responseMs`.
  */
-function createThrottledWindow(answerMs: number): Window {
+function createThrottledWindow(responseMs: number): Window {
   const window = new Window()
   simulateOverload(window)
   for (let n = 0; n < 1_000; n += 1) {
-    window.answered({ ...idleCall(60_000), isAdmitted: true, sentAtMs: performance.now() - answerMs } as SessionCall)
+    window.responded({ ...idleCall(60_000), isAdmitted: true, sentAtMs: performance.now() - responseMs } as SessionCall)
   }
   simulateOverload(window)
   return window
@@ -114,7 +114,7 @@ describe('queued calls', () => {
 test('the in-flight limit resets to its maximum after a period without queueing', () => {
   const window = createThrottledWindow(10)
   const calls = Array.from({ length: LIMITS.inFlightMax }, () => idleCall(1_000))
-  for (let n = 0; n < 1_000; n += 1) window.answered({ ...idleCall(1_000), isAdmitted: true } as SessionCall)
+  for (let n = 0; n < 1_000; n += 1) window.responded({ ...idleCall(1_000), isAdmitted: true } as SessionCall)
   for (const one of calls) window.enqueue(one)
   expect(sendAll(window)).toHaveLength(LIMITS.inFlightMax)
 })
@@ -122,6 +122,6 @@ test('the in-flight limit resets to its maximum after a period without queueing'
 test('a response to a call that is not in flight does not affect the response time estimate', () => {
   vi.advanceTimersByTime(3_600_000)
   const window = new Window()
-  window.answered(idleCall(1_000))
-  expect(window.answerMs).toBe(0)
+  window.responded(idleCall(1_000))
+  expect(window.responseMs).toBe(0)
 })

@@ -4,7 +4,7 @@ import { Flow, isTooLate } from './flow.ts'
 
 /** Limits the calls in flight. Further calls wait here in a queue. */
 export class Window {
-  readonly #isAnswering: () => boolean
+  readonly #isResponding: () => boolean
   readonly #queue = new Set<SessionCall>()
   readonly #flow = new Flow()
   /** Calls dropped from the queue because their response was unlikely to arrive in time. */
@@ -16,11 +16,11 @@ export class Window {
   #bytes = 0
 
   /**
-   * `isAnswering` reports whether the cluster is responding. The window uses it to distinguish an overload from an
+   * `isResponding` reports whether the cluster is responding. The window uses it to distinguish an overload from an
    * outage.
    */
-  constructor(isAnswering: () => boolean = () => true) {
-    this.#isAnswering = isAnswering
+  constructor(isResponding: () => boolean = () => true) {
+    this.#isResponding = isResponding
   }
 
   get isEmpty(): boolean {
@@ -28,8 +28,8 @@ export class Window {
   }
 
   /** Records that the call received a response. */
-  answered({ isAdmitted, sentAtMs }: SessionCall): void {
-    if (isAdmitted) this.#flow.answered(performance.now() - sentAtMs, this.#queue.size > 0)
+  responded({ isAdmitted, sentAtMs }: SessionCall): void {
+    if (isAdmitted) this.#flow.responded(performance.now() - sentAtMs, this.#queue.size > 0)
   }
 
   /** Records that the server rejected the call because of overload, or did not respond in time. */
@@ -76,7 +76,7 @@ export class Window {
       }
       // Do not send a call whose deadline has passed during an outage. Its timeout error can then report that the call
       // had no effect.
-      if (!this.#isAnswering() && performance.now() >= call.deadlineMs) continue
+      if (!this.#isResponding() && performance.now() >= call.deadlineMs) continue
       this.#admit(call)
       return call
     }
@@ -93,8 +93,8 @@ export class Window {
   #isLate(call: SessionCall, load = 1): boolean {
     return (
       this.#flow.isCut &&
-      this.#isAnswering() &&
-      isTooLate(call, Math.min(2 * load * this.#flow.answerMs, call.allowedMs / 2))
+      this.#isResponding() &&
+      isTooLate(call, Math.min(2 * load * this.#flow.responseMs, call.allowedMs / 2))
     )
   }
 
@@ -110,8 +110,8 @@ export class Window {
   }
 
   /** The expected response time of a call that is sent now, in milliseconds. */
-  get answerMs(): number {
-    return Math.ceil(this.#flow.answerMs)
+  get responseMs(): number {
+    return Math.ceil(this.#flow.responseMs)
   }
 
   /**

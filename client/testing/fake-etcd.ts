@@ -52,13 +52,13 @@ export class FakeEtcd {
     this.#server = server
     this.address = `127.0.0.1:${(server.address() as AddressInfo).port}`
     const methods = new Map(methodsOf({ url: '' }, true))
-    const serve = <Request, Response>(path: string, answer: (request: Request) => Response) => {
+    const serve = <Request, Response>(path: string, respond: (request: Request) => Response) => {
       const checked = async ({ token }: EtcdCall, request: unknown) => {
         const needsToken = this.password !== undefined && !path.includes('Auth')
         if (needsToken && token !== this.token) throw new EtcdError(status.UNAUTHENTICATED, 'invalid auth token')
-        return answer(request as Request)
+        return respond(request as Request)
       }
-      methods.set(`/etcdserverpb.${path}`, { ...(methods.get(`/etcdserverpb.${path}`) as Method), answer: checked })
+      methods.set(`/etcdserverpb.${path}`, { ...(methods.get(`/etcdserverpb.${path}`) as Method), respond: checked })
     }
     serve('KV/Range', (request: RangeRequest) => this.#range(request))
     serve('Lease/LeaseLeases', (): LeaseLeasesResponse => {

@@ -26,7 +26,7 @@ export interface ReceivedRequest {
   /** Ends the request's stream. */
   readonly hangUp: () => void
   /** Ends the request's stream with an error. */
-  readonly refuse: (code: status, details: string) => void
+  readonly reject: (code: status, details: string) => void
 }
 
 /** A fake server's handler for watch requests. It may write responses to `call` at any time. */
@@ -160,7 +160,7 @@ export class FakeServer {
           frame,
           reply,
           hangUp: () => call.end(),
-          refuse: (code, details) => call.emit('error', { code, details }),
+          reject: (code, details) => call.emit('error', { code, details }),
         })
       }
     })

@@ -49,13 +49,13 @@ export class Screen extends Writable {
    * Returns a line's coloured spans from left to right. Each span is an ANSI code followed by text, e.g. `34 hello`.
    */
   styles(row: number): readonly string[] {
-    const pieces: { style: string; text: string }[] = []
+    const chunks: { style: string; text: string }[] = []
     for (const { character, style } of cellsOf(this.#cells[row] ?? [])) {
-      const last = pieces.at(-1)
+      const last = chunks.at(-1)
       if (last?.style === style) last.text += character
-      else pieces.push({ style, text: character })
+      else chunks.push({ style, text: character })
     }
-    return pieces.filter(({ style }) => style !== '').map(({ style, text }) => `${style} ${text}`)
+    return chunks.filter(({ style }) => style !== '').map(({ style, text }) => `${style} ${text}`)
   }
 
   /** Whether bracketed paste mode is on. */
@@ -77,26 +77,26 @@ export class Screen extends Writable {
   }
 
   override _write(chunk: string | Buffer, _encoding: BufferEncoding, done: () => void): void {
-    const pieces = String(chunk).match(TOKENS) ?? []
-    for (const piece of pieces) this.#processToken(piece)
+    const chunks = String(chunk).match(TOKENS) ?? []
+    for (const chunk of chunks) this.#processToken(chunk)
     done()
   }
 
-  #processToken(piece: string): void {
-    if (piece === '\n') {
+  #processToken(chunk: string): void {
+    if (chunk === '\n') {
       this.#row += 1
       this.#column = 0
-    } else if (piece === '\r') this.#column = 0
-    else if (piece === '\x1b7') this.#saved = [this.#row, this.#column]
-    else if (piece === '\x1b8') [this.#row, this.#column] = this.#saved
-    else if (piece.startsWith(BRACKETED_PASTE)) this.#isBracketedPaste = piece.endsWith('h')
-    else if (piece.startsWith(ALTERNATE)) this.#isAlternate = piece.endsWith('h')
-    else if (piece.startsWith(CURSOR)) this.#hasCursor = piece.endsWith('h')
-    else if (piece.startsWith('\x1b')) this.#sequence(piece)
+    } else if (chunk === '\r') this.#column = 0
+    else if (chunk === '\x1b7') this.#saved = [this.#row, this.#column]
+    else if (chunk === '\x1b8') [this.#row, this.#column] = this.#saved
+    else if (chunk.startsWith(BRACKETED_PASTE)) this.#isBracketedPaste = chunk.endsWith('h')
+    else if (chunk.startsWith(ALTERNATE)) this.#isAlternate = chunk.endsWith('h')
+    else if (chunk.startsWith(CURSOR)) this.#hasCursor = chunk.endsWith('h')
+    else if (chunk.startsWith('\x1b')) this.#sequence(chunk)
     else {
       if (this.#column === this.columns) this.#processToken('\n')
       const cells = this.#line(this.#row)
-      cells[this.#column] = { character: piece, style: this.#style }
+      cells[this.#column] = { character: chunk, style: this.#style }
       this.#column += 1
     }
     this.#line(this.#row)

@@ -5,7 +5,7 @@ import type { Program, Response } from '../../proto/gen/decree/v1/store.ts'
 import { failed, isGreeting, type ReceivedRequest, SESSION } from './fake-server.ts'
 import { fromWire, toWire } from './wire.ts'
 
-type Answer = NonNullable<Response['kind']>
+type ResponseKind = NonNullable<Response['kind']>
 
 /**
  * An in-memory store that several fake servers can share. It runs programs and records their results to deduplicate
@@ -17,7 +17,7 @@ export class Store {
    * The results of earlier writes, keyed by session and sequence number. A retried write is answered from this map
    * instead of being executed again.
    */
-  readonly #record = new Map<string, Answer>()
+  readonly #record = new Map<string, ResponseKind>()
   #revision = SESSION
   /** The clock that programs see, in ms since 1970. */
   clock: () => number = Date.now
@@ -30,7 +30,7 @@ export class Store {
   }
 
   /** Executes the request and returns its result. A retried write just returns the result of the first execution. */
-  execute({ request, frame }: Pick<ReceivedRequest, 'request' | 'frame'>): Answer {
+  execute({ request, frame }: Pick<ReceivedRequest, 'request' | 'frame'>): ResponseKind {
     const { kind, number } = request
     switch (kind?.$case) {
       case 'open':
@@ -59,22 +59,22 @@ export class Store {
    * reply.
    */
   readonly handleWithLostResponses = (received: ReceivedRequest): void => {
-    const answer = this.execute(received)
+    const response = this.execute(received)
     const isLost =
       received.request.kind?.$case === 'program' && !isGreeting(received.request) && this.#programs++ % 2 === 0
     if (isLost) received.hangUp()
-    else received.reply(answer)
+    else received.reply(response)
   }
 
   #programs = 0
 
-  #once(name: string, execute: () => Answer): Answer {
-    const answer = this.#record.get(name) ?? execute()
-    this.#record.set(name, answer)
-    return answer
+  #once(name: string, execute: () => ResponseKind): ResponseKind {
+    const response = this.#record.get(name) ?? execute()
+    this.#record.set(name, response)
+    return response
   }
 
-  #run({ text, parameters }: Program): Answer {
+  #run({ text, parameters }: Program): ResponseKind {
     try {
       const given = new Map(parameters.map(({ name, value }) => [name, fromWire(value)]))
       const { status, value, reads, writes } = compileOnce(text).run(this.#view(), given, { nowMs: this.clock() })

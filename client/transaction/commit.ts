@@ -86,8 +86,8 @@ async function findExpiringKeys(request: Request, writes: Writes): Promise<Reado
   const expiring = new Set<string>()
   for (let from = 0; from < names.length; from += LIMITS.pageEntriesMax) {
     const keys = encodeValue(names.slice(from, from + LIMITS.pageEntriesMax), 'keys')
-    const answer = await request(programOf(FIND_EXPIRING_KEYS, { keys }))
-    const found = answer.value.value && decodeValue(answer.value.value)
+    const response = await request(programOf(FIND_EXPIRING_KEYS, { keys }))
+    const found = response.value.value && decodeValue(response.value.value)
     if (!Array.isArray(found)) throw unexpectedResponse('a read')
     for (const key of found) expiring.add(String(key))
   }

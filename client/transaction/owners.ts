@@ -28,8 +28,8 @@ return found;
  */
 export async function readOwners(request: Request, keys: readonly string[]): Promise<readonly Ownership[]> {
   try {
-    const answer = await request(programOf(OWNERS, { keys: encodeValue(keys, 'keys') }))
-    return listOf(answer.value.value).map((pair) => {
+    const response = await request(programOf(OWNERS, { keys: encodeValue(keys, 'keys') }))
+    return listOf(response.value.value).map((pair) => {
       const [first, owner] = listOf(pair)
       const revision = asInt(first)
       if (revision === undefined) throw unexpectedResponse('a read')

@@ -130,18 +130,18 @@ export class ReadSet {
       // This request validates every read added so far, including the reads still queued behind this one.
       const covered = this.#added
       const { text, parameters } = this.check
-      const answer = await this.#request(programOf(text, parameters))
-      if (!this.isUnchanged(answer)) return false
-      this.#state = stateOf(answer)
+      const response = await this.#request(programOf(text, parameters))
+      if (!this.isUnchanged(response)) return false
+      this.#state = stateOf(response)
       this.#checked = covered
       return true
     })
   }
 
-  /** Returns whether the reads passed validation. `answer` is the response to a validation or commit request. */
-  isUnchanged(answer: ProgramResult): answer is Committed {
-    if (answer.$case === 'committed') return true
-    this.changedAt = asString(answer.value.value) ?? this.changedAt
+  /** Returns whether the reads passed validation. `response` is the response to a validation or commit request. */
+  isUnchanged(response: ProgramResult): response is Committed {
+    if (response.$case === 'committed') return true
+    this.changedAt = asString(response.value.value) ?? this.changedAt
     return false
   }
 

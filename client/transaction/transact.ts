@@ -19,7 +19,7 @@ export async function transact<T>(
   options: CallOptions = {},
 ): Promise<T> {
   const deadline = new Deadline(options)
-  let answerMs = 0
+  let responseMs = 0
   let turn: ReturnType<ConflictQueues['take']> | undefined
   for (let conflicts = 0; ; ) {
     // A timeout after a conflict is reported as `conflict`.
@@ -34,7 +34,7 @@ export async function transact<T>(
       } catch (error) {
         throw late(DecreeError.from(error))
       } finally {
-        answerMs = performance.now() - askedAtMs
+        responseMs = performance.now() - askedAtMs
       }
     }
     const attempt = new Attempt(request)
@@ -51,7 +51,7 @@ export async function transact<T>(
       turn?.end()
     }
     conflicts += 1
-    if (!(await deadline.backOff(deadline.backoffMs(conflicts, answerMs)))) throw conflictError(conflicts, deadline)
+    if (!(await deadline.backOff(deadline.backoffMs(conflicts, responseMs)))) throw conflictError(conflicts, deadline)
     turn = turns.take(attempt.reads.changedAt)
   }
 }

@@ -47,7 +47,7 @@ interface ActiveWatch {
    */
   idleSince: number
   /** How many times the watch has been rejected since its last batch. */
-  refusals: number
+  rejections: number
 }
 
 export type Feed = ReturnType<typeof openFeed>
@@ -75,7 +75,7 @@ export function openFeed(connection: Pick<Connection, 'routes' | 'renewed'>, eve
   let line: FrameStream<WatchRequest> | undefined
   let isServed = false
   /** Counts consecutive rejections of the whole stream, so that we do not renew the token forever. */
-  const wholeStream = { refusals: 0 }
+  const wholeStream = { rejections: 0 }
   /** The number of responses received, across all streams. */
   let responses = 0
   /** The latest revision reported by a server, and the sequence number of the response that contained it. */
@@ -165,7 +165,7 @@ export function openFeed(connection: Pick<Connection, 'routes' | 'renewed'>, eve
     if (!isServed && (batches.length > 0 || revision > 0)) {
       isServed = true
       failures = 0
-      wholeStream.refusals = 0
+      wholeStream.rejections = 0
       servers.served()
       events?.served()
     }
@@ -193,7 +193,7 @@ export function openFeed(connection: Pick<Connection, 'routes' | 'renewed'>, eve
       return refused(new DecreeError('not_allowed', part.refused), watch, (error) => watch.consumer.end(error))
     }
     credit(watch)
-    watch.refusals = 0
+    watch.rejections = 0
     watch.idleSince = part.more ? Number.POSITIVE_INFINITY : responses
     // Record which cluster the watch's revision belongs to. We do this at the end of a batch, because that is when the
     // revision advances.
@@ -214,9 +214,9 @@ export function openFeed(connection: Pick<Connection, 'routes' | 'renewed'>, eve
   const lost = (server: Stream, ending: Ending): void => {
     interrupt()
     events?.lost(ending.error)
-    const refusal = servers.lost(server, ending)
-    if (refusal !== undefined) {
-      return refused(refusal, wholeStream, (error) => {
+    const rejection = servers.lost(server, ending)
+    if (rejection !== undefined) {
+      return refused(rejection, wholeStream, (error) => {
         for (const { consumer } of [...all.values()]) consumer.end(error)
       })
     }
@@ -239,11 +239,15 @@ export function openFeed(connection: Pick<Connection, 'routes' | 'renewed'>, eve
    * Handles a rejected watch or stream by renewing the access token and reconnecting. Calls `end` if that is not
    * possible, or after too many rejections in a row.
    */
-  const refused = (refusal: DecreeError, rejected: { refusals: number }, end: (error: DecreeError) => void): void => {
-    if (connection.renewed === undefined || refusal.code !== 'not_allowed') return end(refusal)
-    rejected.refusals += 1
-    if (rejected.refusals > RENEWALS_MAX) return end(refusal)
-    connection.renewed(routes, refusal).then(
+  const refused = (
+    rejection: DecreeError,
+    rejected: { rejections: number },
+    end: (error: DecreeError) => void,
+  ): void => {
+    if (connection.renewed === undefined || rejection.code !== 'not_allowed') return end(rejection)
+    rejected.rejections += 1
+    if (rejected.rejections > RENEWALS_MAX) return end(rejection)
+    connection.renewed(routes, rejection).then(
       () => {
         interrupt()
         flushSoon()
@@ -293,7 +297,7 @@ export function openFeed(connection: Pick<Connection, 'routes' | 'renewed'>, eve
     /** Starts serving the watch. Returns an id for removing it. */
     add(consumer: FeedConsumer): number {
       lastId += 1
-      all.set(lastId, { consumer, idleSince: Number.POSITIVE_INFINITY, refusals: 0 })
+      all.set(lastId, { consumer, idleSince: Number.POSITIVE_INFINITY, rejections: 0 })
       begins.add(lastId)
       flushSoon()
       return lastId

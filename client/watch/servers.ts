@@ -8,7 +8,7 @@ export function createServerPicker(connection: Pick<Connection, 'routes'>) {
   /** The servers that have failed since a watch stream was last established. */
   const tried = new Set<Stream>()
   /** The servers found to be incompatible, each with its last error. */
-  const refusals = new Map<Stream, DecreeError>()
+  const rejections = new Map<Stream, DecreeError>()
   return {
     /**
      * Picks a server for the watch stream. The first choice is the client's preferred ("home") server, which is assumed
@@ -28,17 +28,17 @@ export function createServerPicker(connection: Pick<Connection, 'routes'>) {
 
     served(): void {
       tried.clear()
-      refusals.clear()
+      rejections.clear()
     },
 
     /** Records that a server has failed. Returns an error if all known servers are incompatible. */
     lost(server: Stream, { error, fatal }: Ending): DecreeError | undefined {
       tried.add(server)
-      if (fatal) refusals.set(server, error)
-      else refusals.delete(server)
+      if (fatal) rejections.set(server, error)
+      else rejections.delete(server)
       const { all } = connection.routes
-      if (!all.every((one) => refusals.has(one))) return undefined
-      refusals.clear()
+      if (!all.every((one) => rejections.has(one))) return undefined
+      rejections.clear()
       if (error.code !== 'version_mismatch') return error
       const names = all.map(({ address }) => address).join(', ')
       const message = `watches require Decree 0.2.0; none of these servers supports them: ${names}`

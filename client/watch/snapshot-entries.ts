@@ -22,14 +22,14 @@ export async function snapshotEntries(
   request: Request,
   prefix: string,
 ): Promise<{ readonly revision: number; readonly entries: readonly KeyChange[] }> {
-  const answer = await request({ text: '', parameters: [] })
-  if (answer.$case !== 'committed') throw unexpectedResponse('an empty program')
+  const response = await request({ text: '', parameters: [] })
+  if (response.$case !== 'committed') throw unexpectedResponse('an empty program')
   const feed = openFeed(session)
   // A lagging node may serve a stale snapshot. The empty program above returned the cluster's current revision, so
   // retry until the snapshot has reached that revision.
   for (;;) {
     const { revision, changes } = await firstBatch(feed, prefix)
-    if (revision < answer.value.revision) continue
+    if (revision < response.value.revision) continue
     return { revision, entries: [...changes].sort((a, b) => compareKeys(a.key, b.key)) }
   }
 }

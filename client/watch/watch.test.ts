@@ -162,20 +162,20 @@ describe('a watch', () => {
 
   test('rejects invalid arguments on the first `next` call of each iterator', async () => {
     const { db } = await nodesAt('a:1')
-    const refusal = async (prefix: unknown, options?: unknown) => {
+    const rejection = async (prefix: unknown, options?: unknown) => {
       const watch = db.watch(prefix as string, options as WatchOptions)
       const errors = [await failure(collect(watch).ended), await failure(collect(watch).ended)]
       expect(errors.map(({ code }) => code)).toEqual(['invalid_argument', 'invalid_argument'])
       return errors[0]?.message
     }
-    expect(await refusal(7)).toBe('the prefix must be a string')
-    expect(await refusal('\ud800')).toBe('the prefix is a string with a lone surrogate')
-    expect(await refusal('é'.repeat(513))).toBe('the prefix has 1026 bytes, but keys have at most 1024')
-    expect(await refusal('a\0')).toBe('the prefix contains U+0000, which is not allowed in keys')
-    expect(await refusal('', 7)).toBe('the options must be an object, not a number')
-    expect(await refusal('', { signal: 7 })).toBe('signal is a number; it must be an AbortSignal')
+    expect(await rejection(7)).toBe('the prefix must be a string')
+    expect(await rejection('\ud800')).toBe('the prefix is a string with a lone surrogate')
+    expect(await rejection('é'.repeat(513))).toBe('the prefix has 1026 bytes, but keys have at most 1024')
+    expect(await rejection('a\0')).toBe('the prefix contains U+0000, which is not allowed in keys')
+    expect(await rejection('', 7)).toBe('the options must be an object, not a number')
+    expect(await rejection('', { signal: 7 })).toBe('signal is a number; it must be an AbortSignal')
     for (const after of [-1, 1.5, Number.NaN, 2n ** 60n, '7', null]) {
-      expect(await refusal('', { after })).toBe(
+      expect(await rejection('', { after })).toBe(
         `after is ${after}; it must be a revision, or 0 to start with all entries`,
       )
     }
@@ -265,8 +265,8 @@ describe('iterating', () => {
   test('the number of watches per connection is limited', async () => {
     const { db } = await nodesAt('a:1')
     const watches = Array.from({ length: LIMITS.watchesMax }, () => db.watch('k', { after: 1 }))
-    const refused = db.watch('k', { after: 1 })
-    expect(await failure(collect(refused).ended)).toMatchObject({ code: 'limit_exceeded' })
+    const rejected = db.watch('k', { after: 1 })
+    expect(await failure(collect(rejected).ended)).toMatchObject({ code: 'limit_exceeded' })
     await watches[0]?.[Symbol.asyncIterator]().return?.()
     const { seen, ended } = collect(db.watch('k', { after: 1 }))
     await db.close()

@@ -37,8 +37,8 @@ export class Watches {
    */
   async currentRevision(signal?: AbortSignal): Promise<number> {
     const options = { timeoutMs: Number.POSITIVE_INFINITY, signal }
-    const answer = await this.#session.execute({ text: '', parameters: [] }, false, options)
-    if (answer.$case === 'committed') return answer.value.revision
+    const response = await this.#session.execute({ text: '', parameters: [] }, false, options)
+    if (response.$case === 'committed') return response.value.revision
     throw new DecreeError('protocol_error', 'an empty program was reported as aborted')
   }
 

@@ -35,7 +35,7 @@ function stringValue(literal: string): unknown {
 }
 
 const SURROGATE = /\p{Surrogate}/u
-const piece = fc.oneof(
+const chunk = fc.oneof(
   fc.constantFrom(
     '\\n',
     '\\"',
@@ -57,7 +57,7 @@ const piece = fc.oneof(
 
 describe('the scanner and the grammar', () => {
   test('agree on what a string literal is', () => {
-    const literal = fc.array(piece, { maxLength: 8 }).map((pieces) => `"${pieces.join('')}"`)
+    const literal = fc.array(chunk, { maxLength: 8 }).map((chunks) => `"${chunks.join('')}"`)
     fc.assert(
       fc.property(literal, (text) => {
         if (!grammar.match(text, 'string').succeeded()) return true
@@ -69,12 +69,12 @@ describe('the scanner and the grammar', () => {
   })
 
   test('agree on valid combinations of strings, comments and white space', () => {
-    const text = fc.array(fc.oneof(piece, fc.constantFrom(' ', '\t', '"a"', '/* a */', '// a\n', '// a\r', '*/')), {
+    const text = fc.array(fc.oneof(chunk, fc.constantFrom(' ', '\t', '"a"', '/* a */', '// a\n', '// a\r', '*/')), {
       maxLength: 8,
     })
     fc.assert(
-      fc.property(text, (pieces) => {
-        const program = pieces.join('')
+      fc.property(text, (chunks) => {
+        const program = chunks.join('')
         // The scanner must accept every program that the grammar accepts.
         return !grammar.match(program).succeeded() || SURROGATE.test(program) || scannerAccepts(program)
       }),

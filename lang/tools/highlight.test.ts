@@ -154,8 +154,8 @@ describe('highlight', () => {
       { maxLength: 30 },
     )
     fc.assert(
-      fc.property(text, (pieces) => {
-        const whole = pieces.join('')
+      fc.property(text, (chunks) => {
+        const whole = chunks.join('')
         let at = 0
         for (const { start, end } of highlight(whole)) {
           expect(whole.slice(at, start).trim()).toBe('')

@@ -48,8 +48,8 @@ export class Lexemes implements ScanListener {
 
   /** Returns the source text of a token, or an empty string if there is no such token. */
   tokenText(token: number): string {
-    const piece = this.tokens[token]
-    return piece === undefined ? '' : this.text.slice(piece.start, piece.end)
+    const chunk = this.tokens[token]
+    return chunk === undefined ? '' : this.text.slice(chunk.start, chunk.end)
   }
 
   /** The comments directly before a token, in order. */

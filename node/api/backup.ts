@@ -29,9 +29,9 @@ export const backupMethod = {
 export function sendBackup(handler: BackupHandler): handleServerStreamingCall<BackupRequest, Buffer> {
   return async (call) => {
     try {
-      for await (const piece of handler.backup(call.request)) {
+      for await (const chunk of handler.backup(call.request)) {
         if (call.cancelled) return
-        if (!call.write(asBuffer(piece))) await drained(call)
+        if (!call.write(asBuffer(chunk))) await drained(call)
       }
       call.end()
     } catch (error) {

@@ -7,16 +7,16 @@ import type {
 } from '../../proto/gen/grpc/reflection/v1/reflection.ts'
 import { SERVICES } from '../../proto/gen/services.ts'
 
-type Answer = ServerReflectionResponse['messageResponse']
+type ReflectionResponse = ServerReflectionResponse['messageResponse']
 
 const REGISTRY = createFileRegistry(fromBinary(FileDescriptorSetSchema, Buffer.from(SERVICES, 'base64')))
 
 /** Answers a reflection request about the client-facing services. */
-export function answer(request: ServerReflectionRequest): ServerReflectionResponse {
-  return { validHost: request.host, originalRequest: request, messageResponse: answerTo(request.messageRequest) }
+export function respond(request: ServerReflectionRequest): ServerReflectionResponse {
+  return { validHost: request.host, originalRequest: request, messageResponse: responseTo(request.messageRequest) }
 }
 
-function answerTo(question: ServerReflectionRequest['messageRequest']): Answer {
+function responseTo(question: ServerReflectionRequest['messageRequest']): ReflectionResponse {
   switch (question?.$case) {
     case 'listServices': {
       const services = [...REGISTRY].filter(({ kind }) => kind === 'service')
@@ -49,7 +49,7 @@ function membersOf(within: ReturnType<typeof REGISTRY.get>): readonly { readonly
  * Builds a reflection response that contains a .proto file's descriptor, followed by the descriptors of all its
  * dependencies.
  */
-function describe(file: DescFile | undefined): Answer {
+function describe(file: DescFile | undefined): ReflectionResponse {
   if (file === undefined) {
     return { $case: 'errorResponse', value: { errorCode: status.NOT_FOUND, errorMessage: 'Not found.' } }
   }

@@ -2,7 +2,7 @@ import { Metadata, ServerInterceptingCall, type ServerInterceptor, status } from
 import { SUBJECT_TRAILER, TOKEN_SUBJECT } from '../../proto/wire/error-codes.ts'
 import { ANONYMOUS, type Caller, callerOf, type Gatekeeper, type Holder } from '../access/index.ts'
 import { type AdminCall, DISCONNECTED, describeAdminCall } from './admin-log.ts'
-import type { Refusal } from './answer-stream.ts'
+import type { Rejection } from './response-stream.ts'
 
 /** The services that accept any valid token. All other services require an admin token. */
 const FOR_ALL_TOKENS: ReadonlySet<string> = new Set([
@@ -43,11 +43,11 @@ interface TrackedCall {
   readonly hasEnded: boolean
   /** The caller's identity and rights at the time the call was admitted. Null until the call reaches its handler. */
   readonly enteredAs: Holder | null
-  refuse(refusal: Refusal): void
+  reject(rejection: Rejection): void
 }
 
 /** A streaming call that bypasses grpc-js. */
-interface DirectCall extends Pick<TrackedCall, 'hasEnded' | 'refuse'> {
+interface DirectCall extends Pick<TrackedCall, 'hasEnded' | 'reject'> {
   readonly path: string
   readonly metadata: Metadata
   on(event: 'error' | 'cancelled', listener: () => void): unknown
@@ -114,11 +114,11 @@ export class Gate {
         return call.hasEnded
       },
       enteredAs: null as Holder | null,
-      refuse: (refusal: Refusal) => call.refuse(refusal),
+      reject: (rejection: Rejection) => call.reject(rejection),
     }
     for (const event of ['error', 'cancelled'] as const) call.on(event, () => this.ended(guarded))
     this.admit(guarded, (holder) => {
-      if (!mayEnter(holder)) return call.refuse(NOT_ADMIN)
+      if (!mayEnter(holder)) return call.reject(NOT_ADMIN)
       guarded.enteredAs = holder
       enter()
     })
@@ -152,12 +152,12 @@ export class Gate {
     if (call.hasEnded) return
     const { caller } = call
     const gatekeeper = this.#gatekeeper
-    if (gatekeeper === null) return call.refuse(NO_NODE)
+    if (gatekeeper === null) return call.reject(NO_NODE)
     const holder = gatekeeper.authenticate(caller)
     if (holder !== null) return enter(holder)
-    if (caller.hash === '') return call.refuse(NO_TOKEN)
+    if (caller.hash === '') return call.reject(NO_TOKEN)
     if (performance.now() >= untilMs)
-      return call.refuse(gatekeeper.leader === null ? UNVERIFIABLE_TOKEN : unknownToken(gatekeeper))
+      return call.reject(gatekeeper.leader === null ? UNVERIFIABLE_TOKEN : unknownToken(gatekeeper))
     setTimeout(() => this.#admit(call, untilMs, enter), POLL_MS)
   }
 
@@ -192,8 +192,8 @@ export class Gate {
       const known = holders.get(caller.hash)
       const holder = known === undefined ? gatekeeper.authenticate(caller) : known
       holders.set(caller.hash, holder)
-      if (holder === null) call.refuse(caller.hash === '' ? NO_TOKEN : unknownToken(gatekeeper))
-      else if (call.isStream && holder.guard?.rights !== enteredAs.guard?.rights) call.refuse(RIGHTS_CHANGED)
+      if (holder === null) call.reject(caller.hash === '' ? NO_TOKEN : unknownToken(gatekeeper))
+      else if (call.isStream && holder.guard?.rights !== enteredAs.guard?.rights) call.reject(RIGHTS_CHANGED)
     }
   }
 }
@@ -251,7 +251,7 @@ class GuardedCall extends ServerInterceptingCall implements TrackedCall {
     super.start(listener)
   }
 
-  refuse({ code, details, metadata }: Refusal): void {
+  reject({ code, details, metadata }: Rejection): void {
     if (this.hasEnded) return
     this.sendStatus({ code, details, metadata: metadata ?? null })
     // Cancel the handler now. Otherwise, gRPC keeps it running until the client has read all pending messages.
@@ -263,7 +263,7 @@ class GuardedCall extends ServerInterceptingCall implements TrackedCall {
     this.#gate.admit(this, (holder) => {
       if (this.#path.startsWith(ADMIN_PATH))
         this.#admin = { method: this.#path.slice(ADMIN_PATH.length), token: holder.name, from: this.getPeer() }
-      if (!this.#mayEnter(holder)) return this.refuse(NOT_ADMIN)
+      if (!this.#mayEnter(holder)) return this.reject(NOT_ADMIN)
       this.enteredAs = holder
       go(metadata)
     })
@@ -278,38 +278,38 @@ class GuardedCall extends ServerInterceptingCall implements TrackedCall {
 }
 
 /** A damaged node may be unable to read the tokens. UNAVAILABLE makes the client try another node. */
-function unknownToken({ isDamaged }: Gatekeeper): Refusal {
+function unknownToken({ isDamaged }: Gatekeeper): Rejection {
   return isDamaged === true
     ? { ...UNVERIFIABLE_TOKEN, details: 'This node has damaged data, and does not know the access token.' }
     : INVALID_TOKEN
 }
 
-const NO_NODE: Refusal = {
+const NO_NODE: Rejection = {
   code: status.UNAVAILABLE,
   details: 'This node cannot open its data, and is waiting to be rebuilt.',
 }
-const NO_TOKEN: Refusal = {
+const NO_TOKEN: Rejection = {
   code: status.UNAUTHENTICATED,
   details: 'This cluster can only be used with an access token.',
 }
-const INVALID_TOKEN: Refusal = {
+const INVALID_TOKEN: Rejection = {
   code: status.UNAUTHENTICATED,
   details: 'The access token is not valid: it was revoked, has expired, or never existed.',
 }
 /** The error that closes a stream after the caller's rights change. UNAVAILABLE makes the client retry the call. */
-const RIGHTS_CHANGED: Refusal = {
+const RIGHTS_CHANGED: Rejection = {
   code: status.UNAVAILABLE,
   details: 'The rights of the access token have changed.',
 }
 /**
  * The error for an unknown token when this node cannot reach a leader. UNAVAILABLE makes the client try another node.
  */
-const UNVERIFIABLE_TOKEN: Refusal = {
+const UNVERIFIABLE_TOKEN: Rejection = {
   code: status.UNAVAILABLE,
   details: 'This node cannot reach a leader, and does not know the access token.',
   metadata: Metadata.fromHttp2Headers({ [SUBJECT_TRAILER]: TOKEN_SUBJECT }),
 }
-const NOT_ADMIN: Refusal = {
+const NOT_ADMIN: Rejection = {
   code: status.PERMISSION_DENIED,
   details: 'The access token does not allow administration.',
 }

@@ -40,10 +40,10 @@ test('health checks report the status that the node sets, and watchers are notif
   await expect(check('x'.repeat(100_000))).rejects.toThrow('a request of 100004 bytes')
 
   const asIs = (bytes: Buffer) => bytes
-  const refused = new Promise((resolve) => {
+  const rejected = new Promise((resolve) => {
     client.makeUnaryRequest('/grpc.health.v1.Health/Check', asIs, asIs, Buffer.alloc(20, 0xff), resolve)
   })
-  expect(await refused).toMatchObject({
+  expect(await rejected).toMatchObject({
     code: status.INVALID_ARGUMENT,
     details: expect.stringMatching(/^The request cannot be decoded: /),
   })

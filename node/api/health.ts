@@ -31,8 +31,8 @@ export function serveHealth(server: Server): { setServing(serving: boolean): voi
     send(null, { statuses: new Map(SERVICES.map((name) => [name, { status: health }])) })
   }
   const watch: handleServerStreamingCall<Buffer, HealthCheckResponse> = (call) => {
-    const refuse = (refusal: object): void => void call.emit('error', refusal)
-    decode(read(call.request), refuse, ({ service }) => {
+    const reject = (rejection: object): void => void call.emit('error', rejection)
+    decode(read(call.request), reject, ({ service }) => {
       if (!SERVICES.includes(service)) return void call.write({ status: Health.SERVICE_UNKNOWN })
       const notify = (): void => void call.write({ status: health })
       watchers.add(notify)

@@ -2,8 +2,8 @@ import { status } from '@grpc/grpc-js'
 import { beforeEach, describe, expect, test, vi } from 'vitest'
 import type { ServerFrame } from '../../proto/gen/decree/v1/store.ts'
 import { LIMITS } from '../shared/limits.ts'
-import type { Refusal } from './answer-stream.ts'
 import { type InProcessClient, sessionCall } from './in-process.ts'
+import type { Rejection } from './response-stream.ts'
 import { serveStreams } from './streams.ts'
 import { COMMITTED, FakeHandler, frame, HELLO, program } from './testing/fixture.ts'
 
@@ -11,7 +11,7 @@ import { COMMITTED, FakeHandler, frame, HELLO, program } from './testing/fixture
 class FakeClient implements InProcessClient {
   isTaken = false
   readonly frames: ServerFrame[] = []
-  end: Refusal | null | undefined
+  end: Rejection | null | undefined
 
   taken(): void {
     this.isTaken = true
@@ -22,7 +22,7 @@ class FakeClient implements InProcessClient {
     this.frames.push(received)
   }
 
-  ended(why: Refusal | null): void {
+  ended(why: Rejection | null): void {
     expect(this.end).toBeUndefined()
     this.end = why
   }
@@ -47,7 +47,7 @@ const first = (...requests: ReturnType<typeof program>[]) => frame(requests, { h
 
 describe('an in-process call', () => {
   test('delivers frames in both directions, in order and asynchronously', async () => {
-    handler.answer = () => COMMITTED
+    handler.respond = () => COMMITTED
     call.send(first(program(1, 'a'), program(2, 'b')))
     call.send(frame([program(3, 'c')], { session: 1 }))
     expect(handler.asked).toEqual([])
@@ -118,7 +118,7 @@ describe('an in-process call', () => {
       if (client.end === undefined && numbers().length < 60) setImmediate(count)
     }
     setImmediate(count)
-    handler.answer = () => {
+    handler.respond = () => {
       turns.push(turn)
       return COMMITTED
     }
@@ -141,7 +141,7 @@ describe('an in-process call', () => {
   })
 
   test('rejects the rest of a partly read frame when it closes', async () => {
-    handler.answer = ({ number }) => {
+    handler.respond = ({ number }) => {
       if (number === 10) streams.close()
       return COMMITTED
     }
@@ -156,7 +156,7 @@ describe('an in-process call', () => {
   })
 
   test('stops reading a partly read frame when it breaks', async () => {
-    handler.answer = ({ number }) => {
+    handler.respond = ({ number }) => {
       if (number === 10) call.break('cut')
       return COMMITTED
     }
@@ -171,7 +171,7 @@ describe('an in-process call', () => {
 
   test('stops reading requests while the client has too many unread responses', async () => {
     const large = 'x'.repeat(LIMITS.clientBufferBytesMax + 1)
-    handler.answer = () => ({ type: 'aborted', value: large, reads: new Map() })
+    handler.respond = () => ({ type: 'aborted', value: large, reads: new Map() })
     call.send(first(program(1, ''), program(2, '')))
     for (let number = 3; number <= 6; number++) call.send(frame([program(number, '')], { session: 1 }))
     const askedBefore: number[] = []

@@ -2,9 +2,9 @@ import { Metadata, status } from '@grpc/grpc-js'
 import { ClientFrame, ServerFrame, WatchRequest, WatchResponse } from '../../proto/gen/decree/v1/store.ts'
 import { setImmediate } from '../../proto/util/timers.ts'
 import { asBuffer } from '../codec/records.ts'
-import type { Refusal, StreamCall } from './answer-stream.ts'
 import type { ApiHandler } from './handler.ts'
 import { PausableCall } from './pausable-call.ts'
+import type { Rejection, StreamCall } from './response-stream.ts'
 import { type Streams, serveStreams } from './streams.ts'
 
 /** The client side of an in-process call. The server side never invokes these methods synchronously. */
@@ -15,7 +15,7 @@ export interface InProcessClient<Received = ServerFrame> {
   taken(headers: Metadata): void
   received(frame: Received): void
   /** Called when the call ends. No other callback follows. `why` is null if the server ended the call normally. */
-  ended(why: Refusal | null): void
+  ended(why: Rejection | null): void
 }
 
 /** The generated protobuf encoder and decoder for a call's frames. */
@@ -49,7 +49,7 @@ class InProcessStream<Sent, Received> extends PausableCall implements StreamCall
     this.over = new Promise((resolve) => {
       this.#setOver = resolve
     })
-    this.on('error', (refusal: Refusal) => setImmediate(() => this.#finish(refusal)))
+    this.on('error', (rejection: Rejection) => setImmediate(() => this.#finish(rejection)))
   }
 
   // --- Methods called by the client ---
@@ -93,7 +93,7 @@ class InProcessStream<Sent, Received> extends PausableCall implements StreamCall
     setImmediate(() => this.#finish(null))
   }
 
-  #finish(why: Refusal | null): void {
+  #finish(why: Rejection | null): void {
     if (this.#end()) this.#client.ended(why)
   }
 

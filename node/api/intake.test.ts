@@ -34,9 +34,9 @@ describe('Intake', () => {
         return taken
       })
     }
-    const piece = LIMITS.clientAtOnceBytesMax
-    client('a', 20 * piece)
-    client('b', 2 * piece)
+    const chunk = LIMITS.clientAtOnceBytesMax
+    client('a', 20 * chunk)
+    client('b', 2 * chunk)
     expect(read).toEqual([])
     await until(() => expect(read).toHaveLength(22))
     turns.stop()
@@ -48,7 +48,7 @@ describe('Intake', () => {
     ).toBe('ababaa')
     const byTurn = new Map<number, number>()
     for (const { turn, units } of read) byTurn.set(turn, (byTurn.get(turn) ?? 0) + units)
-    expect(byTurn.size).toBe(Math.ceil((22 * piece) / LIMITS.clientTurnBytesMax))
+    expect(byTurn.size).toBe(Math.ceil((22 * chunk) / LIMITS.clientTurnBytesMax))
     expect(Math.max(...byTurn.values())).toBe(LIMITS.clientTurnBytesMax)
   })
 

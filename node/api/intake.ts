@@ -21,4 +21,4 @@ export function requestUnits(bytes: number): number {
 const REQUEST_UNITS = 64
 
 /** The cost of rejecting a request. It is charged on top of the request's `requestUnits`. */
-export const REFUSAL_UNITS = 1_000
+export const REJECTION_UNITS = 1_000

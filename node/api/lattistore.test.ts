@@ -176,9 +176,9 @@ test("an overload response carries the retry delay in gRPC's pushback trailer", 
       call.on('status', ({ metadata }) => resolve(metadata.get('grpc-retry-pushback-ms')))
     })
   }
-  const refusal = failed('overloaded', 'none')
-  expect(await pushbackFor({ ...refusal, retryAfterMs: 70 } as Response)).toEqual(['70'])
-  expect(await pushbackFor(refusal)).toEqual([])
+  const rejection = failed('overloaded', 'none')
+  expect(await pushbackFor({ ...rejection, retryAfterMs: 70 } as Response)).toEqual(['70'])
+  expect(await pushbackFor(rejection)).toEqual([])
 })
 
 test('the deadline is enforced even if the node does not respond', async () => {

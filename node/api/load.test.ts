@@ -38,7 +38,7 @@ it('forwards responses, and ignores requests that run no program', () => {
   const times = new CallTimes((response) => reported.push(response))
   const received: unknown[] = []
   const encoded = new Uint8Array([1])
-  times.submitted(PROGRAM, (...answer) => received.push(answer))(COMMITTED, encoded)
+  times.submitted(PROGRAM, (...response) => received.push(response))(COMMITTED, encoded)
   expect(received).toEqual([[COMMITTED, encoded]])
   expect(reported).toEqual([COMMITTED])
   const respond = () => undefined

@@ -20,14 +20,14 @@ export class CallTimes {
   #aborted = 0
   #failed = 0
   #waiting = 0
-  readonly #answered: (response: Response, ms: number) => void
+  readonly #responded: (response: Response, ms: number) => void
 
-  /** `answered` is called with the response and latency of each program request. `nowMs` is a monotonic clock. */
+  /** `responded` is called with the response and latency of each program request. `nowMs` is a monotonic clock. */
   constructor(
-    answered: (response: Response, ms: number) => void = () => undefined,
+    responded: (response: Response, ms: number) => void = () => undefined,
     nowMs: () => number = () => performance.now(),
   ) {
-    this.#answered = answered
+    this.#responded = responded
     this.#nowMs = nowMs
     this.#startedAtMs = nowMs()
   }
@@ -40,7 +40,7 @@ export class CallTimes {
     return (response, encoded) => {
       this.#waiting -= 1
       const ms = this.#nowMs() - sinceMs
-      this.#answered(response, ms)
+      this.#responded(response, ms)
       if (response.type !== 'redirect') {
         if (response.type === 'committed') this.#committed += 1
         else if (response.type === 'aborted') this.#aborted += 1

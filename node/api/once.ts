@@ -5,21 +5,21 @@ import { type ApiHandler, submitTo } from './handler.ts'
 import { STOPPING, timeoutMs } from './requests.ts'
 
 /**
- * Runs a unary call in a single-use session, and passes the response to `answer`. `allowedMs` is the client's timeout,
+ * Runs a unary call in a single-use session, and passes the response to `respond`. `allowedMs` is the client's timeout,
  * or 0 if none was set.
  *
  * If the deadline passes first, the response is a `timeout` error with the outcome `unknown`. If the client disconnects
- * first, `answer` is not called.
+ * first, `respond` is not called.
  */
 export function submitOnce(
   call: ServerUnaryCall<Buffer, unknown>,
   handler: ApiHandler,
   { session, kind }: Pick<Request, 'session' | 'kind'>,
   allowedMs: number | bigint,
-  answer: Respond,
+  respond: Respond,
 ): void {
   if (handler.stopping) {
-    answer(STOPPING)
+    respond(STOPPING)
     return
   }
   const waitMs = timeoutMs(allowedMs)
@@ -28,7 +28,7 @@ export function submitOnce(
     if (settled) return
     settled = true
     clearTimeout(timer)
-    if (response !== null) answer(response, encoded)
+    if (response !== null) respond(response, encoded)
   }
   const timer = setTimeout(() => {
     settle(failed('timeout', `The request was not answered within ${waitMs} ms.`, 'unknown'))

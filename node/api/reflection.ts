@@ -17,17 +17,17 @@ export function serveReflection(server: Server): void {
   const { requestDeserialize } = limitRequestSize(ServerReflectionService.serverReflectionInfo)
   let loading: Promise<typeof import('./descriptions.ts')> | undefined
   const serverReflectionInfo: handleBidiStreamingCall<Buffer, ServerReflectionResponse> = (call) => {
-    const refuse = (refusal: object): void => void call.emit('error', refusal)
+    const reject = (rejection: object): void => void call.emit('error', rejection)
     // Responses stay in request order, because callbacks on the same promise run in order.
     const whenLoaded = (act: (descriptions: typeof import('./descriptions.ts')) => void): void => {
       loading ??= import('./descriptions.ts')
-      loading.then(act).catch(refuse)
+      loading.then(act).catch(reject)
     }
     call.on('data', (question: Buffer) => {
       decode(
         () => requestDeserialize(question),
-        refuse,
-        (request) => whenLoaded(({ answer }) => call.write(answer(request))),
+        reject,
+        (request) => whenLoaded(({ respond }) => call.write(respond(request))),
       )
     })
     call.on('end', () => whenLoaded(() => call.end()))

@@ -53,7 +53,7 @@ test('the leader checks the token of a query, even if this node has the revision
   node.history.mergePending()
   const gatekeeper = { authenticate: () => ({ ...UNRESTRICTED_HOLDER, name: 'revoked' }), leader: null }
   const query = { ...QUERY, revision: 1, ranges: [] }
-  const confirm = (answer: Respond) => answer(failed('not_allowed', 'revoked'))
+  const confirm = (respond: Respond) => respond(failed('not_allowed', 'revoked'))
   const respond = vi.fn()
   serveRows(node.history, gatekeeper, REQUEST, query, { confirm, respond })
   node.runPendingWork()

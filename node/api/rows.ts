@@ -33,9 +33,9 @@ export function serveRows(
     const holder = holderNow()
     if (holder === null)
       return respond(withSubject(failed('not_allowed', 'the access token is not valid'), TOKEN_SUBJECT))
-    const refusal = validateQuery(query, holder.guard)
-    if (refusal === null) proceed(holder.guard)
-    else respond(refusal)
+    const rejection = validateQuery(query, holder.guard)
+    if (rejection === null) proceed(holder.guard)
+    else respond(rejection)
   }
   const finish = (result: Page | Failure): void => {
     if ('code' in result) return respond(result)

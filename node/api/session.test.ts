@@ -159,7 +159,7 @@ describe('a session', () => {
 
   test('delivers every kind of response unchanged', async () => {
     const stream = open()
-    const answers: Response[] = [
+    const responses: Response[] = [
       COMMITTED,
       { type: 'aborted', value: null, reads: new Map([['k', null]]) },
       { type: 'failed', code: 'type_error', message: 'no', outcome: 'none', position: { line: 2, column: 3 } },
@@ -167,10 +167,10 @@ describe('a session', () => {
       { type: 'redirect', leader: { id: '000000000000000b', address: '127.0.0.2:50051' }, proposed: true },
       { type: 'redirect', leader: null, proposed: false },
     ]
-    handler.answer = ({ number }) => answers[number - 1]!
+    handler.respond = ({ number }) => responses[number - 1]!
     stream.call.write(
       frame(
-        answers.map((_, index) => program(index + 1, '')),
+        responses.map((_, index) => program(index + 1, '')),
         { hello: HELLO, session: 1 },
       ),
     )
@@ -205,7 +205,7 @@ describe('a session', () => {
   test('replaces a response that cannot be encoded with a failure', async () => {
     let nested: Response & { type: 'aborted' } = { type: 'aborted', value: [], reads: new Map() }
     for (let depth = 0; depth < 60; depth++) nested = { ...nested, value: [nested.value] }
-    handler.answer = () => nested
+    handler.respond = () => nested
     const stream = open()
     stream.call.write(frame([program(1, '')], { hello: HELLO, session: 1 }))
     await until(() => expect(stream.frames).toHaveLength(1))
@@ -251,7 +251,7 @@ describe('a session', () => {
       /"p" cannot be read: a value without a kind/,
     ],
   ])('rejects a request %s as a protocol error, and stays open', async (_, request, rest, message) => {
-    handler.answer = () => COMMITTED
+    handler.respond = () => COMMITTED
     const stream = open()
     stream.call.write(frame([request], { hello: HELLO, ...rest }))
     await until(() => expect(stream.frames).toHaveLength(1))
@@ -297,7 +297,7 @@ describe('a session', () => {
       details: expect.stringMatching(/^A frame cannot be decoded: /),
     })
     raw.close()
-    handler.answer = () => COMMITTED
+    handler.respond = () => COMMITTED
     const stream = open()
     stream.call.write(frame([program(1, '')], { hello: HELLO, session: 1 }))
     await until(() => expect(stream.frames).toHaveLength(1))
@@ -318,7 +318,7 @@ describe('a session', () => {
     )
 
     test('rejects each one as not executed, and serves the valid requests in the same frame', async () => {
-      handler.answer = () => COMMITTED
+      handler.respond = () => COMMITTED
       const fine = rawProgram(rawList(3, RAW_NULL))
       const programs = [fine, tooLarge, tooDeep, fine, cutOff, inside, kindless, many, fine, tooLong]
       const stream = openRaw(address)
@@ -372,7 +372,7 @@ describe('a session', () => {
   })
 
   test('accepts a list, a map and a string of the maximum size', async () => {
-    handler.answer = () => COMMITTED
+    handler.respond = () => COMMITTED
     const { elementsMax, parametersBytesMax } = limits
     const ints = Array.from({ length: elementsMax }, (_, index) => BigInt(index))
     const map = new Map(ints.map((int) => [String(int + 1_000_000n), null]))
@@ -403,7 +403,7 @@ describe('a session', () => {
 
   test('stops reading requests until a slow client reads its responses', async () => {
     const large: Response = { type: 'aborted', value: 'x'.repeat(1_000_000), reads: new Map() }
-    handler.answer = () => large
+    handler.respond = () => large
     const stream = open()
     stream.call.write(frame([program(1, '')], { hello: HELLO, session: 1 }))
     await until(() => expect(stream.frames).toHaveLength(1))
@@ -425,7 +425,7 @@ describe('a session', () => {
 
   test('asks the client to retry when its response backlog is full, and stays open', async () => {
     const large: Response = { type: 'aborted', value: 'x'.repeat(1_000_000), reads: new Map() }
-    handler.answer = () => large
+    handler.respond = () => large
     const stream = open()
     const programs = Array.from({ length: 100 }, (_, index) => program(index + 1, ''))
     stream.call.write(frame(programs, { hello: HELLO, session: 1 }))
@@ -455,7 +455,7 @@ describe('a session', () => {
     stream.call.cancel()
     await until(() => expect(stream.end?.code).toBe(status.CANCELLED))
     handler.asked[0]!.respond(COMMITTED)
-    handler.answer = () => COMMITTED
+    handler.respond = () => COMMITTED
     const other = open()
     other.call.write(frame([program(1, '')], { hello: HELLO, session: 1 }))
     await until(() => expect(other.frames).toHaveLength(1))

@@ -9,11 +9,11 @@ import { sessionName } from '../codec/session-name.ts'
 import { failed, type Request, type Response } from '../exec/requests.ts'
 import { LIMITS } from '../shared/limits.ts'
 import { reasonOf } from '../shared/reason.ts'
-import { AnswerStream, type AnswerStreamOwner, type StreamCall } from './answer-stream.ts'
 import { FrameReader, type RequestHead } from './frame-reader.ts'
 import { type ApiHandler, submitTo } from './handler.ts'
-import { type Intake, REFUSAL_UNITS, requestUnits } from './intake.ts'
+import { type Intake, REJECTION_UNITS, requestUnits } from './intake.ts'
 import { BadRequest, STOPPING } from './requests.ts'
+import { ResponseStream, type ResponseStreamOwner, type StreamCall } from './response-stream.ts'
 import { encodeResponse, encodeResponseFrame } from './responses.ts'
 
 /** The client protocol version that this server implements. */
@@ -44,13 +44,13 @@ function responseHeaders(handler: ApiHandler): Metadata {
 }
 
 /** Serves one client's session stream: reads its request frames and sends back response frames. */
-export class SessionStream implements AnswerStreamOwner {
+export class SessionStream implements ResponseStreamOwner {
   readonly #call: StreamCall
   readonly #caller: Caller | undefined
   readonly #handler: ApiHandler
   readonly #intake: Intake
   readonly #onEnded: () => void
-  readonly #answers: AnswerStream
+  readonly #responses: ResponseStream
   /**
    * The leader queues requests by session, so reads that have no session use this placeholder name. The name is random,
    * so that streams on different nodes do not end up sharing a queue.
@@ -68,13 +68,13 @@ export class SessionStream implements AnswerStreamOwner {
     this.#handler = handler
     this.#intake = intake
     this.#onEnded = onEnded
-    this.#answers = new AnswerStream(call, LIMITS.clientFrameBytesMax, this)
+    this.#responses = new ResponseStream(call, LIMITS.clientFrameBytesMax, this)
     call.on('data', (frame: Buffer) => this.#received(frame))
   }
 
   /** Rejects new requests, and closes the stream once all pending ones are answered. Idempotent. */
   close(): void {
-    this.#answers.close()
+    this.#responses.close()
   }
 
   encode(number: number, response: Response, result = encodeResponse(response)): Uint8Array {
@@ -87,13 +87,13 @@ export class SessionStream implements AnswerStreamOwner {
    */
   sendMembers(): void {
     const { membership = null } = this.#handler
-    if (!this.#greeted || this.#answers.isOver || membership === null) return
+    if (!this.#greeted || this.#responses.isOver || membership === null) return
     const members = { version: membership.version, addresses: [...membership.addresses] }
     this.#call.write(asBuffer(encoded(ServerFrame, { responses: [], members })), () => undefined)
   }
 
   drained(): void {
-    if (!this.#waitsForClient || this.#answers.bytes > LIMITS.clientBufferBytesMax / 2) return
+    if (!this.#waitsForClient || this.#responses.bytes > LIMITS.clientBufferBytesMax / 2) return
     this.#waitsForClient = false
     this.#continueReading()
   }
@@ -108,12 +108,12 @@ export class SessionStream implements AnswerStreamOwner {
   }
 
   #received(bytes: Buffer): void {
-    if (this.#answers.isOver) return
+    if (this.#responses.isOver) return
     let frame: FrameReader
     try {
       frame = new FrameReader(bytes, this.#placeholderSession, this.#caller, this.#handler.nowMs())
     } catch (error) {
-      return this.#answers.refuse(status.INVALID_ARGUMENT, describeDecodeError(error))
+      return this.#responses.reject(status.INVALID_ARGUMENT, describeDecodeError(error))
     }
     if (!this.#greeted && !this.#greet(frame)) return
     this.#frames.push(frame)
@@ -128,7 +128,7 @@ export class SessionStream implements AnswerStreamOwner {
    */
   #read(units: number, oneAtLeast: boolean): number {
     let read = 0
-    for (let frame = this.#frames[0]; frame !== undefined && !this.#answers.isOver; frame = this.#frames[0]) {
+    for (let frame = this.#frames[0]; frame !== undefined && !this.#responses.isOver; frame = this.#frames[0]) {
       const bytes = frame.nextBytes
       if (bytes === null) {
         this.#frames.shift()
@@ -137,7 +137,7 @@ export class SessionStream implements AnswerStreamOwner {
       const next = requestUnits(bytes)
       if (read + next > units && !(oneAtLeast && read === 0)) break
       read += next
-      if (!this.#readRequest(frame)) read += REFUSAL_UNITS
+      if (!this.#readRequest(frame)) read += REJECTION_UNITS
     }
     return read
   }
@@ -147,8 +147,8 @@ export class SessionStream implements AnswerStreamOwner {
    * requests or the client has too many unread responses.
    */
   #continueReading(): void {
-    if (this.#answers.isOver) return
-    if (this.#answers.bytes > LIMITS.clientBufferBytesMax) {
+    if (this.#responses.isOver) return
+    if (this.#responses.bytes > LIMITS.clientBufferBytesMax) {
       this.#call.pause()
       this.#waitsForClient = true
     } else if (this.#frames.length > 0) {
@@ -160,18 +160,18 @@ export class SessionStream implements AnswerStreamOwner {
       })
     } else {
       if (this.#call.isPaused()) this.#call.resume()
-      this.#answers.endIfDone()
+      this.#responses.endIfDone()
     }
   }
 
   #greet({ protocolVersion }: FrameReader): boolean {
     if (protocolVersion === null) {
-      this.#answers.refuse(status.INVALID_ARGUMENT, 'The first frame of a session has no hello.')
+      this.#responses.reject(status.INVALID_ARGUMENT, 'The first frame of a session has no hello.')
       return false
     }
     if (protocolVersion !== CLIENT_PROTOCOL_VERSION) {
       const spoken = `This node speaks version ${CLIENT_PROTOCOL_VERSION} of the client protocol`
-      this.#answers.refuse(status.FAILED_PRECONDITION, `${spoken}, not ${protocolVersion}.`)
+      this.#responses.reject(status.FAILED_PRECONDITION, `${spoken}, not ${protocolVersion}.`)
       return false
     }
     this.#greeted = true
@@ -188,17 +188,17 @@ export class SessionStream implements AnswerStreamOwner {
       head = frame.head()
     } catch (error) {
       // Without a valid header, we have no request number to respond to. Fail the whole stream instead.
-      this.#answers.refuse(status.INVALID_ARGUMENT, describeDecodeError(error))
+      this.#responses.reject(status.INVALID_ARGUMENT, describeDecodeError(error))
       return false
     }
     const { number } = head
-    if (this.#answers.isClosing || this.#handler.stopping) {
-      this.#answers.send(number, STOPPING)
+    if (this.#responses.isClosing || this.#handler.stopping) {
+      this.#responses.send(number, STOPPING)
       return false
     }
-    if (this.#answers.inFlight >= LIMITS.clientRequestsMax) {
-      const refusal = failed('overloaded', `More than ${LIMITS.clientRequestsMax} requests are in progress.`)
-      this.#answers.send(number, { ...refusal, retryAfterMs: RETRY_AFTER_MS })
+    if (this.#responses.inFlight >= LIMITS.clientRequestsMax) {
+      const rejection = failed('overloaded', `More than ${LIMITS.clientRequestsMax} requests are in progress.`)
+      this.#responses.send(number, { ...rejection, retryAfterMs: RETRY_AFTER_MS })
       return false
     }
     let request: Request
@@ -206,10 +206,10 @@ export class SessionStream implements AnswerStreamOwner {
       request = frame.request(head)
     } catch (error) {
       if (!(error instanceof BadRequest)) throw error
-      this.#answers.send(number, error.failure)
+      this.#responses.send(number, error.failure)
       return false
     }
-    submitTo(this.#handler, request, this.#answers.expect(number), frame.passOn)
+    submitTo(this.#handler, request, this.#responses.expect(number), frame.passOn)
     return true
   }
 }

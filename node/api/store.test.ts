@@ -85,7 +85,7 @@ describe('Execute', () => {
     })
 
   test('runs a program in a separate session, named after the request id', async () => {
-    handler.answer = () => COMMITTED
+    handler.respond = () => COMMITTED
     expect(await execute('mine')).toMatchObject({ number: 1, kind: { $case: 'committed', value: { revision: 7 } } })
     await execute('')
     await execute('')
@@ -99,7 +99,7 @@ describe('Execute', () => {
     expect(await execute('a', 20)).toMatchObject({ kind: { value: { code: 'timeout', unknown: true } } })
     expect(handler.asked[0]?.request.deadlineMs).toBe(1_020)
     handler.asked[0]?.respond(COMMITTED)
-    handler.answer = () => COMMITTED
+    handler.respond = () => COMMITTED
     expect(await execute('b')).toMatchObject({ kind: { $case: 'committed' } })
   })
 
@@ -111,7 +111,7 @@ describe('Execute', () => {
   })
 
   test('accepts a large request, but rejects an oversized or malformed one', async () => {
-    handler.answer = () => COMMITTED
+    handler.respond = () => COMMITTED
     expect(await executeRaw(part(10, rawProgram(rawList(90_000, RAW_NULL))))).toMatchObject({ kind: 'committed' })
     expect(await executeRaw(part(10, rawProgram(rawList(2_000_000, RAW_EMPTY_LIST))))).toMatchObject({
       kind: 'failed',
@@ -128,7 +128,7 @@ describe('Execute', () => {
     const call = client.execute({ program: { text: '', parameters: [] }, timeoutMs: 0, requestId: '' }, () => undefined)
     await until(() => expect(handler.asked).toHaveLength(1))
     call.cancel()
-    handler.answer = () => COMMITTED
+    handler.respond = () => COMMITTED
     expect(await execute('b')).toMatchObject({ kind: { $case: 'committed' } })
     handler.asked[0]?.respond(COMMITTED)
   })

@@ -32,11 +32,11 @@ export function serveClients(server: Server, handler: ApiHandler): Streams {
   const session: handleBidiStreamingCall<Buffer, Buffer> = (call) => streams.accept('session', call)
   const watch: handleBidiStreamingCall<Buffer, Buffer> = (call) => streams.accept('watch', call)
   const execute: handleUnaryCall<Buffer, Buffer> = (call, send) => {
-    const answer: Respond = (response, encoded = encodeResponse(response)) =>
+    const respond: Respond = (response, encoded = encodeResponse(response)) =>
       send(null, asBuffer(encodeNumbered(1, encoded)))
     receiveMessage(call.request, intake, send, readExecute, (read) => {
-      if (read instanceof BadRequest) answer(read.failure)
-      else submitOnce(call, handler, read, read.timeoutMs, answer)
+      if (read instanceof BadRequest) respond(read.failure)
+      else submitOnce(call, handler, read, read.timeoutMs, respond)
     })
   }
   const reportStatus: handleUnaryCall<Buffer, StatusResponse> = (call, send) => {

@@ -1,8 +1,8 @@
 import { status } from '@grpc/grpc-js'
 import type { ThreadCall } from '../../proto/wire/thread-call.ts'
-import type { StreamCall } from './answer-stream.ts'
 import type { ApiHandler } from './handler.ts'
 import { Intake } from './intake.ts'
+import type { StreamCall } from './response-stream.ts'
 import { SessionStream } from './session.ts'
 import { WatchCalls } from './watch.ts'
 

@@ -5,8 +5,8 @@ import { nextTick } from '../../proto/util/timers.ts'
 import { unshared } from '../../proto/wire/encode.ts'
 import type { NodeMessage, ThreadCall } from '../../proto/wire/thread-call.ts'
 import { asBuffer } from '../codec/records.ts'
-import type { Refusal, StreamCall } from './answer-stream.ts'
 import { PausableCall } from './pausable-call.ts'
+import type { Rejection, StreamCall } from './response-stream.ts'
 
 /**
  * How many response bytes are sent before the client is asked for an acknowledgement. Acknowledgements are kept
@@ -29,7 +29,7 @@ export class ServedThreadCall extends PausableCall implements StreamCall {
     if (token !== '') this.metadata.set('authorization', `Bearer ${token}`)
     this.path = StoreService[method].path
     this.#port = port
-    this.on('error', (refusal: Refusal) => this.#finish(refusal))
+    this.on('error', (rejection: Rejection) => this.#finish(rejection))
     port.on('message', (message: Uint8Array | null) => {
       if (message === null) for (const written of this.#awaitingAck.shift() ?? []) written()
       else this.arrived(asBuffer(message))
@@ -40,8 +40,8 @@ export class ServedThreadCall extends PausableCall implements StreamCall {
     })
   }
 
-  refuse(refusal: Refusal): void {
-    this.emit('error', refusal)
+  reject(rejection: Rejection): void {
+    this.emit('error', rejection)
   }
 
   sendMetadata(metadata: Metadata): void {
@@ -66,7 +66,7 @@ export class ServedThreadCall extends PausableCall implements StreamCall {
     this.#finish(null)
   }
 
-  #finish(ending: Refusal | null): void {
+  #finish(ending: Rejection | null): void {
     if (!this.endOnce()) return
     this.#send({ ending })
     this.#port.close()

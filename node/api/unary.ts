@@ -2,9 +2,9 @@ import { type sendUnaryData, status } from '@grpc/grpc-js'
 import type { WireReader } from '../../proto/wire/reader.ts'
 import { LIMITS } from '../shared/limits.ts'
 import { reasonOf } from '../shared/reason.ts'
-import type { Refusal } from './answer-stream.ts'
 import { readerOf } from './frame-reader.ts'
 import { type Intake, requestUnits } from './intake.ts'
+import type { Rejection } from './response-stream.ts'
 
 /** Wraps a method to reject requests larger than 64 KiB. Use it for methods whose requests are always small. */
 export function limitRequestSize<M, D extends { readonly requestDeserialize: (message: Buffer) => M }>(method: D): D {
@@ -34,13 +34,13 @@ export function receiveMessage<M, T>(
   else intake.add(take)
 }
 
-/** Calls `act` with the result of `read`. If `read` throws, calls `refuse` with an INVALID_ARGUMENT status instead. */
-export function decode<M>(read: () => M, refuse: (refusal: Refusal) => void, act: (message: M) => void): void {
+/** Calls `act` with the result of `read`. If `read` throws, calls `reject` with an INVALID_ARGUMENT status instead. */
+export function decode<M>(read: () => M, reject: (rejection: Rejection) => void, act: (message: M) => void): void {
   let message: M
   try {
     message = read()
   } catch (error) {
-    return refuse({ code: status.INVALID_ARGUMENT, details: `The request cannot be decoded: ${reasonOf(error)}.` })
+    return reject({ code: status.INVALID_ARGUMENT, details: `The request cannot be decoded: ${reasonOf(error)}.` })
   }
   act(message)
 }

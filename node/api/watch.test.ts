@@ -5,8 +5,8 @@ import { nextTurn } from '../../proto/util/timers.ts'
 import { asBuffer } from '../codec/records.ts'
 import { LIMITS } from '../shared/limits.ts'
 import { TestNode } from '../watch/testing/fixture.ts'
-import type { Refusal } from './answer-stream.ts'
 import { type InProcessWatch, watchCall } from './in-process.ts'
+import type { Rejection } from './response-stream.ts'
 import { WatchCalls } from './watch.ts'
 
 let node: TestNode
@@ -21,13 +21,13 @@ beforeEach(async () => {
  * Opens a watch call and collects its responses. `end` is undefined while the call is open. Afterwards, `end` is the
  * error that ended the call, or null if there was no error.
  */
-function open(): { call: InProcessWatch; responses: WatchResponse[]; end: Refusal | null | undefined } {
+function open(): { call: InProcessWatch; responses: WatchResponse[]; end: Rejection | null | undefined } {
   const client = {
     responses: [] as WatchResponse[],
-    end: undefined as Refusal | null | undefined,
+    end: undefined as Rejection | null | undefined,
     taken: () => undefined,
     received: (response: WatchResponse) => void client.responses.push(response),
-    ended: (why: Refusal | null) => {
+    ended: (why: Rejection | null) => {
       client.end = why
     },
   }

@@ -11,9 +11,9 @@ import { asBuffer } from '../codec/records.ts'
 import { LIMITS } from '../shared/limits.ts'
 import { reasonOf } from '../shared/reason.ts'
 import type { ServedCall, WatchService } from '../watch/index.ts'
-import type { StreamCall } from './answer-stream.ts'
 import { readerOf } from './frame-reader.ts'
 import { withoutHiddenOwners } from './hidden-owners.ts'
+import type { StreamCall } from './response-stream.ts'
 
 /** A generator that processes a `WatchRequest` in steps. It returns an error message if the request is malformed. */
 type RequestSteps = Generator<void, string | null, void>
@@ -36,11 +36,11 @@ export class WatchCalls {
   }
 
   accept(call: StreamCall): void {
-    const refuse = (code: status, details: string): void => {
+    const reject = (code: status, details: string): void => {
       call.emit('error', { code, details })
     }
-    if (this.#watches === null) return refuse(status.UNIMPLEMENTED, 'This server does not serve watches.')
-    if (this.#isClosed) return refuse(status.UNAVAILABLE, STOPPING)
+    if (this.#watches === null) return reject(status.UNIMPLEMENTED, 'This server does not serve watches.')
+    if (this.#isClosed) return reject(status.UNAVAILABLE, STOPPING)
     const watches = this.#watches
     let isGreeted = false
     let guard = this.#authenticate(call)?.guard
@@ -60,12 +60,12 @@ export class WatchCalls {
           written,
         )
       },
-      refuse: (why) => {
+      reject: (why) => {
         this.#streams.delete(stream as ServedCall)
-        refuse(status.UNAVAILABLE, why)
+        reject(status.UNAVAILABLE, why)
       },
     })
-    if (typeof stream === 'string') return refuse(status.UNAVAILABLE, stream)
+    if (typeof stream === 'string') return reject(status.UNAVAILABLE, stream)
     this.#streams.add(stream)
     const end = (): void => {
       if (this.#streams.delete(stream)) watches.end(stream)
@@ -90,7 +90,7 @@ export class WatchCalls {
         requests.shift()
         if (problem === null) continue
         end()
-        refuse(status.INVALID_ARGUMENT, problem)
+        reject(status.INVALID_ARGUMENT, problem)
       }
       if (requests.length > 0 && this.#streams.has(stream)) this.#work.add(slice)
       else call.resume()
@@ -126,7 +126,7 @@ export class WatchCalls {
   /** Closes all calls, so that their clients fail over to other nodes. Idempotent. */
   close(): void {
     this.#isClosed = true
-    for (const stream of [...this.#streams]) stream.refuse(STOPPING)
+    for (const stream of [...this.#streams]) stream.reject(STOPPING)
   }
 }
 

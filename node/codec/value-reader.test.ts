@@ -55,7 +55,7 @@ describe('ValueReader', () => {
   })
 
   it('either rejects corrupted bytes or decodes them as the generated decoder does', () => {
-    let refused = 0
+    let rejected = 0
     let taken = 0
     const change = fc.record({ at: fc.nat(), bits: fc.integer({ min: 1, max: 255 }), cut: fc.nat({ max: 3 }) })
     fc.assert(
@@ -67,7 +67,7 @@ describe('ValueReader', () => {
         try {
           own = read(rest)
         } catch {
-          refused += 1
+          rejected += 1
           return
         }
         taken += 1
@@ -75,7 +75,7 @@ describe('ValueReader', () => {
       }),
       { numRuns: rounds(3_000, 600) },
     )
-    expect(refused).toBeGreaterThan(100)
+    expect(rejected).toBeGreaterThan(100)
     expect(taken).toBeGreaterThan(100)
   })
 

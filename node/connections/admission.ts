@@ -21,7 +21,7 @@ export class Admission {
   readonly #clientsMax: number
   readonly #onFull: () => void
   readonly #clients = new Set<Socket>()
-  readonly #refused = new Set<Socket>()
+  readonly #rejected = new Set<Socket>()
   #isFull = false
 
   /**
@@ -42,7 +42,7 @@ export class Admission {
 
   /**
    * Registers a new connection. A connection over the limit stays open briefly, so that the client can receive an error
-   * (see `isRefused`). If there are already too many such connections, closes the socket immediately and returns false.
+   * (see `isRejected`). If there are already too many such connections, closes the socket immediately and returns false.
    */
   admit(socket: Socket): boolean {
     if (this.#clients.size < this.#clientsMax) {
@@ -52,26 +52,26 @@ export class Admission {
     }
     if (!this.#isFull) this.#onFull()
     this.#isFull = true
-    if (this.#refused.size >= LIMITS.refusedConnectionsMax) {
+    if (this.#rejected.size >= LIMITS.rejectedConnectionsMax) {
       socket.destroy()
       return false
     }
-    this.#track(this.#refused, socket)
+    this.#track(this.#rejected, socket)
     const timer = setTimeout(() => {
-      if (this.#refused.has(socket)) socket.destroy()
+      if (this.#rejected.has(socket)) socket.destroy()
     }, REJECTION_GRACE_MS)
     socket.once('close', () => clearTimeout(timer))
     return true
   }
 
-  isRefused(socket: Socket): boolean {
-    return this.#refused.has(socket)
+  isRejected(socket: Socket): boolean {
+    return this.#rejected.has(socket)
   }
 
   /** Marks the connection as coming from a peer, which exempts it from the client limit. */
   markAsPeer(socket: Socket): void {
     this.#clients.delete(socket)
-    this.#refused.delete(socket)
+    this.#rejected.delete(socket)
   }
 
   #track(among: Set<Socket>, socket: Socket): void {

@@ -13,7 +13,7 @@ const TLS_REQUIRED: ListenerTlsOptions = {
   identity: { serverOptions: {} } as NodeIdentity,
   isOptional: false,
   certifiesClients: false,
-  onRefused: () => {},
+  onRejected: () => {},
 }
 
 const INTERNAL_ERROR = 2

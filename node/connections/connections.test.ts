@@ -181,11 +181,11 @@ describe("a node's server", () => {
   })
 
   it('rejects excess clients with a reason until other connections close', async () => {
-    handler.answer = () => COMMITTED
+    handler.respond = () => COMMITTED
     const others = await openClients(CLIENTS_MAX)
-    const refused = (await execute(newClient())) as ServiceError
-    expect(refused.code).toBe(status.UNAVAILABLE)
-    expect(refused.details).toBe('It serves 4 connections, the maximum that its limit on open files allows.')
+    const rejected = (await execute(newClient())) as ServiceError
+    expect(rejected.code).toBe(status.UNAVAILABLE)
+    expect(rejected.details).toBe('It serves 4 connections, the maximum that its limit on open files allows.')
     expect(full).toBe(1)
     expect(countClients()).toBe(CLIENTS_MAX)
     others[0]?.close()
@@ -193,7 +193,7 @@ describe("a node's server", () => {
   })
 
   it('closes a connection without a response if too many are already being rejected', async () => {
-    await openClients(CLIENTS_MAX + LIMITS.refusedConnectionsMax)
+    await openClients(CLIENTS_MAX + LIMITS.rejectedConnectionsMax)
     const { socket } = await open()
     await once(socket, 'close')
     expect(full).toBe(1)
@@ -207,11 +207,11 @@ describe("a node's server", () => {
     const [headers] = (await once(stream, 'response')) as [IncomingHttpHeaders]
     expect(headers['grpc-status']).toBeUndefined()
     const found = await new Promise((resolve) =>
-      newClient().status({ hash: false, load: false }, (_, answer) => resolve(answer)),
+      newClient().status({ hash: false, load: false }, (_, response) => resolve(response)),
     )
     expect(found).toMatchObject({ role: 'leader' })
-    const refused = await open()
-    await once(refused.socket, 'close')
+    const rejected = await open()
+    await once(rejected.socket, 'close')
     expect(session.destroyed).toBe(false)
   })
 

@@ -102,7 +102,7 @@ interface Limits {
 interface IncomingCall {
   readonly path: string
   serve(): void
-  refuse(why: Status): void
+  reject(why: Status): void
   /** Registers a callback that runs when the response starts. It does not run if the call is rejected outright. */
   onAccepted(accepted: () => void): void
 }
@@ -111,16 +111,16 @@ interface IncomingCall {
 function route(call: IncomingCall, tcpSocket: Socket, { admission, tasks, clientsMax, secured }: Limits): void {
   if (PEER_METHODS.has(call.path)) {
     if (secured?.hasCertificateOrIsPlaintext(tcpSocket) === false) {
-      return call.refuse({ code: status.UNAUTHENTICATED, details: 'Nodes need a certificate.' })
+      return call.reject({ code: status.UNAUTHENTICATED, details: 'Nodes need a certificate.' })
     }
     call.onAccepted(() => {
       if (secured?.mayBeNode(tcpSocket) !== false) admission.markAsPeer(tcpSocket)
     })
     return call.serve()
   }
-  if (admission.isRefused(tcpSocket) && CLIENT_METHODS.has(call.path)) {
+  if (admission.isRejected(tcpSocket) && CLIENT_METHODS.has(call.path)) {
     const details = `It serves ${clientsMax} connections, the maximum that its limit on open files allows.`
-    return call.refuse({ code: status.UNAVAILABLE, details })
+    return call.reject({ code: status.UNAVAILABLE, details })
   }
   tasks.run(call.serve)
 }
@@ -142,7 +142,7 @@ function serveDirect(
       const arrival: IncomingCall = {
         path: call.path,
         serve: () => call.hasEnded || server.serve(call),
-        refuse: (why) => call.refuse(why),
+        reject: (why) => call.reject(why),
         onAccepted: (accepted) => {
           call.onAccepted = accepted
         },
@@ -185,7 +185,7 @@ function routingInterceptor(tcpSockets: ReadonlyMap<string, Socket>, limits: Lim
       const arrival: IncomingCall = {
         path,
         serve: () => isCancelled || serve(),
-        refuse: (why) => call.sendStatus(why),
+        reject: (why) => call.sendStatus(why),
         onAccepted: (accepted) => {
           onAccepted = accepted
         },

@@ -13,7 +13,7 @@ export function clientsMax(nodes: number, descriptors: number): number {
 
 /** The number of file descriptors that a node reserves for itself and its peers. */
 export function reservedDescriptors(nodes: number): number {
-  return LIMITS.ownDescriptors + LIMITS.refusedConnectionsMax + LIMITS.peerDescriptors * (nodes - 1)
+  return LIMITS.ownDescriptors + LIMITS.rejectedConnectionsMax + LIMITS.peerDescriptors * (nodes - 1)
 }
 
 interface Report {

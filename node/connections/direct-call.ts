@@ -36,7 +36,7 @@ export class DirectCall extends EventEmitter {
     this.#stream = accept({
       message: (bytes) => this.emit('data', bytes),
       finished: () => this.emit('end'),
-      misread: (why) => this.refuse(why),
+      misread: (why) => this.reject(why),
       closed: () => {
         this.hasEnded = true
         this.emit('cancelled')
@@ -64,7 +64,7 @@ export class DirectCall extends EventEmitter {
   }
 
   /** Closes the call with a status, and notifies its handler. */
-  refuse(why: Status): void {
+  reject(why: Status): void {
     this.emit('error', why)
   }
 

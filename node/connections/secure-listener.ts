@@ -16,7 +16,7 @@ export interface ListenerTlsOptions {
   /** Whether clients need a certificate. */
   readonly certifiesClients: boolean
   /** Called when a connection is rejected. `ip` is the remote address. */
-  readonly onRefused: (ip: string, why: string) => void
+  readonly onRejected: (ip: string, why: string) => void
 }
 
 /** Serves an admitted connection. With TLS, `socket` wraps `tcpSocket`. Without TLS, they are the same object. */
@@ -62,7 +62,7 @@ export class SecureListener {
   accept(socket: Socket, protocol: Protocol): void {
     if (protocol === 'tls') this.#startHandshake(socket)
     else if (this.#protection.isOptional) this.#serve(socket, socket, protocol)
-    else this.#refuse(socket, 'it does not use TLS')
+    else this.#reject(socket, 'it does not use TLS')
   }
 
   /** Whether the connection would still be admitted under the current certificate authorities. */
@@ -100,15 +100,15 @@ export class SecureListener {
     const { raw, subjectaltname = '' } = secured.getPeerCertificate()
     const hasCertificate = raw !== undefined
     const isAdmitted = hasCertificate ? secured.authorized : !this.#protection.certifiesClients
-    if (!isAdmitted) return this.#refuse(secured, describeAuthFailure(secured))
+    if (!isAdmitted) return this.#reject(secured, describeAuthFailure(secured))
     const tcpSocket = this.#sockets.get(connectionKey(secured)) ?? secured
     const trust = hasCertificate ? trustOf(secured) : null
     this.#remoteCertificates.set(tcpSocket, { trust, mayBeNode: HOST.test(subjectaltname) })
     detectProtocol(secured, (protocol) => this.#serve(secured, tcpSocket, protocol))
   }
 
-  #refuse(socket: Socket, why: string): void {
-    this.#protection.onRefused(socket.remoteAddress ?? 'a client', why)
+  #reject(socket: Socket, why: string): void {
+    this.#protection.onRejected(socket.remoteAddress ?? 'a client', why)
     const response = {
       'content-type': 'application/grpc+proto',
       'grpc-status': status.UNAUTHENTICATED,

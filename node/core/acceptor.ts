@@ -9,7 +9,7 @@ import { type Ballot, compareBallots, type NodeId } from './types.ts'
 export function onPrepare(step: Step, from: NodeId, { ballot }: Body<'prepare'>): void {
   const { state } = step
   const isOwner = ballot.node === from
-  if (!isOwner || step.rules.refusesPrepare(state.promised, ballot, isOwner)) return refuse(step, from, ballot)
+  if (!isOwner || step.rules.rejectsPrepare(state.promised, ballot, isOwner)) return reject(step, from, ballot)
   // A removed node might be unaware of its removal, and its elections would disrupt the cluster. Reply with the current
   // configuration instead of a promise.
   if (from !== state.id && !step.isMember(from) && state.settledVersion >= state.config.version) {
@@ -42,7 +42,7 @@ export function onPrepare(step: Step, from: NodeId, { ballot }: Body<'prepare'>)
 export function onAccept(step: Step, from: NodeId, message: Body<'accept'>): void {
   const { state, rules } = step
   const { ballot, slot, origin, decree } = message
-  if (rules.refusesAccept(state.promised, state.accepted, ballot, slot)) return refuse(step, from, ballot)
+  if (rules.rejectsAccept(state.promised, state.accepted, ballot, slot)) return reject(step, from, ballot)
   if (from !== state.id) {
     becomeFollower(step, ballot.node)
     recordLeaderContact(step, ballot.node)
@@ -96,7 +96,7 @@ export function onChosenNotice(step: Step, ballot: Ballot, slot: number): void {
   }
 }
 
-export function refuse(step: Step, to: NodeId, ballot: Ballot): void {
+export function reject(step: Step, to: NodeId, ballot: Ballot): void {
   const { state } = step
   step.send(to, {
     type: 'refused',

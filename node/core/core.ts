@@ -3,7 +3,7 @@ import { type CollectingDelay, collectingDelay, tickCollecting } from './collect
 import type { Effects, Event, Role } from './effects.ts'
 import {
   onHandoff,
-  onPrepareRefused,
+  onPrepareRejected,
   onPreVote,
   onPreVoteReply,
   onPromise,
@@ -12,7 +12,7 @@ import {
   tickElection,
 } from './election.ts'
 import { assertStep, progressOf } from './invariants.ts'
-import { canPropose, onMissing, onReconfigure, onRefused, onVoted, propose, tickLeader } from './leader.ts'
+import { canPropose, onMissing, onReconfigure, onRejected, onVoted, propose, tickLeader } from './leader.ts'
 import { onVoteObserved } from './learner.ts'
 import { hasMajority, onConfig, sendConfig, wantsDecree } from './membership.ts'
 import type { Message } from './messages.ts'
@@ -225,8 +225,8 @@ function receive(step: Step, { cluster, from, to, body }: Message): void {
     case 'missing':
       return onMissing(step, from, body)
     case 'refused':
-      onPrepareRefused(step, body)
-      return onRefused(step, body)
+      onPrepareRejected(step, body)
+      return onRejected(step, body)
     case 'heartbeat':
       return body.ballot.node === from ? onHeartbeat(step, from, body) : undefined
     case 'heartbeatAck':

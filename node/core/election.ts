@@ -181,7 +181,7 @@ export function onPromise(step: Step, from: NodeId, message: Body<'promise'>): v
 }
 
 /** Handles a refusal of this node's `prepare`. Backs off briefly, so that the competing candidate can win. */
-export function onPrepareRefused(step: Step, { ballot }: Body<'refused'>): void {
+export function onPrepareRejected(step: Step, { ballot }: Body<'refused'>): void {
   const { state, options } = step
   if (state.phase.type !== 'preparing' || compareBallots(state.phase.ballot, ballot) !== 0) return
   retryElection(step, options.heartbeatTicks + randomInt(state, 1, options.suspectTicksMin))

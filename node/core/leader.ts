@@ -225,7 +225,7 @@ export function onMissing(step: Step, from: NodeId, message: Body<'missing'>): v
  * since the majority that elected us can still vote for our proposals. Starting a new election could lead to the same
  * refusal and cause a livelock.
  */
-export function onRefused(step: Step, message: Body<'refused'>): void {
+export function onRejected(step: Step, message: Body<'refused'>): void {
   const { state, options } = step
   state.counter = Math.max(state.counter, message.promised.counter)
   const { phase } = state

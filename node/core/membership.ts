@@ -96,7 +96,7 @@ function completeReplacement(half: Config, change: MemberChange): Config {
 function canTakeEffect(step: Step, phase: Leading, next: Config, slot: number): boolean {
   const { rules } = step
   const areComplete = rules.isQuorum(next, (id) => rules.hasEnough(knownComplete(step, phase, id), slot))
-  return areComplete && rules.isQuorum(next, (id) => hasAnswered(step, phase, id))
+  return areComplete && rules.isQuorum(next, (id) => hasResponded(step, phase, id))
 }
 
 /**
@@ -104,7 +104,7 @@ function canTakeEffect(step: Step, phase: Leading, next: Config, slot: number): 
  * alone is not enough, because a member that has just failed still looks reachable. If we mistook that member for a
  * live one, we could switch to a configuration with no live majority.
  */
-function hasAnswered(step: Step, phase: Leading, id: NodeId): boolean {
+function hasResponded(step: Step, phase: Leading, id: NodeId): boolean {
   if (id === step.state.id) return true
   return isReachable(step, phase, id) && (phase.followers.get(id)?.round ?? 0) > phase.rulingSince
 }

@@ -1,4 +1,4 @@
-import { onChosenNotice, refuse } from './acceptor.ts'
+import { onChosenNotice, reject } from './acceptor.ts'
 import { updateCollectable } from './collecting.ts'
 import { sendConfig } from './membership.ts'
 import type { Body } from './messages.ts'
@@ -61,7 +61,7 @@ export function tickRounds(step: Step, phase: Leading): void {
 export function onHeartbeat(step: Step, from: NodeId, message: Body<'heartbeat'>): void {
   const { ballot, chosen, round, collectable } = message
   const { state } = step
-  if (compareBallots(ballot, state.promised) < 0) return refuse(step, from, ballot)
+  if (compareBallots(ballot, state.promised) < 0) return reject(step, from, ballot)
   becomeFollower(step, from)
   recordLeaderContact(step, from)
   state.counter = Math.max(state.counter, ballot.counter)

@@ -10,7 +10,7 @@ export interface Rules {
    * Whether an acceptor must refuse an `accept` message (rule A1). It refuses if `ballot` is below the promised ballot,
    * or if `slot` is below the last accepted slot.
    */
-  refusesAccept(promised: Ballot, accepted: Accepted | null, ballot: Ballot, slot: number): boolean
+  rejectsAccept(promised: Ballot, accepted: Accepted | null, ballot: Ballot, slot: number): boolean
   /**
    * Whether this node has merged `slot` (rule A3). Checking `slot <= marks.applied` is not enough, because slots can be
    * merged out of order.
@@ -38,7 +38,7 @@ export interface Rules {
    * Whether an acceptor must refuse a `prepare` message (rule B). It refuses if `ballot` is below the promised ballot,
    * or if the two are equal and the sender does not own the ballot.
    */
-  refusesPrepare(promised: Ballot, ballot: Ballot, isOwner: boolean): boolean
+  rejectsPrepare(promised: Ballot, ballot: Ballot, isOwner: boolean): boolean
   /**
    * Returns the slot up to which this node has merged every decree. Under rule C, a new leader must merge all earlier
    * slots before it executes programs.
@@ -83,14 +83,14 @@ export interface Rules {
 }
 
 export const RULES: Rules = {
-  refusesAccept: (promised, accepted, ballot, slot) =>
+  rejectsAccept: (promised, accepted, ballot, slot) =>
     compareBallots(ballot, promised) < 0 || (accepted !== null && accepted.slot > slot),
   isMerged: covers,
   isChosenOne: (accepted, chosenIn) => compareBallots(accepted.ballot, chosenIn) >= 0,
   isVoteFor: (accepted, ballot, slot) => accepted.slot === slot && compareBallots(accepted.ballot, ballot) === 0,
   mayAcceptWithoutPrevious: () => false,
   writesBeforeMissing: () => false,
-  refusesPrepare: (promised, ballot, isOwner) => {
+  rejectsPrepare: (promised, ballot, isOwner) => {
     const order = compareBallots(ballot, promised)
     return order < 0 || (order === 0 && !isOwner)
   },

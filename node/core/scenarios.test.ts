@@ -64,8 +64,8 @@ const NOTICES: Record<Notice['type'], true> = {
 
 /** Mutations that each omit or break one rule of the protocol. */
 const MUTATIONS: Record<string, Partial<Rules>> = {
-  'A1 without the promise': { refusesAccept: (_, accepted, __, slot) => accepted !== null && accepted.slot > slot },
-  'A1 without the slot': { refusesAccept: (promised, _, ballot) => compareBallots(ballot, promised) < 0 },
+  'A1 without the promise': { rejectsAccept: (_, accepted, __, slot) => accepted !== null && accepted.slot > slot },
+  'A1 without the slot': { rejectsAccept: (promised, _, ballot) => compareBallots(ballot, promised) < 0 },
   'D counts votes of any ballot': { isVoteFor: (accepted, _, slot) => accepted.slot === slot },
   'A3 skipped': { mayAcceptWithoutPrevious: () => true },
   'A3 and F without the ballot': { isChosenOne: () => true },
@@ -75,7 +75,7 @@ const MUTATIONS: Record<string, Partial<Rules>> = {
   'accepted before `missing` is answered': { writesBeforeMissing: () => true },
   'gaps in the merged slots ignored': { isMerged: ({ applied }, slot) => slot <= applied },
   'merged slots beyond a gap ignored': { isMerged: ({ complete }, slot) => slot <= complete },
-  'promises that decrease': { refusesPrepare: () => false },
+  'promises that decrease': { rejectsPrepare: () => false },
   'completeness taken from `applied`': { completeThrough: ({ applied }) => applied },
   'floors above `complete`': { floorOf: ({ applied }, collectable) => Math.min(applied, collectable) },
   'floors of sync sources ignored': { isBelowFloor: () => false },

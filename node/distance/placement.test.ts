@@ -29,10 +29,10 @@ function roundTrips(self: string): RoundTrips {
   const between = (one: string, other: string) => ROUND_TRIP_MS[nameOf(one)]?.[nameOf(other)] ?? 0
   for (const { id } of CONFIG.members) {
     if (id === self) continue
-    const answer = CONFIG.members
+    const response = CONFIG.members
       .filter((other) => other.id !== id)
       .map((other) => ({ node: other.id, ms: between(id, other.id) }))
-    trips.onPing({ cluster: 'c', from: id, to: self, sentAtUs: 0, clockMs: 0, answer }, CONFIG, between(self, id))
+    trips.onPing({ cluster: 'c', from: id, to: self, sentAtUs: 0, clockMs: 0, response }, CONFIG, between(self, id))
   }
   return trips
 }

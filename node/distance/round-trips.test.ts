@@ -15,7 +15,7 @@ const pong = (from: string, sentAtMs: number, theirs: Record<string, number> = {
   to: A,
   sentAtUs: sentAtMs * 1_000,
   clockMs: 0,
-  answer: Object.entries(theirs).map(([node, ms]) => ({ node, ms })),
+  response: Object.entries(theirs).map(([node, ms]) => ({ node, ms })),
 })
 
 describe('the round-trip tracker', () => {
@@ -27,14 +27,14 @@ describe('the round-trip tracker', () => {
       () => 1_700,
     )
     trips.ask(CONFIG, 5)
-    expect(sent.map(({ to, answer, sentAtUs }) => [to, answer, sentAtUs])).toEqual([
+    expect(sent.map(({ to, response, sentAtUs }) => [to, response, sentAtUs])).toEqual([
       [B, null, 5_000],
       [C, null, 5_000],
     ])
     trips.onPing(pong(B, 5), CONFIG, 27)
-    trips.onPing({ ...pong(B, 77), answer: null }, CONFIG, 30)
-    const answer = [{ node: B, ms: 22 }]
-    expect(sent[2]).toEqual({ cluster: 'c', from: A, to: B, sentAtUs: 77_000, clockMs: 1_700, answer })
+    trips.onPing({ ...pong(B, 77), response: null }, CONFIG, 30)
+    const response = [{ node: B, ms: 22 }]
+    expect(sent[2]).toEqual({ cluster: 'c', from: A, to: B, sentAtUs: 77_000, clockMs: 1_700, response })
   })
 
   it('uses the shortest recent sample, because longer ones include unrelated delays', () => {

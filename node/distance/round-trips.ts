@@ -38,7 +38,7 @@ export function createRoundTrips(id: NodeId, send: (ping: PingMessage) => void, 
     ask: ({ cluster, members }: Config, nowMs: number): void => {
       const sentAtUs = Math.round(nowMs * 1_000)
       for (const { id: to } of members) {
-        if (to !== id) send({ cluster, from: id, to, sentAtUs, clockMs: 0, answer: null })
+        if (to !== id) send({ cluster, from: id, to, sentAtUs, clockMs: 0, response: null })
       }
     },
     /**
@@ -46,14 +46,14 @@ export function createRoundTrips(id: NodeId, send: (ping: PingMessage) => void, 
      * and null for any other message.
      */
     onPing: (ping: PingMessage, { cluster, members }: Config, nowMs: number): number | null => {
-      const { from, to, sentAtUs, answer } = ping
+      const { from, to, sentAtUs, response } = ping
       if (ping.cluster !== cluster || to !== id || !members.some((member) => member.id === from)) return null
-      if (answer === null) {
+      if (response === null) {
         const shortest = Array.from(own, ([node, ms]) => ({ node, ms }))
-        send({ cluster, from: id, to: from, sentAtUs, clockMs: wallClockMs(), answer: shortest })
+        send({ cluster, from: id, to: from, sentAtUs, clockMs: wallClockMs(), response: shortest })
         return null
       }
-      reported.set(from, new Map(answer.map(({ node, ms }) => [node, ms])))
+      reported.set(from, new Map(response.map(({ node, ms }) => [node, ms])))
       const ms = nowMs - sentAtUs / 1_000
       // Discard implausible round-trip times, which occur if the ping was sent before this process restarted.
       if (!(ms >= 0 && ms < ROUND_TRIP_MS_MAX)) return null

@@ -25,7 +25,7 @@ const MARGIN_MS_MIN = 0.5
 /** Tracks how soon a client session sends its next request after a response. */
 interface Caller {
   /** Time of the last response; null if the caller has sent a request since. */
-  answeredAtMs: number | null
+  respondedAtMs: number | null
   /** Average time from a response to the caller's next request; null if not yet known. */
   gapMs: number | null
   /** Mean deviation from `gapMs`. */
@@ -108,15 +108,15 @@ export class SlotTiming {
   }
 
   /**
-   * Records that the slot is chosen, and calls `answer` to send the responses. Only responses that are sent
+   * Records that the slot is chosen, and calls `respond` to send the responses. Only responses that are sent
    * synchronously are used to predict the callers' next requests.
    */
-  onSlotChosen(nowMs: number, answer: () => void): void {
+  onSlotChosen(nowMs: number, respond: () => void): void {
     this.#endedAtMs = nowMs
     this.#slotMs += (nowMs - this.#begunAtMs - this.#slotMs) * GAIN
     this.#isResponding = true
     try {
-      answer()
+      respond()
     } finally {
       this.#isResponding = false
     }
@@ -150,11 +150,11 @@ export class SlotTiming {
   }
 
   #recordResponse(session: string, number: number, nowMs: number): void {
-    const caller = this.#callers.get(session) ?? { answeredAtMs: null, gapMs: null, spreadMs: 0, settledBelow: 0 }
+    const caller = this.#callers.get(session) ?? { respondedAtMs: null, gapMs: null, spreadMs: 0, settledBelow: 0 }
     // The caller may have already received this response from a follower and sent its next request. If so, there is
     // nothing to wait for.
     if (number < caller.settledBelow) return
-    caller.answeredAtMs = nowMs
+    caller.respondedAtMs = nowMs
     // Move the caller to the end of the map, so that it is evicted last.
     this.#callers.delete(session)
     this.#callers.set(session, caller)
@@ -169,19 +169,19 @@ export class SlotTiming {
     const caller = this.#callers.get(session)
     if (caller === undefined) return
     caller.settledBelow = Math.max(caller.settledBelow, acked)
-    if (caller.answeredAtMs === null) return
+    if (caller.respondedAtMs === null) return
     const backAtMs = nextRequestDueMs(caller)
     if (this.#awaited > 0 && backAtMs !== null && backAtMs <= this.#untilMs) this.#awaited -= 1
-    updateGapEstimate(caller, nowMs - caller.answeredAtMs)
-    caller.answeredAtMs = null
+    updateGapEstimate(caller, nowMs - caller.respondedAtMs)
+    caller.respondedAtMs = null
   }
 }
 
 /** The time by which the caller's next request is expected. Null if unknown, or if the request has already arrived. */
-function nextRequestDueMs({ answeredAtMs, gapMs, spreadMs }: Caller): number | null {
-  return answeredAtMs === null || gapMs === null
+function nextRequestDueMs({ respondedAtMs, gapMs, spreadMs }: Caller): number | null {
+  return respondedAtMs === null || gapMs === null
     ? null
-    : answeredAtMs + gapMs + Math.max(MARGIN_MS_MIN, MARGIN_DEVIATIONS * spreadMs)
+    : respondedAtMs + gapMs + Math.max(MARGIN_MS_MIN, MARGIN_DEVIATIONS * spreadMs)
 }
 
 function updateGapEstimate(caller: Caller, gapMs: number): void {

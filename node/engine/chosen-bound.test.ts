@@ -13,7 +13,7 @@ const THREE = config(1, A, B, C)
 
 function pong(from: string, sentAtMs: number, slot: number, version = 1) {
   const accepted = { acceptedSlot: slot, configVersion: version }
-  return { cluster: 'c', from, to: A, sentAtUs: sentAtMs * 1_000, clockMs: 0, answer: [], ...accepted }
+  return { cluster: 'c', from, to: A, sentAtUs: sentAtMs * 1_000, clockMs: 0, response: [], ...accepted }
 }
 
 it('returns the highest accepted slot among a majority that includes this node', () => {

@@ -79,7 +79,7 @@ class Cluster {
         for (const from of IDS.filter((id, other) => other !== index && !this.away.has(id))) {
           const accepted = this.areOld ? {} : { acceptedSlot: this.slots, configVersion: 1 }
           const sentAtUs = this.#nowMs * 1_000
-          node.onPong({ cluster: 'c', from, to: IDS[index] ?? '', sentAtUs, clockMs: 0, answer: [], ...accepted })
+          node.onPong({ cluster: 'c', from, to: IDS[index] ?? '', sentAtUs, clockMs: 0, response: [], ...accepted })
         }
         node.tick(this.state)
       }

@@ -85,7 +85,7 @@ const HEARTBEAT: PeerMessage = {
 }
 const PING: PeerMessage = {
   type: 'ping',
-  ping: { cluster: 'c0ffee', from: 'b', to: 'a', sentAtUs: 1, clockMs: 0, answer: null },
+  ping: { cluster: 'c0ffee', from: 'b', to: 'a', sentAtUs: 1, clockMs: 0, response: null },
 }
 
 test('a founding member that was offline since its first start does not mistake the cluster for a new one', async () => {
@@ -136,7 +136,7 @@ test('a failed assertion stops the node before it responds, and reports the valu
 test('a node that may have lost its storage to another process stops reporting its consensus state', async () => {
   let isHeld = true
   const { engine, sent } = await open(() => isHeld)
-  const answers = () => {
+  const responses = () => {
     sent.length = 0
     engine.receive(HEARTBEAT)
     engine.receive(PING)
@@ -146,9 +146,9 @@ test('a node that may have lost its storage to another process stops reporting i
       backs: engine.backing !== null,
     }
   }
-  expect(answers()).toEqual({ heartbeats: 1, versions: [1], backs: true })
+  expect(responses()).toEqual({ heartbeats: 1, versions: [1], backs: true })
   isHeld = false
-  expect(answers()).toEqual({ heartbeats: 0, versions: [0], backs: false })
+  expect(responses()).toEqual({ heartbeats: 0, versions: [0], backs: false })
 })
 
 /**

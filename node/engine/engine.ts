@@ -36,7 +36,7 @@ import { EventLog } from './event-log.ts'
 import { Founding } from './founding.ts'
 import type { ChunkRequestNotice, EngineHost, EngineOptions } from './host.ts'
 import { KeepAlive } from './keep-alive.ts'
-import { changeText, decideMemberChange, type MemberAnswer, type MemberRequest, removalText } from './members.ts'
+import { changeText, decideMemberChange, type MemberRequest, type MemberResponse, removalText } from './members.ts'
 import { Newcomers } from './newcomers.ts'
 import { PeerStatusExchange } from './peer-status.ts'
 import { Proposing } from './proposing.ts'
@@ -118,7 +118,7 @@ export class Engine {
       // If we have lost exclusive access to our storage, do not report our consensus state. The state may be stale,
       // because another process could be using the same data.
       const state = host.holdsStorage() ? (this.#core?.state ?? null) : null
-      const ping = message.answer === null ? message : Object.assign(this.#peerStatus.localStatus(state), message)
+      const ping = message.response === null ? message : Object.assign(this.#peerStatus.localStatus(state), message)
       this.#post(message.to, { type: 'ping', ping })
     }
     const wallClockMs = (): number => host.wallClockMs()
@@ -130,7 +130,7 @@ export class Engine {
       {
         nowMs: () => host.nowMs(),
         wallClockMs,
-        storedChunk: (request, done) => host.storedChunk(request, (piece) => this.#guarded(() => done(piece))),
+        storedChunk: (request, done) => host.storedChunk(request, (chunk) => this.#guarded(() => done(chunk))),
         usedBytes: () => this.capacity.usage.usedBytes,
         isMerging: () => options.view.isMerging === true,
         send: (to, body) => this.#send(to, body),
@@ -234,7 +234,7 @@ export class Engine {
   }
 
   /** The executor's status. */
-  get executor(): Pick<Executor, 'revision' | 'programs' | 'loads' | 'unsentAnswers'> {
+  get executor(): Pick<Executor, 'revision' | 'programs' | 'loads' | 'unsentResponses'> {
     return this.#executor
   }
 
@@ -337,17 +337,17 @@ export class Engine {
       return respond({ ...failed('internal', message), outcome: 'unknown' })
     }
     this.#wake()
-    const answer = this.#distances.timing.isOn
+    const response = this.#distances.timing.isOn
       ? this.#distances.timing.trackRequest(request, respond, this.#nowMs)
       : respond
-    this.#guarded(() => this.#executor.submit(request, answer, this.#host.nowMs()))
+    this.#guarded(() => this.#executor.submit(request, response, this.#host.nowMs()))
     this.#proposing.proposeSoon()
   }
 
   /** Restores a backup chunk (see `Executor.restore`). `respond` is called once, possibly before this call returns. */
-  restore(piece: RestoreChunk | null, respond: Respond): void {
+  restore(chunk: RestoreChunk | null, respond: Respond): void {
     this.#wake()
-    this.#guarded(() => this.#executor.restore(piece, respond, this.#host.nowMs()))
+    this.#guarded(() => this.#executor.restore(chunk, respond, this.#host.nowMs()))
     this.#proposing.proposeSoon()
   }
 
@@ -441,9 +441,9 @@ export class Engine {
   }
 
   #receivePing(ping: PingMessage): void {
-    const { from, cluster, answer } = ping
+    const { from, cluster, response } = ping
     if (this.#config === null || cluster !== this.#config.cluster || this.#addresses.of(from) === undefined) return
-    if (answer !== null) this.#peerStatus.onPong(ping)
+    if (response !== null) this.#peerStatus.onPong(ping)
     this.#distances.onPing(ping, this.#config, this.#host.nowMs())
   }
 
@@ -457,15 +457,15 @@ export class Engine {
   }
 
   /** Validates a membership change and starts it. */
-  changeMembers(request: MemberRequest): MemberAnswer {
+  changeMembers(request: MemberRequest): MemberResponse {
     this.#wake()
     if (this.#core === null)
       return { type: 'refused', why: 'This node does not belong to a cluster yet.', isTemporary: true }
-    const answer = decideMemberChange(this.#core, request, this.#host.wallClockMs())
-    if (answer.type !== 'accepted' || answer.config === null) return answer
-    this.#options.log.info({ version: answer.config.version }, `changing the members: ${changeText(answer.config)}`)
-    this.#step({ type: 'reconfigure', config: answer.config })
-    return answer
+    const response = decideMemberChange(this.#core, request, this.#host.wallClockMs())
+    if (response.type !== 'accepted' || response.config === null) return response
+    this.#options.log.info({ version: response.config.version }, `changing the members: ${changeText(response.config)}`)
+    this.#step({ type: 'reconfigure', config: response.config })
+    return response
   }
 
   /** Called when the connection to a peer is broken and cannot currently be reopened. */
@@ -512,7 +512,7 @@ export class Engine {
     this.#core = null
     this.#founding = null
     this.#executor.deposed(null)
-    this.watches.refuse('This node is stopping.')
+    this.watches.reject('This node is stopping.')
     this.history?.end()
   }
 
@@ -697,13 +697,13 @@ export class Engine {
 
   #serve(request: ChunkRequestNotice): void {
     const isUrgent = request.to === this.#core?.state.leader
-    this.#host.serve(request, isUrgent, (piece) => {
+    this.#host.serve(request, isUrgent, (served) => {
       if (this.#core === null) return
-      if (piece === null) {
+      if (served === null) {
         this.#repair.noteUnserved(request.to, request.cursor, this.#core.state.tick)
         return this.#step({ type: 'unserved', node: request.to })
       }
-      const { chunk, cursor } = piece
+      const { chunk, cursor } = served
       const { to, nonce, after, upTo } = request
       // We have dropped the tombstones up to slot `floor`, so a receiver that is behind that slot could miss deletions.
       // Send the latest `floor`, because it may have advanced while we were reading the chunk.

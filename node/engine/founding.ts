@@ -76,7 +76,7 @@ export class Founding {
   }
 
   receive(message: FormMessage): void {
-    if (message.refusal !== undefined) this.#warnOnce(message.refusal)
+    if (message.rejection !== undefined) this.#warnOnce(message.rejection)
     // An announcement that arrives during a write can be ignored, because the sender repeats it.
     if (this.#isWriting) return
     const step = this.#formation.receive(message)

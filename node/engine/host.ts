@@ -36,14 +36,14 @@ export interface EngineHost {
    * The host may throttle these reads to avoid slowing down clients, unless `isUrgent` is set. A chunk for a new leader
    * is urgent, because clients must wait until the leader has caught up.
    */
-  serve(request: ChunkRequestNotice, isUrgent: boolean, done: (piece: ChunkRead | null) => void): void
+  serve(request: ChunkRequestNotice, isUrgent: boolean, done: (chunk: ChunkRead | null) => void): void
   /**
    * Reads a chunk of the on-disk data, so that members can compare their copies. Calls `done` asynchronously with the
    * chunk, which reflects all slots <= `piece.upTo`. If the chunk cannot be read now, `done` is not called.
    */
   storedChunk(
     request: { readonly cursor: string; readonly slotMin: number },
-    done: (piece: ChunkRead & { readonly upTo: number }) => void,
+    done: (chunk: ChunkRead & { readonly upTo: number }) => void,
   ): void
   /**
    * Measures the data's disk usage and passes the result to `done` asynchronously. If `isSettled` is true, a checkpoint

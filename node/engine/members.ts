@@ -7,7 +7,7 @@ export type MemberRequest =
   | { readonly type: 'remove'; readonly address: string }
 
 /** The response to a `MemberRequest`. */
-export type MemberAnswer =
+export type MemberResponse =
   /** The requested change is already in effect. */
   | { readonly type: 'done' }
   /**
@@ -18,17 +18,17 @@ export type MemberAnswer =
   | { readonly type: 'refused'; readonly why: string; readonly isTemporary: boolean }
 
 /** Decides whether to accept a membership change. Only the leader can accept one. */
-export function decideMemberChange(core: Core, request: MemberRequest, nowMs: number): MemberAnswer {
+export function decideMemberChange(core: Core, request: MemberRequest, nowMs: number): MemberResponse {
   const { phase } = core.state
-  if (phase.type !== 'leading' || phase.stage !== 'established') return refuse('This node is not the leader yet.', true)
+  if (phase.type !== 'leading' || phase.stage !== 'established') return reject('This node is not the leader yet.', true)
   const config = withoutUnsafeRemoval(core, phase.ruling)
   const outdated = config.members.filter(({ id }) => phase.followers.get(id)?.configVersion === 0)
   const old = outdated.filter(({ id }) => (phase.followers.get(id)?.round ?? 0) > 0)
   if (old.length > 0) {
     const [names, runs] = [formatAddresses(old), old.length === 1 ? 'runs version 0.1.0' : 'run version 0.1.0']
-    return refuse(`${names} ${runs} of Decree, which cannot change members. Upgrade all nodes first.`)
+    return reject(`${names} ${runs} of Decree, which cannot change members. Upgrade all nodes first.`)
   }
-  if (phase.requested !== null) return refuse('Another change is about to begin.', true)
+  if (phase.requested !== null) return reject('Another change is about to begin.', true)
   return request.type === 'add' ? decideAdd(config, request, nowMs) : decideRemove(core, config, request.address, nowMs)
 }
 
@@ -45,7 +45,7 @@ function withoutUnsafeRemoval(core: Core, config: Config): Config {
   return free
 }
 
-function decideAdd(config: Config, request: Extract<MemberRequest, { type: 'add' }>, timeMs: number): MemberAnswer {
+function decideAdd(config: Config, request: Extract<MemberRequest, { type: 'add' }>, timeMs: number): MemberResponse {
   const { member, replaces } = request
   const { members, change } = config
   const own = members.find(({ id }) => id === member.id)
@@ -64,14 +64,14 @@ function decideAdd(config: Config, request: Extract<MemberRequest, { type: 'add'
   const occupant = members.find(({ id, address }) => address === member.address && id !== member.id)
   if (occupant !== undefined && occupant !== leaving) {
     const remedy = `If that node has lost its disk, run \`decree-client member replace ${member.address}\`.`
-    return refuse(`${member.address} is already a member, as node ${occupant.id}. ${remedy}`)
+    return reject(`${member.address} is already a member, as node ${occupant.id}. ${remedy}`)
   }
   if (replaces !== null && leaving === undefined) return notAMember(config, replaces)
   const add = own === undefined ? member : null
   return { type: 'accepted', config: withChange(config, { add, remove: leaving?.id ?? null, timeMs }) }
 }
 
-function decideRemove(core: Core, config: Config, address: string, nowMs: number): MemberAnswer {
+function decideRemove(core: Core, config: Config, address: string, nowMs: number): MemberResponse {
   const { members, change } = config
   // If the node to remove is still being added, cancel the addition. If the node was meant to replace another member,
   // that member stays.
@@ -84,13 +84,13 @@ function decideRemove(core: Core, config: Config, address: string, nowMs: number
   }
   if (change?.remove === leaving.id) return { type: 'accepted', config: null }
   if (change !== undefined) return inProgress(config)
-  if (members.length === 1) return refuse(`${address} is the only member. Add another one first.`)
+  if (members.length === 1) return reject(`${address} is the only member. Add another one first.`)
   const rest = { ...config, members: members.filter((member) => member !== leaving) }
   if (!core.reachesMajorityOf(rest)) {
     const down = rest.members.filter((member) => !core.reachesMajorityOf({ ...rest, members: [member] }))
     const [are, them] = down.length === 1 ? ['is', 'it'] : ['are', 'them']
     const why = `Without ${address}, the cluster would have no majority, because ${formatAddresses(down)} ${are} down.`
-    return refuse(`${why} Start or replace ${them} first.`)
+    return reject(`${why} Start or replace ${them} first.`)
   }
   return { type: 'accepted', config: withChange(config, { add: null, remove: leaving.id, timeMs: nowMs }) }
 }
@@ -113,17 +113,17 @@ export function removalText({ members, removed = [] }: Config, id: NodeId): stri
   return `This node was removed from the cluster of ${others}${when}. To rejoin, delete its data directory and start it with --join.`
 }
 
-function inProgress(config: Config): MemberAnswer {
+function inProgress(config: Config): MemberResponse {
   const added = config.change?.add?.address
   const remedy = added === undefined ? '' : `, or cancel it with \`decree-client member remove ${added}\``
-  return refuse(`Another change is in progress: ${changeText(config)}. Wait until it is done${remedy}.`)
+  return reject(`Another change is in progress: ${changeText(config)}. Wait until it is done${remedy}.`)
 }
 
-function notAMember({ members }: Config, address: string): MemberAnswer {
-  return refuse(`${address} is not a member of this cluster. Its members are ${formatAddresses(members)}.`)
+function notAMember({ members }: Config, address: string): MemberResponse {
+  return reject(`${address} is not a member of this cluster. Its members are ${formatAddresses(members)}.`)
 }
 
-function refuse(why: string, isTemporary = false): MemberAnswer {
+function reject(why: string, isTemporary = false): MemberResponse {
   return { type: 'refused', why, isTemporary }
 }
 

@@ -2,9 +2,9 @@ import { type Config, type Core, type Member, membersAndLearner, type NodeId } f
 import type { FormMessage } from '../peer/index.ts'
 import type { Addresses } from './addresses.ts'
 import type { EngineOptions } from './host.ts'
-import type { MemberAnswer, MemberRequest } from './members.ts'
+import type { MemberRequest, MemberResponse } from './members.ts'
 
-/** The maximum number of addresses outside the cluster that this node replies to. See `#mayAnswer`. */
+/** The maximum number of addresses outside the cluster that this node replies to. See `#mayRespond`. */
 const FOREIGN_MAX = 16
 
 /** What `Newcomers` needs from the engine. */
@@ -13,7 +13,7 @@ interface Cluster {
   readonly config: Config | null
   readonly core: Core | null
   readonly isDamaged: boolean
-  changeMembers(request: MemberRequest): MemberAnswer
+  changeMembers(request: MemberRequest): MemberResponse
 }
 
 /**
@@ -42,10 +42,10 @@ export class Newcomers {
 
   /** Handles a `form` message. Other nodes send this message to announce themselves or to ask to join. */
   receive(form: FormMessage): void {
-    const refusal = form.joins ? this.#admit(form) : null
-    if (form.formed !== null || !this.#mayAnswer(form.address)) return
+    const rejection = form.joins ? this.#admit(form) : null
+    if (form.formed !== null || !this.#mayRespond(form.address)) return
     // The sender does not know about the cluster yet, so reply with the cluster's configuration.
-    this.#announceTo(form.address, form.from, { joins: false, ...(refusal === null ? {} : { refusal }) })
+    this.#announceTo(form.address, form.from, { joins: false, ...(rejection === null ? {} : { rejection }) })
   }
 
   /**
@@ -69,7 +69,7 @@ export class Newcomers {
     for (const { address } of members) this.#announceTo(address, null, { joins: true })
   }
 
-  #announceTo(to: string, id: NodeId | null, more: Pick<FormMessage, 'joins' | 'refusal'>): void {
+  #announceTo(to: string, id: NodeId | null, more: Pick<FormMessage, 'joins' | 'rejection'>): void {
     const { id: from, address, addresses } = this.#options
     this.#send(to, {
       to: id,
@@ -102,8 +102,8 @@ export class Newcomers {
       if (core?.reachesMajorityOf({ ...phase.ruling, members: [member] })) return null
     }
     const replaces = occupant?.address ?? null
-    const answer = this.#cluster.changeMembers({ type: 'add', member: { id, address }, replaces })
-    return answer.type === 'refused' && !answer.isTemporary ? answer.why : null
+    const response = this.#cluster.changeMembers({ type: 'add', member: { id, address }, replaces })
+    return response.type === 'refused' && !response.isTemporary ? response.why : null
   }
 
   /**
@@ -111,7 +111,7 @@ export class Newcomers {
    * But we stop after `FOREIGN_MAX` unknown addresses, so that an attacker cannot make us contact arbitrarily many
    * hosts.
    */
-  #mayAnswer(address: string): boolean {
+  #mayRespond(address: string): boolean {
     if (this.#options.addresses.includes(address) || this.#addresses.at(address).length > 0) return true
     if (this.#foreign.size < FOREIGN_MAX) this.#foreign.add(address)
     return this.#foreign.has(address)

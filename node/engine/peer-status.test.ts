@@ -19,7 +19,7 @@ function createExchange() {
   const sources = { access: ignore, capacity: ignore, comparison: ignore, time: ignore, watching: ignore }
   const exchange = new PeerStatusExchange('a', undefined, 1_000, sources as never)
   const reportLevel = (from: string, level: number) =>
-    exchange.onPong({ cluster: CONFIG.cluster, from, to: 'a', sentAtUs: 0, clockMs: 0, answer: [], level })
+    exchange.onPong({ cluster: CONFIG.cluster, from, to: 'a', sentAtUs: 0, clockMs: 0, response: [], level })
   return { exchange, reportLevel }
 }
 

@@ -21,15 +21,15 @@ export class Watching {
   #tombstones = 0
 
   /** `state` returns the Paxos core's state, or null if the core has not started yet or has stopped. */
-  constructor(options: Options, state: () => State | null, loop: Omit<HistoryHost, 'refusal'>) {
+  constructor(options: Options, state: () => State | null, loop: Omit<HistoryHost, 'rejection'>) {
     this.#view = options.view
     this.#state = state
     this.#retention = new Retention(options.restored.marks, options.retention)
     if (options.history !== undefined) {
       const window = new HistoryWindow(options.history)
       options.merged.observe(window)
-      const refusal = () => checkNotRestoring({ restore: latestRestore({ view: options.view, flight: null }) })
-      this.history = new History(window, options.view, { ...loop, refusal }, options.watches?.rowsAtOnce)
+      const rejection = () => checkNotRestoring({ restore: latestRestore({ view: options.view, flight: null }) })
+      this.history = new History(window, options.view, { ...loop, rejection }, options.watches?.rowsAtOnce)
     }
     const { history } = this
     this.watches = new Watches(

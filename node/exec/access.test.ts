@@ -38,7 +38,7 @@ async function ask(request: Partial<Request> & Pick<Request, 'kind'>): Promise<R
 const run = (text: string, caller?: Caller, parameters: Record<string, string> = {}): Promise<Response | undefined> =>
   ask({ caller, kind: { type: 'program', text, parameters: new Map(Object.entries(parameters)) } })
 
-const REFUSED = { type: 'failed', code: 'not_allowed', outcome: 'none' }
+const REJECTED = { type: 'failed', code: 'not_allowed', outcome: 'none' }
 
 beforeEach(async () => {
   leader = await createTestLeader()
@@ -52,10 +52,10 @@ describe('a cluster without tokens', () => {
   })
 
   it('requires the first token to be an admin token that never expires', async () => {
-    const refused = { type: 'failed', code: 'invalid_argument' }
-    expect(await change(token('app', USER, { read: [''] }))).toMatchObject(refused)
+    const rejected = { type: 'failed', code: 'invalid_argument' }
+    expect(await change(token('app', USER, { read: [''] }))).toMatchObject(rejected)
     const expiresMs = leader.wallClockMs + 1_000
-    expect(await change(token('ops', ADMIN, { isAdmin: true, expiresMs }))).toMatchObject(refused)
+    expect(await change(token('ops', ADMIN, { isAdmin: true, expiresMs }))).toMatchObject(rejected)
     expect(await run('return 1;', callerWith(''))).toMatchObject({ type: 'committed' })
   })
 })
@@ -78,7 +78,7 @@ describe('a cluster with tokens', () => {
       { type: 'open' },
       { type: 'outcome', number: 1 },
     ] as const) {
-      expect(await ask({ kind, caller })).toMatchObject({ ...REFUSED, message: expect.stringContaining(message) })
+      expect(await ask({ kind, caller })).toMatchObject({ ...REJECTED, message: expect.stringContaining(message) })
     }
     expect(leader.view.get('own/1')?.value).toBe('o')
   })
@@ -90,8 +90,8 @@ describe('a cluster with tokens', () => {
       ask({ caller: OTHER, session: 'xsame', kind: { type: 'program', text: 'put "w/a" 1;', parameters: new Map() } })
     expect(await write()).toMatchObject({ type: 'committed' })
     leader.wallClockMs = expiresMs
-    expect(await write()).toMatchObject({ ...REFUSED, outcome: 'unknown' })
-    expect(await run('put "w/b" 1;', OTHER)).toMatchObject(REFUSED)
+    expect(await write()).toMatchObject({ ...REJECTED, outcome: 'unknown' })
+    expect(await run('put "w/b" 1;', OTHER)).toMatchObject(REJECTED)
   })
 
   it('does not reveal the size of a value that a program may write but not read', async () => {
@@ -148,7 +148,7 @@ describe('a cluster with tokens', () => {
     const parameters: Record<string, string> = text.includes('$key') ? { key: 'secret/1' } : {}
     const before = leader.view.revision
     expect(await run(text, USER, parameters)).toMatchObject({
-      ...REFUSED,
+      ...REJECTED,
       message: expect.stringContaining(`the access token ${message}`),
       readable: ['own/', 'shown/'],
     })
@@ -190,7 +190,7 @@ describe('a cluster with tokens', () => {
     const session = 'xthe id of a request'
     expect(await ask({ session, kind, caller: OTHER })).toMatchObject({ value: 'value' })
     expect(await ask({ session, kind, caller: OTHER })).toMatchObject({ value: 'value' })
-    expect(await ask({ session, kind, caller: USER })).toMatchObject(REFUSED)
+    expect(await ask({ session, kind, caller: USER })).toMatchObject(REJECTED)
 
     const opened = await ask({ session: '', number: 0, kind: { type: 'open' }, caller: OTHER })
     const client = `s${opened?.type === 'opened' ? opened.session : ''}`
@@ -218,7 +218,7 @@ describe('a cluster with tokens', () => {
       for (const session of ['xa', 'lb', await open(), await open()]) {
         expect(await ask({ session, kind: program(large), caller: READER })).toMatchObject({ type: 'committed' })
         const put = program('for k in ["own/1"] { put k 1; }')
-        expect(await ask({ session, kind: put, number: 2, caller: READER })).toMatchObject(REFUSED)
+        expect(await ask({ session, kind: put, number: 2, caller: READER })).toMatchObject(REJECTED)
         await ask({ session, kind: { type: 'outcome', number: 3 }, caller: READER })
       }
       expect(leader.view.rowCounts.sessions).toBe(sessions)
@@ -242,7 +242,7 @@ describe('a cluster with tokens', () => {
       const fresh = await open()
       const put = { number: 5, kind: program('put "own/1" "later";'), caller: READER }
       expect(await ask({ ...put, session: before })).toMatchObject({ code: 'session_expired' })
-      expect(await ask({ ...put, session: fresh })).toMatchObject(REFUSED)
+      expect(await ask({ ...put, session: fresh })).toMatchObject(REJECTED)
       const asked = { ...put, kind: { type: 'outcome', number: 5 } } as const
       expect(await ask({ ...asked, session: fresh })).toMatchObject({ code: 'cancelled' })
       await give({ write: ['own/'] })
@@ -254,7 +254,7 @@ describe('a cluster with tokens', () => {
 
   it('rejects a token as soon as it is revoked', async () => {
     expect(await change({ type: 'revoke', name: 'app' })).toMatchObject({ type: 'committed' })
-    expect(await run('get "own/1";', USER)).toMatchObject(REFUSED)
+    expect(await run('get "own/1";', USER)).toMatchObject(REJECTED)
     expect(await run('get "own/1";', OTHER)).toMatchObject({ type: 'committed' })
   })
 
@@ -263,14 +263,14 @@ describe('a cluster with tokens', () => {
     await change(token('late', late, { read: [''], expiresMs: leader.wallClockMs + 1_000 }))
     expect(await run('get "own/1";', late)).toMatchObject({ type: 'committed' })
     leader.wallClockMs += 1_000
-    expect(await run('get "own/1";', late)).toMatchObject(REFUSED)
+    expect(await run('get "own/1";', late)).toMatchObject(REJECTED)
   })
 
   it('lets only administrators see and change tokens', async () => {
     for (const caller of [USER, OTHER, callerWith('')]) {
-      expect(await change({ type: 'list' }, caller)).toMatchObject(REFUSED)
-      expect(await change({ type: 'revoke', name: 'app' }, caller)).toMatchObject(REFUSED)
-      expect(await change(token('mine', callerWith('mine'), { isAdmin: true }), caller)).toMatchObject(REFUSED)
+      expect(await change({ type: 'list' }, caller)).toMatchObject(REJECTED)
+      expect(await change({ type: 'revoke', name: 'app' }, caller)).toMatchObject(REJECTED)
+      expect(await change(token('mine', callerWith('mine'), { isAdmin: true }), caller)).toMatchObject(REJECTED)
     }
     expect(await change({ type: 'list' })).toMatchObject({ value: { length: 3 } })
   })
@@ -284,7 +284,7 @@ describe('a cluster with tokens', () => {
     expect(await change({ type: 'revoke', name: 'ops' })).toMatchObject({ code: 'invalid_argument' })
     await change(token('more', callerWith('more'), { isAdmin: true }))
     expect(await change({ type: 'revoke', name: 'ops' })).toMatchObject({ type: 'committed' })
-    expect(await change({ type: 'list' })).toMatchObject(REFUSED)
+    expect(await change({ type: 'list' })).toMatchObject(REJECTED)
   })
 
   it('does not restrict in-process requests', async () => {
@@ -300,5 +300,5 @@ it('a delayed retry of a token update does not undo a later update', async () =>
   await change(token('late', OTHER, rights('a')))
   const outcomes = [await update('a', 'b'), await update('a', 'b'), await update('b', 'c'), await update('a', 'b')]
   expect(outcomes.map((response) => response?.type)).toEqual(['committed', 'committed', 'committed', 'failed'])
-  expect(await run('get "b";', OTHER)).toMatchObject(REFUSED)
+  expect(await run('get "b";', OTHER)).toMatchObject(REJECTED)
 })

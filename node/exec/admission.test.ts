@@ -24,12 +24,12 @@ describe('admission control by deadline', () => {
     decreeAfter(cluster, 200)
     // The first 100 requests took 200 ms, so the leader now estimates 2 ms per request.
     const second = sendMany(cluster, 'second', 100)
-    const refused = cluster.run('ls', 1, 'append k y', { deadlineMs: cluster.nowMs + 399 })
+    const rejected = cluster.run('ls', 1, 'append k y', { deadlineMs: cluster.nowMs + 399 })
     const taken = cluster.run('lt', 1, 'append k z', { deadlineMs: cluster.nowMs + 400 })
-    expect(refused.responses).toMatchObject([
+    expect(rejected.responses).toMatchObject([
       { type: 'failed', code: 'overloaded', outcome: 'none', retryAfterMs: 200 },
     ])
-    expect(refused.responses[0]).toMatchObject({
+    expect(rejected.responses[0]).toMatchObject({
       message: 'the queued requests will take about 200 ms; try again in 200 ms',
     })
     decreeAfter(cluster, 1)

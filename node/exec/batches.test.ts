@@ -80,11 +80,11 @@ test('requests are queued once the limit on pending reads is reached', () => {
 test('a batch is closed when it reaches the limit on transactions and keys', () => {
   const cluster = new LoneCluster({ batchRowsMax: 6 }).lead()
   const sent = Array.from({ length: 5 }, (_, index) => cluster.run(`l${index}`, 1, `put a${index} x; put b${index} x`))
-  const answered = () => sent.filter(({ responses }) => responses.length === 1).length
+  const responded = () => sent.filter(({ responses }) => responses.length === 1).length
   expect(cluster.executor.wantsTurn).toBe(false)
   for (const count of [2, 4, 5]) {
     cluster.decree()
-    expect(answered()).toBe(count)
+    expect(responded()).toBe(count)
   }
 })
 

@@ -4,7 +4,7 @@ import { checkAdminAccess } from './access.ts'
 import { checkFeature } from './features.ts'
 import type { ChangeContext } from './host.ts'
 import type { LeaderState } from './leader-state.ts'
-import { overloadedFailure } from './refusals.ts'
+import { overloadedFailure } from './rejections.ts'
 import { type Failure, failed, type Respond, type Response, type TokenRequest } from './requests.ts'
 import { checkNotRestoring } from './restore.ts'
 import { entryBytes } from './size.ts'
@@ -34,27 +34,29 @@ export function changeTokens(
   context: Context,
 ): void {
   const { layers, tokens } = leaderState
-  const answer = (response: Response): void => leaderState.reads.add(respond, response, layers.newestUnchosen)
-  const refusal = checkAdminAccess(tokens, caller, context)
-  if (refusal !== null) return answer(refusal)
+  const respondWhenChosen = (response: Response): void =>
+    leaderState.reads.add(respond, response, layers.newestUnchosen)
+  const rejection = checkAdminAccess(tokens, caller, context)
+  if (rejection !== null) return respondWhenChosen(rejection)
   const all: readonly Token[] = tokens?.all ?? []
-  if (request.type === 'list') return answer(tokenListResponse(tokens, layers.revision))
+  if (request.type === 'list') return respondWhenChosen(tokenListResponse(tokens, layers.revision))
   const restoring = checkNotRestoring(leaderState)
-  if (restoring !== null) return answer(restoring)
+  if (restoring !== null) return respondWhenChosen(restoring)
   const changed =
     request.type === 'add' ? addToken(leaderState, request.token, context) : replaceToken(all, request, context)
-  if ('code' in changed) return answer(changed)
-  if (changed === all) return answer(tokenListResponse(tokens, layers.revision))
+  if ('code' in changed) return respondWhenChosen(changed)
+  if (changed === all) return respondWhenChosen(tokenListResponse(tokens, layers.revision))
   const addsGrants = changed.some((token) => (token.call ?? []).length > 0 && !all.includes(token))
   const unsupported = addsGrants ? checkFeature('modules', layers.view, context.memberBelow) : null
-  if (unsupported !== null) return answer(unsupported)
+  if (unsupported !== null) return respondWhenChosen(unsupported)
   const next = new Tokens(changed)
   const value = next.encode()
   const bytes = entryBytes(ACCESS_KEY, value) + (addsGrants ? entryBytes(GRANTS_KEY, true) : 0)
-  if (bytes > TOKENS_BYTES_MAX) return answer(failed('limit_exceeded', 'There are too many tokens; revoke some first.'))
+  if (bytes > TOKENS_BYTES_MAX)
+    return respondWhenChosen(failed('limit_exceeded', 'There are too many tokens; revoke some first.'))
   const { building } = layers
   if (building.bytes + bytes > context.batchBytesMax) {
-    return answer(overloadedFailure('The tokens do not fit into the next decree', RETRY_DELAY_MS))
+    return respondWhenChosen(overloadedFailure('The tokens do not fit into the next decree', RETRY_DELAY_MS))
   }
   const version = tokens === null || layers.isLost(ACCESS_KEY) ? 0 : (layers.get(ACCESS_KEY)?.version ?? 0) + 1
   building.revision += 1
@@ -63,7 +65,7 @@ export function changeTokens(
   layers.put(ACCESS_KEY, { revision: building.revision, version, value })
   if (addsGrants) layers.put(GRANTS_KEY, { revision: building.revision, version: 0, value: true })
   leaderState.tokens = next
-  building.answers.push({ respond, response: tokenListResponse(next, building.revision) })
+  building.responses.push({ respond, response: tokenListResponse(next, building.revision) })
 }
 
 function tokenListResponse(tokens: Tokens | null, revision: number): Response {

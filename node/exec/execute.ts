@@ -14,8 +14,8 @@ import type { ExecutorOptions } from './options.ts'
 import { scopedSession, sessionOfClaim } from './own-session.ts'
 import { blockingOnOwners, markedForDeletion } from './owner-deletion.ts'
 import { isRead, type Work } from './queue.ts'
-import { tryAnswerFromRecord } from './recorded.ts'
-import { overloadedFailure } from './refusals.ts'
+import { tryRespondFromRecord } from './recorded.ts'
+import { overloadedFailure } from './rejections.ts'
 import {
   type Claim,
   type Failure,
@@ -33,7 +33,7 @@ import { readRows } from './rows.ts'
 import { argumentFailure, type Execution, failureOf, responseBytes, run, runWithoutWrites } from './run.ts'
 import { lookUp, recordedTotals, recordResult } from './sessions.ts'
 import { ENTRY_FIELDS_BYTES, entryBytes } from './size.ts'
-import { NEVER_EXECUTED, openUnrecorded, outcomeUnrecorded, tryAnswerWithoutRunning } from './unrecorded.ts'
+import { NEVER_EXECUTED, openUnrecorded, outcomeUnrecorded, tryRespondWithoutRunning } from './unrecorded.ts'
 
 /**
  * Executes a request against the leader's latest state, including batches that are not chosen yet. The response is held
@@ -48,7 +48,7 @@ export function execute(leaderState: LeaderState, work: Work, nowMs: number, con
   const { request } = work
   const { kind } = request
   if (request.deadlineMs < nowMs) {
-    context.answer(work.respond, failed('timeout', 'the deadline passed before the request was executed'))
+    context.respond(work.respond, failed('timeout', 'the deadline passed before the request was executed'))
     return true
   }
   const guard = guardOf(leaderState, request, context)
@@ -68,7 +68,7 @@ export function execute(leaderState: LeaderState, work: Work, nowMs: number, con
     case 'program': {
       const canWrite = !isRead(work)
       if (canWrite && mayRecord) return write(leaderState, work, kind, guard, respond, context)
-      if (canWrite && tryAnswerWithoutRunning(leaderState, request, respond, context)) return true
+      if (canWrite && tryRespondWithoutRunning(leaderState, request, respond, context)) return true
       return read(leaderState, work, kind, guard, respond, context)
     }
     default:
@@ -88,10 +88,10 @@ function withReadable(respond: Respond, { readable = [] }: Guard): Respond {
  * Builds the error response for a request whose token was rejected. Because an earlier attempt may have run while the
  * token was still valid, the outcome is reported as unknown unless the session shows that the request never ran.
  */
-function tokenFailure({ layers }: LeaderState, { session, number, kind }: Request, refusal: Failure): Failure {
-  if (kind.type === 'open' || session === '' || isOfKind('reads', session)) return refusal
+function tokenFailure({ layers }: LeaderState, { session, number, kind }: Request, rejection: Failure): Failure {
+  if (kind.type === 'open' || session === '' || isOfKind('reads', session)) return rejection
   const known = lookUp(layers, session, kind.type === 'outcome' ? kind.number : number)
-  return known.type === 'new' ? refusal : { ...refusal, outcome: 'unknown' }
+  return known.type === 'new' ? rejection : { ...rejection, outcome: 'unknown' }
 }
 
 /**
@@ -119,7 +119,7 @@ function open(leaderState: LeaderState, { caller }: Request, respond: Respond, {
   building.opened += 1
   building.revision = revision
   building.count += 1
-  building.answers.push({ respond, response: { type: 'opened', session: revision } })
+  building.responses.push({ respond, response: { type: 'opened', session: revision } })
   return true
 }
 
@@ -134,7 +134,7 @@ function outcome(
   respond: Respond,
   context: ExecutionContext,
 ): boolean {
-  if (tryAnswerFromRecord(leaderState, request.session, number, respond, context)) return true
+  if (tryRespondFromRecord(leaderState, request.session, number, respond, context)) return true
   return record(leaderState, request, number, runWithoutWrites(NEVER_EXECUTED), respond, context)
 }
 
@@ -148,15 +148,15 @@ function write(
 ): boolean {
   const { request, program } = work
   const { session, number } = request
-  if (tryAnswerFromRecord(leaderState, session, number, respond, context)) return true
+  if (tryRespondFromRecord(leaderState, session, number, respond, context)) return true
   if (respondIfRejected(checkNotRestoring(leaderState), leaderState, respond)) return true
   const { claim } = request
   const claimed = claim && claimStatus(leaderState, request, claim)
   if (claimed === 'reused') return respondIfRejected(ID_REUSED, leaderState, respond)
   const ran = runWork(leaderState, work, call, guard, context)
   if (call.type === 'call' || program?.usesExpiry) {
-    const refusal = checkEntryFeatures(ran.writes.values(), leaderState.layers.view, context.memberBelow)
-    if (respondIfRejected(refusal, leaderState, respond)) return true
+    const rejection = checkEntryFeatures(ran.writes.values(), leaderState.layers.view, context.memberBelow)
+    if (respondIfRejected(rejection, leaderState, respond)) return true
   }
   const keyGuard = call.type === 'program' ? guard : undefined
   if (
@@ -235,7 +235,7 @@ function read(
   const awaited = established && context.isStorageSlow() ? layers.layerReadAwaits : layers.newestUnchosen
   const response = awaited === null ? asOf(layers.chosenRevision, result) : result
   const isCertain = established && awaited === null && backing !== undefined && context.isBackedBy(backing)
-  if (isCertain) context.answerRead(respond, response)
+  if (isCertain) context.respondToRead(respond, response)
   else leaderState.reads.add(respond, response, awaited, responseBytes(response))
   return true
 }
@@ -262,12 +262,12 @@ function asOf(revision: number, result: Result): Result {
 }
 
 /**
- * If `refusal` is not null, queues it as the response and returns true. The rejection is not recorded in the session,
+ * If `rejection` is not null, queues it as the response and returns true. The rejection is not recorded in the session,
  * so a retry of the request can still run.
  */
-function respondIfRejected(refusal: Failure | null, leaderState: LeaderState, respond: Respond): boolean {
-  if (refusal !== null) leaderState.reads.add(respond, refusal, leaderState.layers.newestUnchosen)
-  return refusal !== null
+function respondIfRejected(rejection: Failure | null, leaderState: LeaderState, respond: Respond): boolean {
+  if (rejection !== null) leaderState.reads.add(respond, rejection, leaderState.layers.newestUnchosen)
+  return rejection !== null
 }
 
 /**
@@ -394,8 +394,8 @@ function record(
 ): boolean {
   const { options } = context
   const { building } = leaderState.layers
-  const answerBytes = responseBytes(ran.result)
-  if (building.count > 0 && building.answersBytes + answerBytes > options.answersBytesMax) return false
+  const heldBytes = responseBytes(ran.result)
+  if (building.count > 0 && building.responsesBytes + heldBytes > options.responsesBytesMax) return false
   const held = recordedTotals(leaderState.layers, request.session)
   // Reject the request if its session holds too many results. The oldest unacknowledged request is exempt: clients
   // acknowledge results in order, so rejecting it would leave the session full forever.
@@ -430,8 +430,8 @@ function record(
   recordResult(building, request.session, number, request.acked, kept)
   building.count += 1
   if (!isOfKind('client', request.session)) building.opened += 1
-  building.answers.push({ respond, response: result, encoded: whole })
-  building.answersBytes += answerBytes + (whole === kept ? 0 : whole.byteLength)
+  building.responses.push({ respond, response: result, encoded: whole })
+  building.responsesBytes += heldBytes + (whole === kept ? 0 : whole.byteLength)
   return true
 }
 

@@ -21,7 +21,7 @@ import { OwnerBeingDeleted } from './owner-deletion.ts'
 import { Preparation } from './preparation.ts'
 import { type ProgramLoad, ProgramLoads } from './program-loads.ts'
 import { type WaitingWork, type Work, WorkQueue } from './queue.ts'
-import { checkExpectedWait, type Leader, overloadedFailure } from './refusals.ts'
+import { checkExpectedWait, type Leader, overloadedFailure } from './rejections.ts'
 import { failed, type Request, type Respond, type TokenRequest } from './requests.ts'
 import { type RestoreChunk, restoreChunk, undoRestore } from './restore.ts'
 import { isRestoreInProgress } from './restore-record.ts'
@@ -93,19 +93,19 @@ export class Executor {
     this.#blocked = new WorkQueue(this.#room)
     const compiler = new Compiler(programs ?? new ProgramCache(this.#options.programCacheBytes))
     this.#preparation = new Preparation(compiler, this.#room, {
-      answer: (respond, response) => this.#answer({ respond, response }),
-      refuse: (respond) => this.#rejectOverloaded(respond),
+      respond: (respond, response) => this.#respond({ respond, response }),
+      reject: (respond) => this.#rejectOverloaded(respond),
       parse: (job) => host.parse(job),
     })
     this.#context = {
       options: this.#options,
       stored: new StoredPrograms(compiler, this.#options.programCacheBytes),
       logRedacted: (failure) => host.logRedacted?.(failure),
-      answer: (respond, response) => this.#answer({ respond, response }),
-      answerRead: (respond, response) => {
-        this.#answer({ respond, response })
+      respond: (respond, response) => this.#respond({ respond, response }),
+      respondToRead: (respond, response) => {
+        this.#respond({ respond, response })
         const leaderState = this.#leaderState
-        leaderState?.pace.answered(1, leaderState.unanswered + this.#queue.length, this.#nowMs)
+        leaderState?.pace.responded(1, leaderState.pending + this.#queue.length, this.#nowMs)
       },
       timeMs: (lastMs) => this.#timeMs(lastMs),
       uuid: () => host.uuid(),
@@ -161,8 +161,8 @@ export class Executor {
     // Followers redirect without compiling. Otherwise every node that the client tried would compile the same program.
     if (mode.type === 'follower') return this.#redirect(respond, mode.leader)
     if (mode.type === 'leading') {
-      const refusal = checkExpectedWait(mode.leaderState, this.#queue, request, this.#options.waitMsMax, this.#nowMs)
-      if (refusal !== null) return this.#answer({ respond, response: refusal })
+      const rejection = checkExpectedWait(mode.leaderState, this.#queue, request, this.#options.waitMsMax, this.#nowMs)
+      if (rejection !== null) return this.#respond({ respond, response: rejection })
     }
     const budget = this.#budget
     if (budget.isSpent) {
@@ -188,9 +188,9 @@ export class Executor {
    * Restores a chunk of a backup (see `restoreChunk`), or undoes an unfinished restore if the chunk is null. Followers
    * redirect the request.
    */
-  restore(piece: RestoreChunk | null, respond: Respond, nowMs: number): void {
+  restore(chunk: RestoreChunk | null, respond: Respond, nowMs: number): void {
     this.#administer(respond, nowMs, (leaderState, context) =>
-      piece === null ? undoRestore(leaderState, respond, context) : restoreChunk(leaderState, piece, respond, context),
+      chunk === null ? undoRestore(leaderState, respond, context) : restoreChunk(leaderState, chunk, respond, context),
     )
   }
 
@@ -236,12 +236,12 @@ export class Executor {
   get wantsTurn(): boolean {
     const leaderState = this.#leaderState
     return (
-      leaderState !== null && (leaderState.hasAnswers || (this.#queue.length > 0 && this.#hasCapacity(leaderState)))
+      leaderState !== null && (leaderState.hasResponses || (this.#queue.length > 0 && this.#hasCapacity(leaderState)))
     )
   }
 
   /** The number of responses that are safe to send, but did not fit into this turn's time budget. */
-  get unsentAnswers(): number {
+  get unsentResponses(): number {
     return this.#leaderState?.certain.length ?? 0
   }
 
@@ -296,7 +296,7 @@ export class Executor {
     if (leaderState === null || leaderState.established) return
     leaderState.established = true
     leaderState.choose()
-    for (const answer of leaderState.held.splice(0)) leaderState.certain.push(answer)
+    for (const response of leaderState.held.splice(0)) leaderState.certain.push(response)
     this.#drain(leaderState)
   }
 
@@ -454,15 +454,14 @@ export class Executor {
     if (!this.#room.isEmpty) return false
     const leaderState = this.#leaderState
     return (
-      leaderState === null ||
-      (leaderState.unanswered === 0 && !this.hasBatch && leaderState.keyExpiry.isQuiet(this.#view))
+      leaderState === null || (leaderState.pending === 0 && !this.hasBatch && leaderState.keyExpiry.isQuiet(this.#view))
     )
   }
 
   #expireWaiting(): void {
     const response = failed('timeout', 'the deadline passed before the request was executed')
     for (const place of [this.#blocked, this.#queue, this.#preparation]) {
-      for (const { respond } of place.takeExpired(this.#nowMs)) this.#answer({ respond, response })
+      for (const { respond } of place.takeExpired(this.#nowMs)) this.#respond({ respond, response })
     }
   }
 
@@ -494,12 +493,12 @@ export class Executor {
   /** Rejects a request because too many are waiting. */
   #rejectOverloaded(respond: Respond): void {
     const waitMs = this.#leaderState?.pace.expectedMs(this.#queue.length) ?? 0
-    this.#answer({ respond, response: overloadedFailure('too many requests are waiting on this node', waitMs) })
+    this.#respond({ respond, response: overloadedFailure('too many requests are waiting on this node', waitMs) })
   }
 
   #canExecute(leaderState: LeaderState): boolean {
     return (
-      !this.#budget.isSpent && !leaderState.hasAnswers && this.#hasCapacity(leaderState) && this.#mergeWithinBudget()
+      !this.#budget.isSpent && !leaderState.hasResponses && this.#hasCapacity(leaderState) && this.#mergeWithinBudget()
     )
   }
 
@@ -552,7 +551,7 @@ export class Executor {
     this.#isDraining = true
     this.#budget.resume()
     try {
-      this.#sendAnswers(leaderState)
+      this.#sendResponses(leaderState)
       while (this.#leaderState === leaderState && this.#queue.length > 0 && this.#canExecute(leaderState)) {
         const waiting = this.#queue.removeFirst()
         if (waiting === undefined) break
@@ -577,21 +576,21 @@ export class Executor {
     queue.push(work)
   }
 
-  #sendAnswers(leaderState: LeaderState): void {
+  #sendResponses(leaderState: LeaderState): void {
     let count = 0
     while (!this.#budget.isSpent) {
-      const answer = leaderState.nextAnswer()
-      if (answer === undefined) break
-      this.#answer(answer)
+      const response = leaderState.nextResponse()
+      if (response === undefined) break
+      this.#respond(response)
       count += 1
       this.#budget.charge()
     }
-    leaderState.pace.answered(count, leaderState.unanswered + this.#queue.length, this.#nowMs)
+    leaderState.pace.responded(count, leaderState.pending + this.#queue.length, this.#nowMs)
   }
 
   #dropLeaderState(leaderState: LeaderState, leader: Leader | null): void {
     const { certain, proposed, others } = leaderState.end()
-    for (const answer of certain) this.#answer(answer)
+    for (const response of certain) this.#respond(response)
     for (const { respond } of proposed) this.#redirect(respond, leader, true)
     for (const { respond } of others) this.#redirect(respond, leader)
   }
@@ -609,7 +608,7 @@ export class Executor {
 
   /** Rejects a request without recording the failure, so another attempt may have run or may still run. */
   #rejectLost(respond: Respond, error: DamagedRowError): void {
-    this.#answer({ respond, response: { ...lostRowFailure(error, !this.#view.hasUsedTokens), outcome: 'unknown' } })
+    this.#respond({ respond, response: { ...lostRowFailure(error, !this.#view.hasUsedTokens), outcome: 'unknown' } })
   }
 
   /**
@@ -617,10 +616,10 @@ export class Executor {
    * executed.
    */
   #redirect(respond: Respond, leader: Leader | null, proposed = false): void {
-    this.#answer({ respond, response: { type: 'redirect', leader, proposed } })
+    this.#respond({ respond, response: { type: 'redirect', leader, proposed } })
   }
 
-  #answer({ respond, response, encoded }: HeldResponse): void {
+  #respond({ respond, response, encoded }: HeldResponse): void {
     try {
       respond(response, encoded)
     } catch (error) {

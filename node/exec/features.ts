@@ -1,7 +1,7 @@
 import { FEATURES } from '../../proto/wire/features.ts'
 import type { ReadView } from '../store/index.ts'
 import type { MemberBelow } from './host.ts'
-import { overloadedFailure } from './refusals.ts'
+import { overloadedFailure } from './rejections.ts'
 import { type Failure, failed } from './requests.ts'
 
 /** The flags that show that the cluster already uses a feature, so that the members need no further check. */

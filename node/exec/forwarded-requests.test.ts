@@ -37,41 +37,41 @@ test('a forwarded request is answered exactly once, when the decree with its res
 test('cancelled waits and outcome queries get no response', () => {
   const other = new LoneCluster().lead()
   const session = other.openSession()
-  const answers: Response[] = []
+  const responses: Response[] = []
   const forwarded = new ForwardedRequests(other.view, fail)
-  const release = forwarded.expect(requestOf(session, 1), (response) => answers.push(response))
-  forwarded.expect(requestOf(session, 1, 'outcome'), (response) => answers.push(response))
+  const release = forwarded.expect(requestOf(session, 1), (response) => responses.push(response))
+  forwarded.expect(requestOf(session, 1, 'outcome'), (response) => responses.push(response))
   release()
   other.run(session, 1, 'append a x')
   other.decree()
   forwarded.learned()
-  expect(answers).toEqual([])
+  expect(responses).toEqual([])
 })
 
 test('an error from one response callback is reported and does not affect the others', () => {
   const other = new LoneCluster().lead()
   const session = other.openSession()
-  const answers: Response[] = []
+  const responses: Response[] = []
   const errors: unknown[] = []
   const forwarded = new ForwardedRequests(other.view, (error) => errors.push(error))
   forwarded.expect(requestOf(session, 1), () => fail('gone'))
-  forwarded.expect(requestOf(session, 1), (response) => answers.push(response))
+  forwarded.expect(requestOf(session, 1), (response) => responses.push(response))
   other.run(session, 1, 'append a x')
   other.decree()
   forwarded.learned()
   expect(errors).toEqual(['gone'])
-  expect(answers).toHaveLength(1)
+  expect(responses).toHaveLength(1)
 })
 
 test('requests with caller-chosen ids are left to the leader, because the id may have been reused', () => {
   const other = new LoneCluster().lead()
   other.run('l1', 1, 'append a x')
   other.decree()
-  const answers: Response[] = []
+  const responses: Response[] = []
   const forwarded = new ForwardedRequests(other.view, fail)
-  forwarded.expect(requestOf('l1', 1), (response) => answers.push(response))
+  forwarded.expect(requestOf('l1', 1), (response) => responses.push(response))
   other.run('l2', 1, 'append a y')
   other.decree()
   forwarded.learned()
-  expect(answers).toEqual([])
+  expect(responses).toEqual([])
 })

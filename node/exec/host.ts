@@ -85,12 +85,12 @@ export interface ExecutionContext extends Pick<AccessRules, 'isLocalAdmin'>, Red
   readonly options: ExecutorOptions
   isBackedBy(backing: Backing): boolean
   isStorageSlow(): boolean
-  answer(respond: Respond, response: Response): void
+  respond(respond: Respond, response: Response): void
   /**
    * Responds to a read immediately. Before calling this, confirm that this node was still the leader at the time of the
    * read.
    */
-  answerRead(respond: Respond, response: Response): void
+  respondToRead(respond: Respond, response: Response): void
   /** Returns the timestamp for the decree being built. The result is at least `lastMs`. */
   timeMs(lastMs: number): number
   /**

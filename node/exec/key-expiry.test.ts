@@ -120,9 +120,9 @@ test("a batch deletes only the keys that had expired at the leader's last check"
 test('writes of expiring keys are rejected while a member is outdated, and can be retried later', () => {
   const cluster = new LoneCluster().lead()
   cluster.lagging = { address: '127.0.0.3:50051', isOutdated: true }
-  const refused = cluster.run('l1', 1, 'put lease A 1000')
+  const rejected = cluster.run('l1', 1, 'put lease A 1000')
   cluster.confirm()
-  expect(refused.responses).toMatchObject([{ code: 'version_mismatch', outcome: 'none' }])
+  expect(rejected.responses).toMatchObject([{ code: 'version_mismatch', outcome: 'none' }])
   expect(cluster.run('l2', 1, 'put lasting A').responses).toEqual([])
   const without = cluster.run('l3', 1, 'abort enough; put lease A 1000')
   cluster.decree()

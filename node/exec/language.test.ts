@@ -31,8 +31,8 @@ test('real programs run against a real store, each exactly once', async () => {
 
 test('language errors include their code and position', async () => {
   const leader = await createTestLeader()
-  const refused = { code: 'syntax_error', outcome: 'none', position: { line: 1 } }
-  expect(await run(leader, 'l1', 'put "a" ;')).toMatchObject(refused)
+  const rejected = { code: 'syntax_error', outcome: 'none', position: { line: 1 } }
+  expect(await run(leader, 'l1', 'put "a" ;')).toMatchObject(rejected)
   const failed = await run(leader, 'l2', 'put "a" "A"; if get "a" { put "a" "B"; }')
   expect(failed).toMatchObject({ type: 'failed', code: 'type_error', outcome: 'none', position: { line: 1 } })
   expect(leader.view.get('a')).toBeUndefined()

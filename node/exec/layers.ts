@@ -70,9 +70,9 @@ export class Layer implements Patch {
   readonly replaced: ReplacedEntry[] = []
   isWhole = true
   /** The responses to send to clients once the batch is chosen. */
-  answers: HeldResponse[] = []
-  /** Approximate memory used by `answers`. */
-  answersBytes = 0
+  responses: HeldResponse[] = []
+  /** Approximate memory used by `responses`. */
+  responsesBytes = 0
   readonly #entries = new Map<string, PatchEntry>()
   /** The keys that this layer has attached to each owner. A key stays listed even if its owner changes later. */
   readonly #owned = new Map<string, Set<string>>()

@@ -52,18 +52,18 @@ export class LeaderState {
   }
 
   /** Number of executed requests whose responses have not been sent yet. */
-  get unanswered(): number {
+  get pending(): number {
     const { building, flight } = this.layers
-    return building.answers.length + (flight?.answers.length ?? 0) + this.reads.size + this.certain.length
+    return building.responses.length + (flight?.responses.length ?? 0) + this.reads.size + this.certain.length
   }
 
-  /** Whether `nextAnswer` would return a response. */
-  get hasAnswers(): boolean {
+  /** Whether `nextResponse` would return a response. */
+  get hasResponses(): boolean {
     return this.certain.length > 0 || (this.established && this.reads.hasNext)
   }
 
   /** Dequeues the next response that is ready to be sent, if any. */
-  nextAnswer(): HeldResponse | undefined {
+  nextResponse(): HeldResponse | undefined {
     return this.certain.removeFirst() ?? (this.established ? this.reads.next() : undefined)
   }
 
@@ -96,8 +96,8 @@ export class LeaderState {
     if (layer === null) return
     this.chosenSlot = layer.slot ?? this.chosenSlot
     this.reads.layerChosen(layer)
-    for (const answer of layer.answers) this.certain.push(answer)
-    layer.answers = []
+    for (const response of layer.responses) this.certain.push(response)
+    layer.responses = []
   }
 
   /**
@@ -113,10 +113,10 @@ export class LeaderState {
     readonly others: readonly Waiting[]
   } {
     const { building, flight } = this.layers
-    const proposed = [...(flight?.answers ?? []), ...this.held]
-    const others = [...building.answers, ...this.reads.takeAll()]
-    if (flight !== null) flight.answers = []
-    building.answers = []
+    const proposed = [...(flight?.responses ?? []), ...this.held]
+    const others = [...building.responses, ...this.reads.takeAll()]
+    if (flight !== null) flight.responses = []
+    building.responses = []
     this.held = []
     return { certain: this.certain.takeAll(), proposed, others }
   }

@@ -17,7 +17,7 @@ import { checkFeature } from './features.ts'
 import type { ChangeContext } from './host.ts'
 import type { Layers } from './layers.ts'
 import type { LeaderState } from './leader-state.ts'
-import { overloadedFailure } from './refusals.ts'
+import { overloadedFailure } from './rejections.ts'
 import { type Failure, failed, type Respond, type Result } from './requests.ts'
 import { checkNotRestoring } from './restore.ts'
 import { entryBytes } from './size.ts'
@@ -59,7 +59,7 @@ export function manageModules(
   layers.put(wholeKey, { revision: building.revision, version: 0, value: whole })
   if (isTyped) layers.put(TYPES_KEY, { revision: building.revision, version: 0, value: true })
   leaderState.modules.delete(name)
-  building.answers.push({ respond, response: listing(layers, [summary]) })
+  building.responses.push({ respond, response: listing(layers, [summary]) })
 }
 
 function decide(layers: Layers, request: ModuleRequest, context: ChangeContext): Result | Change {
@@ -93,22 +93,22 @@ function deploy(
   const whole = encodeModule(stored)
   const count = current === null ? summaries(layers).length + 1 : 0
   const isTyped = typedModule !== undefined
-  const refusal =
+  const rejection =
     checkUnchanged(layers, name, unchangedSince) ??
     checkHash(name, current, expectedHash) ??
     checkLimit('The size of the compiled module in bytes', whole.byteLength, MODULE_LIMITS.storedBytesMax) ??
     checkLimit('The number of modules', count, MODULE_LIMITS.modulesMax) ??
     checkFeature(isTyped ? 'types' : 'modules', layers.view, context.memberBelow) ??
     (context.shortage === null ? null : overloadedFailure(context.shortage, SHORTAGE_RETRY_MS))
-  return refusal ?? { type: 'change', name, summary: encodeModule(summaryOf(stored)), whole, isTyped }
+  return rejection ?? { type: 'change', name, summary: encodeModule(summaryOf(stored)), whole, isTyped }
 }
 
 function remove(layers: Layers, { name, expectedHash, unchangedSince }: RemoveModuleRequest): Result | Change {
   if (layers.isLost(SUMMARY_PREFIX + name)) return { type: 'change', name, summary: null, whole: null }
   const current = currentSummary(layers, name)
   if (current === null) return listing(layers, [])
-  const refusal = checkUnchanged(layers, name, unchangedSince) ?? checkHash(name, current, expectedHash)
-  return refusal ?? { type: 'change', name, summary: null, whole: null }
+  const rejection = checkUnchanged(layers, name, unchangedSince) ?? checkHash(name, current, expectedHash)
+  return rejection ?? { type: 'change', name, summary: null, whole: null }
 }
 
 function currentSummary(layers: Layers, name: string): StoredModule | null {

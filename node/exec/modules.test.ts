@@ -40,7 +40,7 @@ beforeEach(async () => {
   return leader.close
 })
 
-async function answerTo(send: (respond: Respond) => void): Promise<Response> {
+async function responseTo(send: (respond: Respond) => void): Promise<Response> {
   const responses: Response[] = []
   send((response) => responses.push(response))
   await leader.decree()
@@ -49,18 +49,18 @@ async function answerTo(send: (respond: Respond) => void): Promise<Response> {
 }
 
 const manage = (request: ModuleRequest, caller = ADMIN) =>
-  answerTo((respond) => leader.executor.manageModules(request, caller, respond, 0))
+  responseTo((respond) => leader.executor.manageModules(request, caller, respond, 0))
 const deploy = (module = BANK, expectedHash?: string) => manage({ type: 'deploy', module, expectedHash })
 const remove = (expectedHash?: string) => manage({ type: 'remove', name: 'bank', expectedHash })
 const modulesOf = async (request: ModuleRequest) => (await modulesResponse('', await manage(request))).modules
 
 function addToken(name: string, { hash }: Caller, rights: Partial<Token>): Promise<Response> {
   const token = { name, hash, read: [], write: [], isAdmin: false, expiresMs: null, ...rights }
-  return answerTo((respond) => leader.executor.changeTokens({ type: 'add', token }, ADMIN, respond, 0))
+  return responseTo((respond) => leader.executor.changeTokens({ type: 'add', token }, ADMIN, respond, 0))
 }
 
 const revoke = () =>
-  answerTo((respond) => leader.executor.changeTokens({ type: 'revoke', name: 'service' }, ADMIN, respond, 0))
+  responseTo((respond) => leader.executor.changeTokens({ type: 'revoke', name: 'service' }, ADMIN, respond, 0))
 
 /** Recreates the `SERVICE` token with the given permissions. */
 async function grant(call: readonly string[], rights: Partial<Token> = {}): Promise<Response> {
@@ -74,7 +74,7 @@ function requestOf(text: string, parameters: Record<string, Value> = {}, caller 
   return { session: `xrequest ${++requests}`, number: 1, acked: 0, deadlineMs: 1_000, caller, kind }
 }
 
-const send = (request: Request) => answerTo((respond) => leader.executor.submit(request, respond, 0))
+const send = (request: Request) => responseTo((respond) => leader.executor.submit(request, respond, 0))
 const run = (...args: Parameters<typeof requestOf>) => send(requestOf(...args))
 
 const COMMITTED = { type: 'committed' }
@@ -221,9 +221,9 @@ describe('a call by name', () => {
   it('needs a grant, whatever keys the token may use and whether or not the program exists', async () => {
     await grant(['bank.tot', 'ban.*'], { read: [''], write: [''] })
     for (const name of ['bank.total', 'bank.absent', 'absent.total']) {
-      const refusal = { code: 'not_allowed', message: `the access token may not call ${name}` }
-      expect(await run(`call ${name}`, { wrong: 1n })).toMatchObject(refusal)
-      expect(await run(`readonly call ${name}`)).toMatchObject(refusal)
+      const rejection = { code: 'not_allowed', message: `the access token may not call ${name}` }
+      expect(await run(`call ${name}`, { wrong: 1n })).toMatchObject(rejection)
+      expect(await run(`readonly call ${name}`)).toMatchObject(rejection)
     }
   })
 
@@ -347,8 +347,8 @@ describe('a restore', () => {
 
   function restore(count = backup.length): Promise<Response> {
     const patch = encodePatch({ revision: 9, timeMs: 1, entries: new Map(backup.slice(0, count)), sessions: new Map() })
-    const piece = { backup: 'one', entries: backup.length, from: 0, patch }
-    return answerTo((respond) => leader.executor.restore(piece, respond, 0))
+    const chunk = { backup: 'one', entries: backup.length, from: 0, patch }
+    return responseTo((respond) => leader.executor.restore(chunk, respond, 0))
   }
 
   it('restores modules and grants', async () => {
@@ -370,7 +370,7 @@ describe('a restore', () => {
     await restore(count)
     expect(await run('call bank.total')).toMatchObject({ code: 'overloaded' })
     expect(await deploy(nested(1))).toMatchObject({ code: 'overloaded' })
-    await answerTo((respond) => leader.executor.restore(null, respond, 0))
+    await responseTo((respond) => leader.executor.restore(null, respond, 0))
     expect(Array.from(leader.view.scan('', ''), ([key]) => key)).toEqual([GRANTS_KEY])
     expect(await restore()).toMatchObject(COMMITTED)
   })

@@ -56,7 +56,7 @@ export interface ExecutorOptions {
    * Maximum total size of one batch's responses. A transaction whose response does not fit waits for the next batch.
    * Default 16 MiB.
    */
-  readonly answersBytesMax: number
+  readonly responsesBytesMax: number
   /**
    * Size of the compiled-program cache. Deployed modules have a separate cache of the same size. Default 40 MiB.
    *
@@ -132,7 +132,7 @@ export const DEFAULT_EXECUTOR_OPTIONS: ExecutorOptions = {
   readsBytesMax: 32 * MiB,
   turnMsMax: 10,
   metadataBytesMax: 8 * MiB,
-  answersBytesMax: 16 * MiB,
+  responsesBytesMax: 16 * MiB,
   programCacheBytes: 40 * MiB,
   resultBytesMax: 64 * KiB,
   sessionResultsMax: 8_192,

@@ -2,16 +2,16 @@ import type { CacheStats, ParseJob, ParseOutcome, Program } from '../../lang/ind
 import type { Compiler } from './compiler.ts'
 import { type Parked, ParkedWork } from './parking.ts'
 import type { WaitingWork, Work } from './queue.ts'
-import { PARSER_EXITED, validateRequest } from './refusals.ts'
+import { PARSER_EXITED, validateRequest } from './rejections.ts'
 import type { Request, Respond, Response } from './requests.ts'
 import { requestBytes } from './run.ts'
 import type { WaitingRoom } from './waiting-room.ts'
 
 /** The executor operations that `Preparation` uses. */
 export interface PreparationHost {
-  answer(respond: Respond, response: Response): void
+  respond(respond: Respond, response: Response): void
   /** Rejects a request because too many are waiting. */
-  refuse(respond: Respond): void
+  reject(respond: Respond): void
   /** Starts a parse job on another thread. See `ExecutorHost.parse`. */
   parse(job: ParseJob): void
 }
@@ -52,7 +52,7 @@ export class Preparation {
     let program: Program | null = null
     if (kind.type === 'program') {
       const prepared = this.#compiler.prepare(kind.text)
-      if ('code' in prepared) this.#host.answer(respond, prepared)
+      if ('code' in prepared) this.#host.respond(respond, prepared)
       else if ('shape' in prepared) this.park({ request, respond }, kind.text, prepared)
       if ('code' in prepared || 'shape' in prepared) return null
       program = prepared
@@ -73,7 +73,7 @@ export class Preparation {
     if (parsed === null) return this.prepare(request, respond)
     const compiled = program ?? this.#compiler.finish(kind.text, parsed.job, parsed.outcome)
     if (!('code' in compiled)) return this.#validate({ request, respond, program: compiled })
-    this.#host.answer(respond, compiled)
+    this.#host.respond(respond, compiled)
     return null
   }
 
@@ -88,7 +88,7 @@ export class Preparation {
     this.#startNextJob()
     if (outcome === null) {
       for (const { request, bytes } of waiting) this.#room.leave(request.session, bytes)
-      for (const { respond } of waiting) this.#host.answer(respond, PARSER_EXITED)
+      for (const { respond } of waiting) this.#host.respond(respond, PARSER_EXITED)
       return []
     }
     // The requests may all have timed out by now. Compile the program anyway, so that a retry finds it in the cache.
@@ -113,7 +113,7 @@ export class Preparation {
   /** Holds a request until the parser thread has parsed its program. Rejects the request if too many are waiting. */
   park({ request, respond }: Omit<Work, 'program'>, text: string, job: ParseJob): void {
     const bytes = requestBytes(request) + job.shape.length + (request.kind.type === 'call' ? text.length : 0)
-    if (!this.#room.enter(request.session, bytes)) return this.#host.refuse(respond)
+    if (!this.#room.enter(request.session, bytes)) return this.#host.reject(respond)
     this.#parked.park({ request, respond, text, bytes }, job)
     this.#startNextJob()
   }
@@ -125,9 +125,9 @@ export class Preparation {
   }
 
   #validate(work: Work): Work | null {
-    const refusal = validateRequest(work)
-    if (refusal === null) return withNotes(work)
-    this.#host.answer(work.respond, refusal)
+    const rejection = validateRequest(work)
+    if (rejection === null) return withNotes(work)
+    this.#host.respond(work.respond, rejection)
     return null
   }
 }

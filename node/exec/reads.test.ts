@@ -171,12 +171,12 @@ test('aborts and runtime errors of read-only programs wait like reads, and are n
 test('a read needs no session, but a write without a session is rejected', () => {
   const cluster = settled()
   const reads = ['', 'r5', 's77'].map((session) => cluster.run(session, 1, 'get a'))
-  const refused = ['', 'r5'].map((session) => cluster.run(session, 2, 'append a B'))
-  refused.push(cluster.outcome('r5', 2))
+  const rejected = ['', 'r5'].map((session) => cluster.run(session, 2, 'append a B'))
+  rejected.push(cluster.outcome('r5', 2))
   expect(cluster.executor.hasBatch).toBe(false)
   cluster.confirm()
   for (const { responses } of reads) expect(responses).toEqual(seen(1, { a: 'A' }))
-  for (const { responses } of refused) expect(responses).toMatchObject([{ code: 'protocol_error', outcome: 'none' }])
+  for (const { responses } of rejected) expect(responses).toMatchObject([{ code: 'protocol_error', outcome: 'none' }])
 })
 
 test('many reads are each answered once, in arrival order', () => {

@@ -10,7 +10,7 @@ import { lookUp } from './sessions.ts'
  * Answers a retried request from the results recorded in its session, so that the request does not run twice. Returns
  * true if a response was sent or queued, in which case the caller must not execute the request.
  */
-export function tryAnswerFromRecord(
+export function tryRespondFromRecord(
   leaderState: LeaderState,
   session: string,
   number: number,
@@ -22,7 +22,7 @@ export function tryAnswerFromRecord(
     case 'new':
       return false
     case 'recorded': {
-      answerFromRecord(leaderState, known.result, known.layer, respond, context)
+      respondFromRecord(leaderState, known.result, known.layer, respond, context)
       return true
     }
     // The next two cases reject the request based on session state that could be stale or uncommitted. The rejection
@@ -38,26 +38,26 @@ export function tryAnswerFromRecord(
   }
 }
 
-function answerFromRecord(
+function respondFromRecord(
   leaderState: LeaderState,
   result: Uint8Array,
   layer: Layer | null,
   respond: Respond,
   context: ExecutionContext,
 ): void {
-  const { options, answer } = context
+  const { options, respond: deliver } = context
   const bytes = result.byteLength
   if (layer !== null && !layer.chosen) {
     // The original request is not committed yet, so the retry must wait too. Every waiting retry holds a copy of the
     // result, so limit the total size of these copies.
-    if (layer.answersBytes + bytes > options.answersBytesMax) return answer(respond, RETRY_RESPONSE)
-    layer.answersBytes += bytes
-    layer.answers.push({ respond, response: decodeRecorded(result) })
+    if (layer.responsesBytes + bytes > options.responsesBytesMax) return deliver(respond, RETRY_RESPONSE)
+    layer.responsesBytes += bytes
+    layer.responses.push({ respond, response: decodeRecorded(result) })
   } else if (!leaderState.established) {
-    if (leaderState.heldBytes + bytes > options.answersBytesMax) return answer(respond, RETRY_RESPONSE)
+    if (leaderState.heldBytes + bytes > options.responsesBytesMax) return deliver(respond, RETRY_RESPONSE)
     leaderState.heldBytes += bytes
     leaderState.held.push({ respond, response: decodeRecorded(result) })
-  } else answer(respond, decodeRecorded(result))
+  } else deliver(respond, decodeRecorded(result))
 }
 
 function decodeRecorded(result: Uint8Array): Response {

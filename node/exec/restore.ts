@@ -10,7 +10,7 @@ import { checkEntryFeatures, checkFeature, mayTrackCreation } from './features.t
 import type { ChangeContext } from './host.ts'
 import type { Layers } from './layers.ts'
 import type { LeaderState } from './leader-state.ts'
-import { overloadedFailure } from './refusals.ts'
+import { overloadedFailure } from './rejections.ts'
 import { type Failure, failed, type Respond, type Response } from './requests.ts'
 import { isRestoreInProgress, type Restore, recordRestore } from './restore-record.ts'
 import { entryBytes } from './size.ts'
@@ -64,46 +64,48 @@ const RESTORE_RETRY_MS = 1_000
  */
 export function restoreChunk(leaderState: LeaderState, chunk: RestoreChunk, respond: Respond, limits: Limits): void {
   const { layers, restore: latest } = leaderState
-  const answer = (response: Response): void => leaderState.reads.add(respond, response, layers.newestUnchosen)
+  const respondWhenChosen = (response: Response): void =>
+    leaderState.reads.add(respond, response, layers.newestUnchosen)
   const { backup, entries, from } = chunk
   const current = latest !== null && isRestoreInProgress(latest) ? latest : null
   const patch = decodeChunk(chunk)
-  if ('code' in patch) return answer(patch)
+  if ('code' in patch) return respondWhenChosen(patch)
   if (current !== null) {
-    if (current.backup !== backup || current.undoing) return answer(restoreConflict(current))
-    if (current.restored !== from) return answer(progressResponse(current.restored, layers.revision))
+    if (current.backup !== backup || current.undoing) return respondWhenChosen(restoreConflict(current))
+    if (current.restored !== from) return respondWhenChosen(progressResponse(current.restored, layers.revision))
   } else {
     const isDone = latest?.backup === backup && !latest.undoing
     // A chunk may arrive again after the restore has finished. The client may have lost our last response, or an
     // operator may be rerunning the restore to verify it. Report success if the chunk's entries are still intact.
     if (isDone && isAlreadyRestored(patch, layers))
-      return answer(progressResponse(from + patch.entries.size, layers.revision))
-    if (hasEntries(layers, '')) return answer(isDone ? ALREADY_RESTORED : HAS_ENTRIES)
-    if (hasEntries(layers, SUMMARY_PREFIX)) return answer(HAS_MODULES)
-    if (from > 0) return answer(isDone ? progressResponse(entries, layers.revision) : UNDONE)
+      return respondWhenChosen(progressResponse(from + patch.entries.size, layers.revision))
+    if (hasEntries(layers, '')) return respondWhenChosen(isDone ? ALREADY_RESTORED : HAS_ENTRIES)
+    if (hasEntries(layers, SUMMARY_PREFIX)) return respondWhenChosen(HAS_MODULES)
+    if (from > 0) return respondWhenChosen(isDone ? progressResponse(entries, layers.revision) : UNDONE)
   }
-  if (limits.shortage !== null) return answer(overloadedFailure(limits.shortage, RESTORE_RETRY_MS))
+  if (limits.shortage !== null) return respondWhenChosen(overloadedFailure(limits.shortage, RESTORE_RETRY_MS))
   const written = [...patch.entries.keys()].find(
     (key) => !mayPreexist(key) && (layers.get(key)?.value ?? null) !== null,
   )
   // Do not overwrite a key that a program wrote during the restore. Such writes are possible if a previous leader ran
   // an older version of Decree.
-  if (written !== undefined) return answer(invalid(`a program has written ${JSON.stringify(written)} meanwhile`))
+  if (written !== undefined)
+    return respondWhenChosen(invalid(`a program has written ${JSON.stringify(written)} meanwhile`))
   const isLast = from + patch.entries.size === entries
   let bytes = RECORD_BYTES + (isLast ? restoredTokensBytes(layers, patch) : 0)
   for (const [key, { value, owner }] of patch.entries) bytes += entryBytes(key, value, owner)
   const hasModules = [...patch.entries.keys()].some(isModuleKey)
-  const refusal =
+  const rejection =
     (patch.entries.has(TYPES_KEY) ? checkFeature('types', layers.view, limits.memberBelow) : null) ??
     (hasModules ? checkFeature('modules', layers.view, limits.memberBelow) : null) ??
     checkEntryFeatures(patch.entries.values(), layers.view, limits.memberBelow) ??
     (patch.entries.has(ACCESS_KEY) ? checkFeature('tokens', layers.view, limits.memberBelow) : null)
-  if (refusal !== null) return answer(refusal)
+  if (rejection !== null) return respondWhenChosen(rejection)
   const { building } = layers
   if (bytes > limits.batchBytesMax) {
-    return answer(failed('limit_exceeded', `A chunk of ${bytes} bytes does not fit into a decree.`))
+    return respondWhenChosen(failed('limit_exceeded', `A chunk of ${bytes} bytes does not fit into a decree.`))
   }
-  if (building.bytes + bytes > limits.batchBytesMax) return answer(BATCH_FULL)
+  if (building.bytes + bytes > limits.batchBytesMax) return respondWhenChosen(BATCH_FULL)
   if (current === null) {
     building.revision = Math.max(building.revision, sourceRevisionMax(patch, limits.timeMs())) + LIMITS.restoreRevisions
   }
@@ -122,7 +124,7 @@ export function restoreChunk(leaderState: LeaderState, chunk: RestoreChunk, resp
   const restored = from + patch.entries.size
   if (isLast) activateRestoredTokens(leaderState)
   leaderState.restore = recordRestore(building, current, { backup, entries, restored, undoing: false })
-  building.answers.push({ respond, response: progressResponse(restored, building.revision) })
+  building.responses.push({ respond, response: progressResponse(restored, building.revision) })
 }
 
 /**
@@ -131,10 +133,11 @@ export function restoreChunk(leaderState: LeaderState, chunk: RestoreChunk, resp
  */
 export function undoRestore(leaderState: LeaderState, respond: Respond, { batchBytesMax }: Limits): void {
   const { layers, restore: latest } = leaderState
-  const answer = (response: Response): void => leaderState.reads.add(respond, response, layers.newestUnchosen)
+  const respondWhenChosen = (response: Response): void =>
+    leaderState.reads.add(respond, response, layers.newestUnchosen)
   if (latest === null || !isRestoreInProgress(latest)) {
     // If the restore is already undone, report success again, because the previous response may have been lost.
-    return answer(latest?.undoing === true ? progressResponse(0, layers.revision) : NOTHING_TO_UNDO)
+    return respondWhenChosen(latest?.undoing === true ? progressResponse(0, layers.revision) : NOTHING_TO_UNDO)
   }
   const keys: string[] = []
   let bytes = RECORD_BYTES
@@ -143,7 +146,7 @@ export function undoRestore(leaderState: LeaderState, respond: Respond, { batchB
     if (keys.push(key) >= UNDO_KEYS_PER_STEP) break
   }
   const { building } = layers
-  if (building.bytes + bytes > batchBytesMax) return answer(BATCH_FULL)
+  if (building.bytes + bytes > batchBytesMax) return respondWhenChosen(BATCH_FULL)
   if (layers.get(RESTORED_ACCESS_KEY)?.value) keys.push(RESTORED_ACCESS_KEY)
   building.revision += 1
   building.bytes += bytes
@@ -152,7 +155,7 @@ export function undoRestore(leaderState: LeaderState, respond: Respond, { batchB
   for (const key of keys) layers.put(key, { revision: building.revision, version: 0, value: null })
   const restored = keys.length < UNDO_KEYS_PER_STEP ? 0 : Math.max(0, latest.restored - keys.length)
   leaderState.restore = recordRestore(building, latest, { ...latest, restored, undoing: true })
-  building.answers.push({ respond, response: progressResponse(restored, building.revision) })
+  building.responses.push({ respond, response: progressResponse(restored, building.revision) })
 }
 
 /**

@@ -34,7 +34,7 @@ beforeEach(() => {
   cluster = new LoneCluster().lead()
 })
 
-function answered(ask: (respond: (response: Response) => void) => void): Response | undefined {
+function responded(ask: (respond: (response: Response) => void) => void): Response | undefined {
   const responses: Response[] = []
   ask((response) => void responses.push(response))
   if (cluster.executor.hasBatch) cluster.decree()
@@ -46,8 +46,8 @@ function answered(ask: (respond: (response: Response) => void) => void): Respons
 function restore(from: number, to: number): Response | undefined {
   const entries = new Map(ENTRIES.slice(from, to).map(([key, value]) => [key, { revision: 5, version: 0, value }]))
   const patch = encodePatch({ revision: 9, timeMs: 1, entries, sessions: new Map() })
-  const piece = { backup: 'one', entries: ENTRIES.length, from, patch }
-  return answered((respond) => cluster.executor.restore(piece, respond, cluster.nowMs))
+  const chunk = { backup: 'one', entries: ENTRIES.length, from, patch }
+  return responded((respond) => cluster.executor.restore(chunk, respond, cluster.nowMs))
 }
 
 function get(caller: Caller): Response | undefined {
@@ -58,7 +58,7 @@ function get(caller: Caller): Response | undefined {
 
 function add(caller: Caller): Response | undefined {
   const request = { type: 'add', token: admin(caller) } as const
-  return answered((respond) => cluster.executor.changeTokens(request, caller, respond, cluster.nowMs))
+  return responded((respond) => cluster.executor.changeTokens(request, caller, respond, cluster.nowMs))
 }
 
 it("a backup's tokens take effect only when the restore is complete", () => {
@@ -81,7 +81,7 @@ it("a backup's tokens do not replace the cluster's existing tokens", () => {
 
 it('an undone restore leaves no tokens', () => {
   restore(0, 2)
-  answered((respond) => cluster.executor.restore(null, respond, cluster.nowMs))
+  responded((respond) => cluster.executor.restore(null, respond, cluster.nowMs))
   expect([...cluster.view.scan('', '')]).toEqual([])
   expect(get(NOBODY)).toMatchObject({ type: 'committed' })
 })

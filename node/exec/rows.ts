@@ -12,8 +12,8 @@ const ENTRIES_MAX = 2_000
 
 /** Reads one page from the leader's latest state. Throws the same errors as `run`. */
 export function readRows(layers: Layers, query: RowsQuery, guard: Guard | undefined): Result {
-  const refusal = validateQuery(query, guard)
-  if (refusal !== null) return refusal
+  const rejection = validateQuery(query, guard)
+  if (rejection !== null) return rejection
   const page = new PageReader(
     {
       revision: layers.revision,

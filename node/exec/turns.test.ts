@@ -7,7 +7,7 @@ import { LoneCluster, type Sent } from './testing/lone-cluster.ts'
 const typesOf = (sent: readonly Sent[]) =>
   sent.map(({ responses }) => responses.map((response) => (response.type === 'failed' ? response.code : response.type)))
 
-const answered = (sent: readonly Sent[]): number => sent.filter(({ responses }) => responses.length > 0).length
+const responded = (sent: readonly Sent[]): number => sent.filter(({ responses }) => responses.length > 0).length
 
 /** Submits each request in its own event loop turn, so that the per-turn time limit does not defer any of them. */
 function spread(cluster: LoneCluster, count: number, text: string): readonly Sent[] {
@@ -53,7 +53,7 @@ describe('a turn of the event loop', () => {
     const cluster = new LoneCluster({ turnMsMax: 4 }).lead()
     const sent = spread(cluster, 10, 'get k')
     cluster.confirm()
-    expect(answered(sent)).toBe(4)
+    expect(responded(sent)).toBe(4)
     expect(cluster.executor.wantsRound).toBe(false)
     expect(cluster.finish()).toBe(3)
     expect(typesOf(sent)).toEqual(sent.map(() => ['committed']))
@@ -63,11 +63,11 @@ describe('a turn of the event loop', () => {
     const cluster = new LoneCluster({ turnMsMax: 4 }).lead()
     const sent = spread(cluster, 10, 'append k x')
     cluster.decree()
-    expect(answered(sent)).toBe(4)
+    expect(responded(sent)).toBe(4)
     cluster.turn()
     cluster.run('llate', 1, 'append k y')
     cluster.turn()
-    expect(answered(sent)).toBe(7)
+    expect(responded(sent)).toBe(7)
     expect(cluster.executor.hasBatch).toBe(false)
     cluster.finish()
     expect(cluster.view.get('k')?.value).toBe('xxxxxxxxxxy')
@@ -77,7 +77,7 @@ describe('a turn of the event loop', () => {
     const cluster = new LoneCluster({ turnMsMax: 4 }).lead()
     const sent = spread(cluster, 10, 'append k x')
     cluster.decree()
-    expect(cluster.executor.unsentAnswers).toBe(6)
+    expect(cluster.executor.unsentResponses).toBe(6)
     cluster.executor.deposed(null)
     expect(typesOf(sent)).toEqual(sent.map(() => ['committed']))
   })
@@ -284,7 +284,7 @@ describe('work that is not charged for value size', () => {
 
 describe("the memory used by a batch's responses", () => {
   test('is limited by closing the batch early', () => {
-    const cluster = new LoneCluster({ answersBytesMax: 25_000 }).lead()
+    const cluster = new LoneCluster({ responsesBytesMax: 25_000 }).lead()
     const sent = [1, 2, 3].map((index) => cluster.run(`l${index}`, 1, `put a ${index}; large 10000`))
     cluster.decree()
     expect(typesOf(sent)).toEqual([['committed'], ['committed'], []])
@@ -293,7 +293,7 @@ describe("the memory used by a batch's responses", () => {
   })
 
   test('is limited when one request is retried many times', () => {
-    const cluster = new LoneCluster({ answersBytesMax: 25_000 }).lead()
+    const cluster = new LoneCluster({ responsesBytesMax: 25_000 }).lead()
     const sent = [1, 2, 3, 4].map(() => cluster.run('l1', 1, 'put a A; large 10000'))
     cluster.decree()
     expect(typesOf(sent)).toEqual([['committed'], ['committed'], ['redirect'], ['redirect']])
@@ -302,7 +302,7 @@ describe("the memory used by a batch's responses", () => {
   })
 
   test('is limited before the term is established', () => {
-    const cluster = new LoneCluster({ answersBytesMax: 25_000 }).lead()
+    const cluster = new LoneCluster({ responsesBytesMax: 25_000 }).lead()
     cluster.run('l1', 1, 'put a A; large 10000')
     cluster.decree()
     cluster.run('l2', 1, 'put b B')

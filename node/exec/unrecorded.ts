@@ -1,7 +1,7 @@
 import { isOfKind, sessionId } from '../codec/session-name.ts'
 import type { ExecutionContext } from './host.ts'
 import type { LeaderState } from './leader-state.ts'
-import { tryAnswerFromRecord } from './recorded.ts'
+import { tryRespondFromRecord } from './recorded.ts'
 import { failed, type Request, type Respond } from './requests.ts'
 
 /**
@@ -36,7 +36,7 @@ export function openUnrecorded({ reads, layers }: LeaderState, respond: Respond)
  * The caller may have lost write access after opening its session. In that case, retries get the recorded result, and
  * new requests fail with `session_expired`.
  */
-export function tryAnswerWithoutRunning(
+export function tryRespondWithoutRunning(
   leaderState: LeaderState,
   request: Request,
   respond: Respond,
@@ -44,7 +44,7 @@ export function tryAnswerWithoutRunning(
 ): boolean {
   const { session, number } = request
   if (isUnrecorded(session)) return false
-  if (tryAnswerFromRecord(leaderState, session, number, respond, context)) return true
+  if (tryRespondFromRecord(leaderState, session, number, respond, context)) return true
   // The caller is read-only, so the program will fail if it tries to write. In a single-request session, we can rely on
   // that failure and let the program run. In a client session, we report the session as expired instead, because a
   // rejected request must never succeed on retry.
@@ -62,7 +62,7 @@ export function outcomeUnrecorded(
   context: ExecutionContext,
 ): boolean {
   const hasNoRecord = isUnrecorded(session)
-  if (!hasNoRecord && tryAnswerFromRecord(leaderState, session, number, respond, context)) return true
+  if (!hasNoRecord && tryRespondFromRecord(leaderState, session, number, respond, context)) return true
   leaderState.reads.add(respond, hasNoRecord ? NEVER_EXECUTED : WRITE_ACCESS_LOST, leaderState.layers.newestUnchosen)
   return true
 }

@@ -12,7 +12,7 @@ export class WaitEstimator {
   #lastPeak = 0
   /** Counters for the current measurement period. */
   #ms = 0
-  #answered = 0
+  #responded = 0
   #peak = 0
   /** Time of the latest response, or of the first request after an idle period. */
   #sinceMs: number
@@ -27,17 +27,17 @@ export class WaitEstimator {
   }
 
   /** Records that `count` requests were answered at `nowMs`, and that `underWay` requests are still in progress. */
-  answered(count: number, underWay: number, nowMs: number): void {
+  responded(count: number, underWay: number, nowMs: number): void {
     if (count === 0) return
     this.#ms += Math.min(nowMs - this.#sinceMs, STALL_MS_MAX)
     this.#sinceMs = nowMs
-    this.#answered += count
+    this.#responded += count
     this.#peak = Math.max(this.#peak, count + underWay)
     if (this.#ms < PERIOD_MS) return
-    this.#msPerResponse = this.#ms / this.#answered
+    this.#msPerResponse = this.#ms / this.#responded
     this.#lastPeak = this.#peak
     this.#ms = 0
-    this.#answered = 0
+    this.#responded = 0
     this.#peak = 0
   }
 

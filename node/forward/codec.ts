@@ -84,7 +84,7 @@ export function decodeForwarded(
 }
 
 /** Encodes `ForwardAnswers` with one response. Pass `result` if the response is already encoded. */
-export function encodeAnswer(id: number, response: Response, result = encodeResponse(response)): Uint8Array {
+export function encodeForwardedResponse(id: number, response: Response, result = encodeResponse(response)): Uint8Array {
   return encodeToSharedBuffer((writer) =>
     writer
       .uint32(ForwardAnswersTag.responses)
@@ -98,7 +98,7 @@ export function encodeAnswer(id: number, response: Response, result = encodeResp
 }
 
 /** A response from the leader. */
-export interface ForwardedAnswer {
+export interface ForwardedResponse {
   readonly id: number
   readonly response: Response
   /** The encoded response, which can be copied to a client's stream. */
@@ -106,16 +106,16 @@ export interface ForwardedAnswer {
 }
 
 /** Decodes `ForwardAnswers`. Throws an Error if the frame is malformed. */
-export function* decodeAnswers(frame: Uint8Array): Generator<ForwardedAnswer> {
+export function* decodeResponses(frame: Uint8Array): Generator<ForwardedResponse> {
   const reader = new WireReader(frame)
   while (reader.pos < frame.length) {
     const tag = reader.uint32()
-    if (tag === ForwardAnswersTag.responses) yield decodeAnswer(reader, reader.partEnd(frame.length))
+    if (tag === ForwardAnswersTag.responses) yield decodeForwardedResponse(reader, reader.partEnd(frame.length))
     else reader.skipUnknownField(tag, frame.length)
   }
 }
 
-function decodeAnswer(reader: WireReader, end: number): ForwardedAnswer {
+function decodeForwardedResponse(reader: WireReader, end: number): ForwardedResponse {
   let id = 0
   let encoded: Uint8Array = new Uint8Array()
   reader.message(end, (tag) => {

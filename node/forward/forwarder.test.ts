@@ -37,18 +37,18 @@ class FakeNode implements ForwardingNode {
    * chosen decree. Here, the test calls it instead.
    */
   readonly passed = new Map<Request, Respond>()
-  answer: (request: Request) => Response | null
+  respond: (request: Request) => Response | null
   leader: { readonly address: string } | null = null
   backing: Backing | null = null
   stopping = false
 
-  constructor(answer: (request: Request) => Response | null) {
-    this.answer = answer
+  constructor(respond: (request: Request) => Response | null) {
+    this.respond = respond
   }
 
   submit(request: Request, respond: Respond): void {
     this.asked.push({ request, respond })
-    const response = this.answer(request)
+    const response = this.respond(request)
     if (response !== null) respond(response)
   }
 
@@ -149,10 +149,10 @@ describe('a node that forwards requests', () => {
       `r${2 ** 48 - 2}`,
       DONE,
     ],
-  ])('forwards %s', async (_, kind, session, answer) => {
-    const leader = new FakeNode(() => answer)
+  ])('forwards %s', async (_, kind, session, response) => {
+    const leader = new FakeNode(() => response)
     const { address } = await serve(leader)
-    expect(await ask(forwarder(new FakeNode(() => redirect(address))), { kind, session })).toEqual(answer)
+    expect(await ask(forwarder(new FakeNode(() => redirect(address))), { kind, session })).toEqual(response)
     expect(leader.asked[0]?.request).toMatchObject({ kind, session })
   })
 
@@ -166,12 +166,12 @@ describe('a node that forwards requests', () => {
     const leader = new FakeNode(() => null)
     const { address } = await serve(leader)
     const by = forwarder(new FakeNode(() => redirect(address)))
-    const answer = new Promise((resolve) => {
+    const response = new Promise((resolve) => {
       by.forward({ ...REQUEST, deadlineMs: performance.now() + TIMEOUT_MS }, (...given) => resolve(given))
     })
     await waitForRequests(leader, 1)
     leader.asked[0]?.respond(DONE, whole)
-    expect(await answer).toEqual([DONE, Buffer.from(whole)])
+    expect(await response).toEqual([DONE, Buffer.from(whole)])
   })
 
   it('answers locally when it can', async () => {
@@ -193,8 +193,8 @@ describe('a node that forwards requests', () => {
   it('stops following a redirect loop', async () => {
     const nodes = [new FakeNode(() => null), new FakeNode(() => null)] as const
     const [one, other] = [await serve(nodes[0]), await serve(nodes[1])]
-    nodes[0].answer = () => redirect(other.address)
-    nodes[1].answer = () => redirect(one.address)
+    nodes[0].respond = () => redirect(other.address)
+    nodes[1].respond = () => redirect(one.address)
     expect(await ask(forwarder(new FakeNode(() => redirect(one.address))))).toEqual(redirect(null))
     expect(nodes[0].asked.length + nodes[1].asked.length).toBe(3)
   })
@@ -202,10 +202,10 @@ describe('a node that forwards requests', () => {
   it('reports that a request may have been executed if the leader dies after it was sent', async () => {
     const leader = new FakeNode(() => null)
     const served = await serve(leader)
-    const answer = ask(forwarder(new FakeNode(() => redirect(served.address))))
+    const response = ask(forwarder(new FakeNode(() => redirect(served.address))))
     await waitForRequests(leader, 1)
     served.stop()
-    expect(await answer).toEqual(redirect(null, true))
+    expect(await response).toEqual(redirect(null, true))
   })
 
   it('reports that a request was not executed if the leader is unreachable', async () => {
@@ -218,10 +218,10 @@ describe('a node that forwards requests', () => {
     const silent = new FakeNode(() => null)
     const { address } = await serve(silent)
     const follower = new FakeNode(() => redirect(address))
-    const answer = ask(forwarder(follower))
+    const response = ask(forwarder(follower))
     await waitForRequests(silent, 1)
     follower.leader = { address: '127.0.0.1:1' }
-    expect(await answer).toEqual(redirect(null, true))
+    expect(await response).toEqual(redirect(null, true))
   })
 
   it('times out if the leader never responds', async () => {
@@ -229,8 +229,8 @@ describe('a node that forwards requests', () => {
     const { address } = await serve(silent)
     const follower = new FakeNode(() => redirect(address))
     follower.leader = { address }
-    const answer = await ask(forwarder(follower), { deadlineMs: performance.now() + 50 })
-    expect(answer).toMatchObject({ type: 'failed', code: 'timeout', outcome: 'unknown' })
+    const response = await ask(forwarder(follower), { deadlineMs: performance.now() + 50 })
+    expect(response).toMatchObject({ type: 'failed', code: 'timeout', outcome: 'unknown' })
   })
 
   it('rejects requests beyond its limit on pending requests', async () => {
@@ -242,7 +242,7 @@ describe('a node that forwards requests', () => {
     await waitForRequests(silent, LIMITS.forwardedRequestsMax)
     for (const { respond } of silent.asked.splice(0)) respond(DONE)
     expect(new Set((await Promise.all(held)).map(({ type }) => type))).toEqual(new Set(['committed']))
-    silent.answer = () => DONE
+    silent.respond = () => DONE
     expect(await ask(by)).toEqual(DONE)
   })
 
@@ -250,28 +250,28 @@ describe('a node that forwards requests', () => {
     const leader = new FakeNode(() => null)
     const { address } = await serve(leader)
     const follower = new FakeNode(() => redirect(address))
-    const answers: Response[] = []
+    const responses: Response[] = []
     const request = { ...REQUEST, deadlineMs: performance.now() + TIMEOUT_MS }
-    forwarder(follower).forward(request, (response) => answers.push(response))
+    forwarder(follower).forward(request, (response) => responses.push(response))
     await waitForRequests(leader, 1)
     follower.passed.get(request)?.(DONE)
-    expect(answers).toEqual([DONE])
+    expect(responses).toEqual([DONE])
     // The client already has its result, so the follower must discard the leader's late reply. `follower.passed`
     // becomes empty once that reply has been handled.
     leader.asked[0]?.respond(DONE)
     await expect.poll(() => follower.passed.size, { interval: 5, timeout: TIMEOUT_MS }).toBe(0)
-    expect(answers).toHaveLength(1)
+    expect(responses).toHaveLength(1)
   })
 
   it('waits for forwarded requests before closing', async () => {
     const leader = new FakeNode(() => null)
     const { address } = await serve(leader)
     const by = forwarder(new FakeNode(() => redirect(address)))
-    const answer = ask(by)
+    const response = ask(by)
     await waitForRequests(leader, 1)
     const closed = by.close()
     leader.asked[0]?.respond(DONE)
-    expect(await answer).toEqual(DONE)
+    expect(await response).toEqual(DONE)
     await closed
   })
 })

@@ -124,8 +124,8 @@ export class Forwarder implements RequestForwarder {
     this.#bytes += pending.bytes
     this.#timer ??= setInterval(() => this.#checkPending(), CHECK_INTERVAL_MS)
     pending.release = this.#node.watchForwarded(pending.request, (response, encoded) => {
-      if (pending.isAnswered) return
-      pending.isAnswered = true
+      if (pending.hasResponse) return
+      pending.hasResponse = true
       pending.respond(response, encoded)
     })
   }
@@ -139,8 +139,8 @@ export class Forwarder implements RequestForwarder {
     const stream: LeaderStream = new LeaderStream(
       connection,
       {
-        answered: (pending, response, encoded) => {
-          if (!pending.isAnswered) this.#handleResponse(pending, response, address, encoded)
+        responded: (pending, response, encoded) => {
+          if (!pending.hasResponse) this.#handleResponse(pending, response, address, encoded)
           this.#settled(pending)
         },
         ended: (sent, unsent) => {
@@ -164,7 +164,7 @@ export class Forwarder implements RequestForwarder {
   }
 
   #lost(pending: PendingRequest, proposed: boolean): void {
-    if (!pending.isAnswered) pending.respond(retryResponse(proposed))
+    if (!pending.hasResponse) pending.respond(retryResponse(proposed))
     this.#settled(pending)
   }
 
@@ -189,8 +189,8 @@ export class Forwarder implements RequestForwarder {
     const staleStreams = new Set<LeaderStream>()
     for (const [address, stream] of [...this.#streams]) {
       for (const pending of [...stream.waiting]) {
-        if (pending.isAnswered || pending.request.deadlineMs + DEADLINE_GRACE_MS > nowMs) continue
-        pending.isAnswered = true
+        if (pending.hasResponse || pending.request.deadlineMs + DEADLINE_GRACE_MS > nowMs) continue
+        pending.hasResponse = true
         pending.respond(failed('timeout', 'The leader did not answer within the deadline.', 'unknown'))
       }
       if (leader === null || leader.address === address) continue

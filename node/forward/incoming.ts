@@ -1,13 +1,13 @@
 import { type handleBidiStreamingCall, Metadata, type Server, type ServerDuplexStream, status } from '@grpc/grpc-js'
 import { type ForwardedRequest, ForwardFrame, ForwardService } from '../../proto/gen/decree/v1/peer.ts'
-import { AnswerStream } from '../api/answer-stream.ts'
 import type { ApiHandler } from '../api/handler.ts'
+import { ResponseStream } from '../api/response-stream.ts'
 import { failed, type Request, type Response } from '../exec/requests.ts'
 import { RAW_REQUESTS, RAW_RESPONSES } from '../shared/frames.ts'
 import { LIMITS } from '../shared/limits.ts'
 import { reasonOf } from '../shared/reason.ts'
 import { peerMatchesHost } from '../tls/peer-name.ts'
-import { decodeForwarded, encodeAnswer, FORWARD_PROTOCOL_VERSION } from './codec.ts'
+import { decodeForwarded, encodeForwardedResponse, FORWARD_PROTOCOL_VERSION } from './codec.ts'
 
 type ForwardCall = ServerDuplexStream<Buffer, Buffer>
 
@@ -29,14 +29,14 @@ export function serveForwarded(
   handler: ApiHandler,
   addressOfMember: ((id: string) => string | undefined) | null = null,
 ): { close(): void } {
-  const streams = new Set<AnswerStream>()
+  const streams = new Set<ResponseStream>()
   let isClosed = false
   const pass: handleBidiStreamingCall<Buffer, Buffer> = (call) => {
     if (isClosed || handler.stopping) {
       call.emit('error', { code: status.UNAVAILABLE, details: 'This node is stopping.' })
       return
     }
-    const stream: AnswerStream = serveForwardStream(call, handler, addressOfMember, () => streams.delete(stream))
+    const stream: ResponseStream = serveForwardStream(call, handler, addressOfMember, () => streams.delete(stream))
     streams.add(stream)
   }
   // Bypass gRPC's serialization and handle raw frames, because this module needs to know their encoded sizes.
@@ -55,7 +55,7 @@ function serveForwardStream(
   handler: ApiHandler,
   addressOfMember: ((id: string) => string | undefined) | null,
   ended: () => void,
-): AnswerStream {
+): ResponseStream {
   /** The sender's member id. Empty until the id has been verified against the sender's certificate. */
   let proved = ''
   const isProved = (node: string): boolean => {
@@ -65,50 +65,50 @@ function serveForwardStream(
     return node === proved
   }
   let isGreeted = false
-  const answers: AnswerStream = new AnswerStream(call, LIMITS.peerFrameBytesMax, {
-    encode: encodeAnswer,
+  const responses: ResponseStream = new ResponseStream(call, LIMITS.peerFrameBytesMax, {
+    encode: encodeForwardedResponse,
     drained: () => {
-      if (call.isPaused() && answers.bytes <= LIMITS.clientBufferBytesMax / 2) call.resume()
+      if (call.isPaused() && responses.bytes <= LIMITS.clientBufferBytesMax / 2) call.resume()
     },
     hasUnread: () => false,
     ended,
   })
   const submit = (wire: ForwardedRequest): void => {
     const { id } = wire
-    if (answers.isClosing || handler.stopping) return answers.send(id, REDIRECT)
-    if (answers.inFlight >= LIMITS.forwardedRequestsMax) {
+    if (responses.isClosing || handler.stopping) return responses.send(id, REDIRECT)
+    if (responses.inFlight >= LIMITS.forwardedRequestsMax) {
       const why = `More than ${LIMITS.forwardedRequestsMax} requests are in progress.`
-      return answers.send(id, failed('overloaded', why))
+      return responses.send(id, failed('overloaded', why))
     }
     let request: Request
     try {
       request = decodeForwarded(wire, handler.nowMs())
     } catch (error) {
-      return answers.send(id, failed('protocol_error', reasonOf(error)))
+      return responses.send(id, failed('protocol_error', reasonOf(error)))
     }
     const { backing } = request
     const isBacked = backing === undefined || isProved(backing.node)
-    handler.submit(isBacked ? request : { ...request, backing: undefined }, answers.expect(id))
+    handler.submit(isBacked ? request : { ...request, backing: undefined }, responses.expect(id))
   }
   call.on('data', (bytes: Buffer) => {
-    if (answers.isOver) return
+    if (responses.isOver) return
     let frame: ForwardFrame
     try {
       frame = ForwardFrame.decode(bytes)
     } catch (error) {
-      return answers.refuse(status.INVALID_ARGUMENT, `A frame cannot be decoded: ${reasonOf(error)}.`)
+      return responses.reject(status.INVALID_ARGUMENT, `A frame cannot be decoded: ${reasonOf(error)}.`)
     }
     if (!isGreeted) {
       if (frame.protocolVersion !== FORWARD_PROTOCOL_VERSION) {
         const spoken = `This node supports version ${FORWARD_PROTOCOL_VERSION} of the forwarding protocol`
-        return answers.refuse(status.FAILED_PRECONDITION, `${spoken}, not ${frame.protocolVersion}.`)
+        return responses.reject(status.FAILED_PRECONDITION, `${spoken}, not ${frame.protocolVersion}.`)
       }
       isGreeted = true
       call.sendMetadata(new Metadata())
     }
     for (const request of frame.requests) submit(request)
     // Apply backpressure. If the sender is not reading the responses, stop reading its requests.
-    if (answers.bytes > LIMITS.clientBufferBytesMax) call.pause()
+    if (responses.bytes > LIMITS.clientBufferBytesMax) call.pause()
   })
-  return answers
+  return responses
 }

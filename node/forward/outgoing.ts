@@ -5,7 +5,7 @@ import type { Backing } from '../core/index.ts'
 import type { Request, Respond, Response } from '../exec/requests.ts'
 import { FrameQueue } from '../shared/frames.ts'
 import { LIMITS } from '../shared/limits.ts'
-import { decodeAnswers, encodeForwarded, FORWARD_PROTOCOL_VERSION } from './codec.ts'
+import { decodeResponses, encodeForwarded, FORWARD_PROTOCOL_VERSION } from './codec.ts'
 
 /** A request to be forwarded. */
 export interface RequestToForward {
@@ -23,14 +23,14 @@ export interface PendingRequest extends RequestToForward {
    * Whether we answered the client without waiting for the leader, e.g. after a timeout. If so, the leader's response
    * is dropped.
    */
-  isAnswered: boolean
+  hasResponse: boolean
   /** Stops watching the chosen decrees for this request's result. Must be called once the request is settled. */
   release: () => void
 }
 
 export interface StreamEvents {
   /** Called with the leader's response. `encoded` is its wire form, which can be copied to a client's stream. */
-  answered(passed: PendingRequest, response: Response, encoded: Uint8Array): void
+  responded(passed: PendingRequest, response: Response, encoded: Uint8Array): void
   /**
    * Called when the stream closes. This is always the last event. Requests in `unsent` were not executed; those in
    * `sent` may have been.
@@ -106,7 +106,7 @@ export class LeaderStream {
       respond,
       hops,
       bytes: part.length,
-      isAnswered: false,
+      hasResponse: false,
       release: () => {},
     }
     this.#pending.set(this.#lastId, pending)
@@ -146,11 +146,11 @@ export class LeaderStream {
   #received(frame: Buffer): void {
     if (this.#isClosed) return
     try {
-      for (const { id, response, encoded } of decodeAnswers(frame)) {
+      for (const { id, response, encoded } of decodeResponses(frame)) {
         const passed = this.#pending.get(id)
         if (passed === undefined) continue
         this.#pending.delete(id)
-        this.#events.answered(passed, response, encoded)
+        this.#events.responded(passed, response, encoded)
       }
     } catch {
       // After an undecodable frame, the rest of the stream cannot be trusted either.

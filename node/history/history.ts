@@ -15,7 +15,7 @@ export interface HistoryHost {
   /** Returns the current time on the clock that deadlines use. */
   nowMs(): number
   /** Returns a failure if the node's data must not be read, for example during a restore. Otherwise returns null. */
-  refusal(): Failure | null
+  rejection(): Failure | null
   readonly workClock?: WorkClock | undefined
 }
 
@@ -166,8 +166,8 @@ export class History {
     if (!window.isCurrent) return 'waiting'
     const isLatest = query.revision === 0
     if (query.revision > window.revision) return futureRevision(query.revision, window.revision)
-    const refusal = progress.reader === null ? this.#host.refusal() : null
-    if (refusal !== null) return refusal
+    const rejection = progress.reader === null ? this.#host.rejection() : null
+    if (rejection !== null) return rejection
     progress.reader ??= new PageReader(this.#stateAt(query.revision || window.revision, commonPrefix(query)), query)
     const { reader } = progress
     if (reader.state.isLost) return isLatest ? 'waiting' : compacted(query.revision, window.start)

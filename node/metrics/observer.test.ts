@@ -97,9 +97,9 @@ describe('Observer', () => {
   })
 
   it('measures round trips only to members, and ignores pings sent before the process started', () => {
-    const pong = (from: string, sentAtMs: number, answer: [] | null = []): PeerMessage => ({
+    const pong = (from: string, sentAtMs: number, response: [] | null = []): PeerMessage => ({
       type: 'ping',
-      ping: { cluster: 'c', from, to: A, sentAtUs: sentAtMs * 1_000, clockMs: 0, answer },
+      ping: { cluster: 'c', from, to: A, sentAtUs: sentAtMs * 1_000, clockMs: 0, response },
     })
     observer.recordMessage(pong(B, 998), CONFIG)
     observer.recordMessage(pong(B, 998, null), CONFIG)

@@ -40,7 +40,7 @@ export class Observer {
    */
   recordMessage(message: PeerMessage, config: Config | null): void {
     if (message.type === 'core' && message.message.body.type === 'handoff') this.#predecessor = message.message.from
-    if (message.type !== 'ping' || message.ping.answer === null) return
+    if (message.type !== 'ping' || message.ping.response === null) return
     const { from, sentAtUs } = message.ping
     const peer = config?.members.find(({ id }) => id === from)
     const ms = this.#nowMs() - sentAtUs / 1_000

@@ -48,9 +48,9 @@ describe('servePages', () => {
       const text = 'There is no such page. The pages are /fine, /large, /broken.\n'
       expect(await ask(path)).toMatchObject({ status: 404, text })
     }
-    const refused = await ask('/fine', 'POST')
-    expect(refused).toMatchObject({ status: 405, text: 'Only GET and HEAD are allowed.\n' })
-    expect(refused.headers.get('allow')).toBe('GET, HEAD')
+    const rejected = await ask('/fine', 'POST')
+    expect(rejected).toMatchObject({ status: 405, text: 'Only GET and HEAD are allowed.\n' })
+    expect(rejected.headers.get('allow')).toBe('GET, HEAD')
   })
 
   it.each([

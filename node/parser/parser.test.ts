@@ -70,15 +70,15 @@ describe('Parser', () => {
   })
 
   it('does not call back after it is closed', async () => {
-    let isAnswered = false
+    let hasResponse = false
     for (const text of [large('"b"'), long('"b"')]) {
       parser.parse(jobOf(text), () => {
-        isAnswered = true
+        hasResponse = true
       })
       await parser.close()
     }
     expect(await parse(jobOf(large('"b"')))).toMatchObject({ type: 'tree' })
-    expect({ isAnswered, deaths }).toEqual({ isAnswered: false, deaths: [] })
+    expect({ hasResponse, deaths }).toEqual({ hasResponse: false, deaths: [] })
   })
 
   it('does not keep the process alive', async () => {

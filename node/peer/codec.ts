@@ -62,19 +62,19 @@ function decodeAddressed(
 ): PeerMessage {
   if (body.$case === 'ping') {
     const { sentAtUs } = body.value
-    return { type: 'ping', ping: { cluster, from, to, sentAtUs, clockMs: 0, answer: null } }
+    return { type: 'ping', ping: { cluster, from, to, sentAtUs, clockMs: 0, response: null } }
   }
   if (body.$case === 'pong') return { type: 'ping', ping: decodePong(cluster, from, to, body.value) }
   return { type: 'core', message: { cluster, from, to, body: decodeBody(body) } }
 }
 
 function encodePing(ping: PingMessage): WireBody {
-  const { sentAtUs, clockMs, answer, level = 0 } = ping
-  if (answer === null) return { $case: 'ping', value: { sentAtUs } }
+  const { sentAtUs, clockMs, response, level = 0 } = ping
+  if (response === null) return { $case: 'ping', value: { sentAtUs } }
   const value = {
     sentAtUs,
     clockMs,
-    roundTrips: [...answer],
+    roundTrips: [...response],
     shortage: ping.shortage ?? '',
     acceptedSlot: ping.acceptedSlot ?? 0,
     configVersion: ping.configVersion ?? 0,
@@ -96,7 +96,7 @@ function decodePong(cluster: string, from: NodeId, to: NodeId, pong: WirePong): 
     to,
     sentAtUs: pong.sentAtUs,
     clockMs: pong.clockMs,
-    answer: pong.roundTrips.map(decodeRoundTrip),
+    response: pong.roundTrips.map(decodeRoundTrip),
     shortage: pong.shortage.slice(0, PEER_TEXT_LENGTH_MAX),
     acceptedSlot: pong.acceptedSlot,
     configVersion: pong.configVersion,
@@ -123,7 +123,7 @@ function encodeForm(form: FormMessage): WireForm {
     pledge: form.pledge === null ? undefined : encodeConfig(form.pledge),
     formed: form.formed === null ? undefined : encodeConfig(form.formed),
     joins: form.joins,
-    refusal: form.refusal ?? '',
+    refusal: form.rejection ?? '',
     isDamaged: form.isDamaged,
   }
 }
@@ -139,7 +139,7 @@ function decodeForm(from: string, to: string | null, wire: WireForm): FormMessag
     formed: wire.formed === undefined ? null : decodeConfig(wire.formed, 'formed configuration'),
     joins: wire.joins,
     ...(wire.isDamaged === true && { isDamaged: true }),
-    ...(wire.refusal === '' ? {} : { refusal: wire.refusal.slice(0, PEER_TEXT_LENGTH_MAX) }),
+    ...(wire.refusal === '' ? {} : { rejection: wire.refusal.slice(0, PEER_TEXT_LENGTH_MAX) }),
   }
 }
 

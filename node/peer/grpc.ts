@@ -74,13 +74,13 @@ function linkTo(
   events: Pick<PeerEvents, 'unreachable' | 'misbehaved'>,
 ) {
   /** These flags suppress repeated reports of the same problem. They are reset when a stream opens. */
-  let [isLost, isRefused] = [false, false]
+  let [isLost, isRejected] = [false, false]
   let isClosed = false
   const streamFor = (traffic: Traffic): OutgoingStream =>
     outgoingStream(() => new OutgoingConnection(peer, credentials), address, traffic, {
       opened: () => {
         isLost = false
-        isRefused = false
+        isRejected = false
       },
       failed: () => {
         // If one of the two streams is still open, the peer is reachable.
@@ -89,8 +89,8 @@ function linkTo(
         events.unreachable(peer)
       },
       refused: (why) => {
-        if (isClosed || isRefused) return
-        isRefused = true
+        if (isClosed || isRejected) return
+        isRejected = true
         events.misbehaved(peer, `It refuses this node's stream: ${loggable(why)}`)
       },
     })

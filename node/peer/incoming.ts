@@ -54,7 +54,7 @@ function readStream(call: PeerCall, provesPeers: boolean, events: IncomingEvents
   let peer: PeerHello | null = null
   let hasEnded = false
 
-  const refuse = (code: status, why: string, address = ''): void => {
+  const reject = (code: status, why: string, address = ''): void => {
     hasEnded = true
     events.ended()
     // The source port changes with every connection. Strip it, so that repeated errors from one host are recognized as
@@ -66,15 +66,15 @@ function readStream(call: PeerCall, provesPeers: boolean, events: IncomingEvents
   }
 
   const greet = (hello: PeerHello | undefined): void => {
-    if (hello === undefined) return refuse(status.INVALID_ARGUMENT, 'The first frame has no hello.')
+    if (hello === undefined) return reject(status.INVALID_ARGUMENT, 'The first frame has no hello.')
     // The sender is not authenticated yet, so the address is untrusted.
     const address = isAddress(hello.address) ? hello.address : ''
     const mismatch = describeVersionMismatch(hello)
-    if (mismatch !== null) return refuse(status.FAILED_PRECONDITION, mismatch, address)
-    if (address === '') return refuse(status.INVALID_ARGUMENT, 'The hello has no address.')
+    if (mismatch !== null) return reject(status.FAILED_PRECONDITION, mismatch, address)
+    if (address === '') return reject(status.INVALID_ARGUMENT, 'The hello has no address.')
     if (provesPeers && !peerMatchesHost(call, address)) {
       const host = address.replace(/:\d+$/, '')
-      return refuse(status.PERMISSION_DENIED, `Its certificate does not name ${host}.`, address)
+      return reject(status.PERMISSION_DENIED, `Its certificate does not name ${host}.`, address)
     }
     peer = hello
     events.greeted(address)
@@ -94,13 +94,13 @@ function readStream(call: PeerCall, provesPeers: boolean, events: IncomingEvents
     if (hasEnded) return
     if (frame.length > LIMITS.peerMessageBytesMax) {
       const why = `A frame has ${frame.length} bytes; at most ${LIMITS.peerMessageBytesMax} are read.`
-      return refuse(status.RESOURCE_EXHAUSTED, why)
+      return reject(status.RESOURCE_EXHAUSTED, why)
     }
     let decoded: ReturnType<typeof decodeFrame>
     try {
       decoded = decodeFrame(frame)
     } catch (error) {
-      if (error instanceof ProtocolError) return refuse(status.INVALID_ARGUMENT, error.message)
+      if (error instanceof ProtocolError) return reject(status.INVALID_ARGUMENT, error.message)
       throw error
     }
     if (peer === null) greet(decoded.hello)

@@ -17,16 +17,16 @@ const EMPTY_REPORT = {
   level: 0,
 }
 
-const ping = (answer: { node: string; ms: number }[] | null): PeerMessage => ({
+const ping = (response: { node: string; ms: number }[] | null): PeerMessage => ({
   type: 'ping',
   ping: {
     cluster: 'c',
     from: A,
     to: B,
     sentAtUs: 123_456_789,
-    clockMs: answer === null ? 0 : 1_700_000_000_000,
-    answer,
-    ...(answer === null ? {} : EMPTY_REPORT),
+    clockMs: response === null ? 0 : 1_700_000_000_000,
+    response,
+    ...(response === null ? {} : EMPTY_REPORT),
   },
 })
 
@@ -43,22 +43,22 @@ describe('a ping', () => {
 
   it("carries the responder's out-of-space message, truncated if it is too long", () => {
     const full = (shortage: string): PeerMessage => {
-      const { type, ping: answer } = ping([]) as Extract<PeerMessage, { type: 'ping' }>
-      return { type, ping: { ...answer, shortage } }
+      const { type, ping: response } = ping([]) as Extract<PeerMessage, { type: 'ping' }>
+      return { type, ping: { ...response, shortage } }
     }
     expect(decodePeerMessage(encodePeerMessage(full('b:1 is full')))).toEqual(full('b:1 is full'))
     expect(decodePeerMessage(encodePeerMessage(full('x'.repeat(100_000))))).toEqual(full('x'.repeat(500)))
   })
 
   it("carries the responder's accepted slot and configuration version", () => {
-    const { type, ping: answer } = ping([]) as Extract<PeerMessage, { type: 'ping' }>
-    const original: PeerMessage = { type, ping: { ...answer, acceptedSlot: 7, configVersion: 1 } }
+    const { type, ping: response } = ping([]) as Extract<PeerMessage, { type: 'ping' }>
+    const original: PeerMessage = { type, ping: { ...response, acceptedSlot: 7, configVersion: 1 } }
     expect(decodePeerMessage(encodePeerMessage(original))).toEqual(original)
   })
 
   it("carries the responder's feature level, including to and from older versions", () => {
-    const { type, ping: answer } = ping([]) as Extract<PeerMessage, { type: 'ping' }>
-    const original: PeerMessage = { type, ping: { ...answer, level: 3 } }
+    const { type, ping: response } = ping([]) as Extract<PeerMessage, { type: 'ping' }>
+    const original: PeerMessage = { type, ping: { ...response, level: 3 } }
     const wire = encodePeerMessage(original)
     expect(decodePeerMessage(wire)).toEqual(original)
     // Old versions have no `level` field. They announce their features with two flags, so we must still send and
@@ -68,15 +68,15 @@ describe('a ping', () => {
     expect(body.value).toMatchObject({ expires: true, tokens: true })
     const from = (fields: { expires: boolean; tokens: boolean }) =>
       decodePeerMessage({ ...wire, body: { $case: 'pong', value: { ...body.value, level: 0, ...fields } } })
-    expect(from({ expires: true, tokens: true })).toEqual({ type, ping: { ...answer, level: 1 } })
-    expect(from({ expires: false, tokens: false })).toEqual({ type, ping: answer })
+    expect(from({ expires: true, tokens: true })).toEqual({ type, ping: { ...response, level: 1 } })
+    expect(from({ expires: false, tokens: false })).toEqual({ type, ping: response })
   })
 
   it.each([
     ['an invalid node id', [{ node: 'x', ms: 1 }]],
     ['a round-trip time of NaN', [{ node: B, ms: Number.NaN }]],
     ['a negative round-trip time', [{ node: B, ms: -1 }]],
-  ])('is rejected if it contains %s', (_, answer) => {
-    expect(() => decodePeerMessage(encodePeerMessage(ping(answer)))).toThrow(ProtocolError)
+  ])('is rejected if it contains %s', (_, response) => {
+    expect(() => decodePeerMessage(encodePeerMessage(ping(response)))).toThrow(ProtocolError)
   })
 })

@@ -6,7 +6,7 @@ export interface FormMessage extends FormAnnouncement {
   /** Null while the receiver's id is unknown. */
   readonly to: NodeId | null
   /** Why the receiver cannot join the cluster yet. Set only when a join request is rejected. */
-  readonly refusal?: string
+  readonly rejection?: string
   /** Set in a reply if the sender has unrepaired damage. */
   readonly isDamaged?: true
 }
@@ -29,7 +29,7 @@ export interface PingMessage extends PeerReport {
    */
   readonly clockMs: number
   /** The responder's round-trip times to its own peers. Null in a request. */
-  readonly answer: readonly { readonly node: NodeId; readonly ms: number }[] | null
+  readonly response: readonly { readonly node: NodeId; readonly ms: number }[] | null
 }
 
 export type PeerMessage =

@@ -1,4 +1,4 @@
-import { PostgresRefusal } from './failures.ts'
+import { PostgresRejection } from './failures.ts'
 
 /**
  * Detects a connection string that lists several hosts, by matching a comma in the host part or in the `host`
@@ -8,18 +8,18 @@ const SEVERAL_HOSTS = /^\w+:\/\/([^/?]*@)?(?![^/?]*@)[^/?]*,|[?&]host=[^&]*(,|%2
 
 /**
  * Returns the URL's address without the user name and password, so that it is safe to show in messages. Throws a
- * `PostgresRefusal` if the URL is invalid.
+ * `PostgresRejection` if the URL is invalid.
  */
 export function addressIn(text: string): string {
   if (SEVERAL_HOSTS.test(text)) {
-    throw new PostgresRefusal(
+    throw new PostgresRejection(
       'invalid_argument',
       'The PostgreSQL URL must name one host: a proxy, or an address that follows the primary server.',
     )
   }
   const url = URL.canParse(text) ? new URL(text) : null
   if (url === null || !/^postgres(ql)?:$/.test(url.protocol)) {
-    throw new PostgresRefusal(
+    throw new PostgresRejection(
       'invalid_argument',
       'This is not the address of a PostgreSQL server. It should look like postgres://user:password@host:5432/database.',
     )

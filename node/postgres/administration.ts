@@ -54,11 +54,11 @@ export function modulesTask(request: ModuleRequest, caller: Caller | undefined, 
 }
 
 /**
- * Creates a task that restores a backup chunk by calling the executor's `restoreChunk`. If `piece` is null, the task
+ * Creates a task that restores a backup chunk by calling the executor's `restoreChunk`. If `chunk` is null, the task
  * undoes an unfinished restore instead.
  */
-export function restoreTask(piece: RestoreChunk | null, respond: Respond): Task {
-  const keys = piece === null ? [] : keysIn(piece)
+export function restoreTask(chunk: RestoreChunk | null, respond: Respond): Task {
+  const keys = chunk === null ? [] : keysIn(chunk)
   return {
     // Always prefetch the backup's access tokens, which the task reads after modifying the batch. Reading a key that
     // has not been fetched restarts the task, and a restart is unsafe at that point.
@@ -66,8 +66,8 @@ export function restoreTask(piece: RestoreChunk | null, respond: Respond): Task 
     restores: true,
     needsTypes: keys.includes(TYPES_KEY),
     change: (leaderState, outdated) => {
-      if (piece === null) undoRestore(leaderState, respond, contextOf(leaderState))
-      else restoreChunk(leaderState, piece, respond, contextOf(leaderState, outdated))
+      if (chunk === null) undoRestore(leaderState, respond, contextOf(leaderState))
+      else restoreChunk(leaderState, chunk, respond, contextOf(leaderState, outdated))
     },
     deadlineMs: performance.now() + TASK_TIMEOUT_MS,
     failed: (why) => respond(failed('overloaded', `Database error: ${why}.`, 'unknown')),

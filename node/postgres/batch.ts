@@ -32,7 +32,7 @@ import type { Statement } from './statements.ts'
 /** The outcome of a committed batch. */
 export interface BatchResult {
   /** Responses that are now safe to send. */
-  readonly answers: readonly HeldResponse[]
+  readonly responses: readonly HeldResponse[]
   /** Requests that did not fit into the batch. They had no effect. */
   readonly left: readonly Work[]
   /** Requests whose stored program still needs parsing. They had no effect, and must be retried once it is parsed. */
@@ -185,13 +185,13 @@ class Batch {
     leaderState.established = true
     const left = await this.#execute(leaderState, works, tasks)
     if (!this.#commitsEarly) await this.#writeAndCommit(leaderState)
-    const answers = [
-      ...leaderState.layers.building.answers,
+    const responses = [
+      ...leaderState.layers.building.responses,
       ...leaderState.reads.takeAll(),
       ...this.#immediateResponses,
     ]
     return {
-      answers,
+      responses,
       left,
       unparsed: this.#unparsed,
       tokens: leaderState.tokens,
@@ -277,14 +277,14 @@ class Batch {
   }
 
   #context(): ExecutionContext {
-    const answer = (respond: Respond, response: Response): void =>
+    const deliver = (respond: Respond, response: Response): void =>
       void this.#immediateResponses.push({ respond, response })
     return {
       options: { ...EXECUTOR_OPTIONS, audit: this.#options.audit },
       stored: this.#options.stored,
       logRedacted: this.#options.logRedacted,
-      answer,
-      answerRead: answer,
+      respond: deliver,
+      respondToRead: deliver,
       timeMs: (lastMs) => lastMs,
       uuid: () => this.#ids.next(),
       shortage: null,

@@ -1,6 +1,6 @@
 import { setTimeout as pause } from 'node:timers/promises'
 import type { Client } from 'pg'
-import { ConnectionLost, describeDatabaseError, failureKindOf, PostgresRefusal, sqlStateOf } from './failures.ts'
+import { ConnectionLost, describeDatabaseError, failureKindOf, PostgresRejection, sqlStateOf } from './failures.ts'
 import { type Statement, type Statements, storeIdOf } from './statements.ts'
 
 export type Row = Readonly<Record<string, unknown>>
@@ -109,7 +109,7 @@ export function wrapClient(
         throw new ConnectionLost(`${data.address} no longer accepts writes`)
       }
       if (storeIdOf(store) === data.store) return
-      throw new PostgresRefusal('closed', `${data.address} now contains a different store. Reconnect to use it.`)
+      throw new PostgresRejection('closed', `${data.address} now contains a different store. Reconnect to use it.`)
     },
     /**
      * Sends an empty query if the connection has been idle for `IDLE_MS_MAX`. The connection has no keep-alive timer,

@@ -8,7 +8,7 @@ import {
   describeDatabaseError,
   failureKindOf,
   isTlsError,
-  PostgresRefusal,
+  PostgresRejection,
   sqlStateOf,
 } from './failures.ts'
 import { Horizons } from './horizons.ts'
@@ -79,7 +79,7 @@ export class Connector {
   #server: ServerState = { isLost: false, isRaised: false }
 
   /**
-   * Creates a connector. Throws a `PostgresRefusal` if the URL is invalid or the PostgreSQL driver is not installed.
+   * Creates a connector. Throws a `PostgresRejection` if the URL is invalid or the PostgreSQL driver is not installed.
    */
   static async at(options: ConnectorOptions): Promise<Connector> {
     const address = addressIn(options.url)
@@ -120,7 +120,7 @@ export class Connector {
    * Connects and checks that the server is usable. The first connection also creates any missing tables. If `mayWrite`
    * is set, a read-only server is rejected. `connectMs` is the connection timeout.
    *
-   * Throws a `PostgresRefusal` if the server cannot be used. Throws `ConnectionLost` if the connection breaks during
+   * Throws a `PostgresRejection` if the server cannot be used. Throws `ConnectionLost` if the connection breaks during
    * the checks.
    */
   async connect(mayWrite: boolean, connectMs = CONNECT_MS_MAX): Promise<Connection> {
@@ -131,7 +131,7 @@ export class Connector {
       client = this.#newClient(connectMs)
       await client.connect()
     } catch (error) {
-      throw this.#refusalToConnect(error)
+      throw this.#rejectionToConnect(error)
     }
     try {
       const connection = await this.#initializeConnection(client, server, mayWrite)
@@ -139,7 +139,7 @@ export class Connector {
       return connection
     } catch (error) {
       await client.end()
-      throw error instanceof PostgresRefusal || error instanceof ConnectionLost ? error : this.#refusalOf(error)
+      throw error instanceof PostgresRejection || error instanceof ConnectionLost ? error : this.#rejectionOf(error)
     }
   }
 
@@ -200,7 +200,7 @@ export class Connector {
     const [table] = await run(distributed)
     if (table === undefined) return
     const remedy = `Run undistribute_table('${table.name}'), or use schema-based sharding`
-    throw this.#refusal(
+    throw this.#rejection(
       'invalid_argument',
       ` distributes ${table.name} with Citus, which is not serializable. ${remedy}.`,
     )
@@ -219,18 +219,18 @@ export class Connector {
       current_setting('synchronous_commit') AS commit, current_setting('fsync') AS fsync, pg_backend_pid() AS pid`)
     const { version, standby, reading, commit, fsync, pid } = rows[0] ?? {}
     if (version < VERSION_MIN) {
-      throw this.#refusal('version_mismatch', ' is older than PostgreSQL 13. Use a newer one.')
+      throw this.#rejection('version_mismatch', ' is older than PostgreSQL 13. Use a newer one.')
     }
-    if (standby === true) throw this.#refusal('unreachable', ' is a standby server. Connect to the primary server.')
+    if (standby === true) throw this.#rejection('unreachable', ' is a standby server. Connect to the primary server.')
     if (reading === 'on' && mayWrite) {
       const why = 'default_transaction_read_only is on. Turn it off for this user'
-      throw this.#refusal('invalid_argument', ` does not accept writes: ${why}.`)
+      throw this.#rejection('invalid_argument', ` does not accept writes: ${why}.`)
     }
     // A connection pooler reports a fake process id in the handshake, so a mismatch with the real id reveals a pooler.
     const reportedPid = (client as Client & { readonly processID: number | null }).processID
     if (this.#store === null && pid !== reportedPid && (await this.#isShared(client))) {
       const remedy = 'Set its pool_mode to session'
-      throw this.#refusal('invalid_argument', ` is a pooler that shares its connections between clients. ${remedy}.`)
+      throw this.#rejection('invalid_argument', ` is a pooler that shares its connections between clients. ${remedy}.`)
     }
     // Force synchronous commits, because a transaction must be durable before it is acknowledged.
     if (commit === 'off') await client.query('SET synchronous_commit = on')
@@ -275,7 +275,7 @@ export class Connector {
       }
       // Do not silently recreate tables that have disappeared.
       if (this.#store !== null) {
-        throw new PostgresRefusal('closed', `The tables in ${this.address} are gone. Restore them, or reconnect.`)
+        throw new PostgresRejection('closed', `The tables in ${this.address} are gone. Restore them, or reconnect.`)
       }
       try {
         for (const text of statements.create) await connection.run({ text, query_timeout: SCHEMA_CHANGE_MS_MAX })
@@ -290,44 +290,44 @@ export class Connector {
 
   #checkFormat({ format, store }: Readonly<Record<string, unknown>>): string {
     if (Number(format) <= LATEST.postgres) return storeIdOf(store)
-    throw new PostgresRefusal(
+    throw new PostgresRejection(
       'version_mismatch',
       `The tables in ${this.address} have the format ${format}, and this server supports formats up to ${LATEST.postgres}. Use a newer version.`,
     )
   }
 
-  /** Creates a `PostgresRefusal` whose message is the server's address followed by `what`. */
-  #refusal(code: PostgresRefusal['code'], what: string, cause?: unknown): PostgresRefusal {
-    return new PostgresRefusal(code, `${this.address}${what}`, cause)
+  /** Creates a `PostgresRejection` whose message is the server's address followed by `what`. */
+  #rejection(code: PostgresRejection['code'], what: string, cause?: unknown): PostgresRejection {
+    return new PostgresRejection(code, `${this.address}${what}`, cause)
   }
 
-  #refusalToConnect(error: unknown): PostgresRefusal {
+  #rejectionToConnect(error: unknown): PostgresRejection {
     const state = sqlStateOf(error)
     const why = describeDatabaseError(error)
-    const refusal = (code: PostgresRefusal['code'], what: string) => this.#refusal(code, what, error)
+    const rejection = (code: PostgresRejection['code'], what: string) => this.#rejection(code, what, error)
     if (state?.startsWith('28') === true || /password/i.test(why)) {
-      return refusal('not_allowed', ` rejected the user: ${why}. Check the URL.`)
+      return rejection('not_allowed', ` rejected the user: ${why}. Check the URL.`)
     }
-    if (state === '3D000') return refusal('invalid_argument', `: ${why}. Create it first.`)
-    if (state === INSUFFICIENT_PRIVILEGE) return refusal('not_allowed', `: ${why}. Grant the user CONNECT on it.`)
+    if (state === '3D000') return rejection('invalid_argument', `: ${why}. Create it first.`)
+    if (state === INSUFFICIENT_PRIVILEGE) return rejection('not_allowed', `: ${why}. Grant the user CONNECT on it.`)
     if (isTlsError(error)) {
       const remedy = 'Correct the certificates, or sslmode and sslrootcert in the URL'
-      return refusal('not_allowed', ` cannot be reached over TLS: ${why}. ${remedy}.`)
+      return rejection('not_allowed', ` cannot be reached over TLS: ${why}. ${remedy}.`)
     }
     if (state !== null && failureKindOf(error) === 'failed') {
-      return refusal('invalid_argument', ` refuses the connection: ${why}.`)
+      return rejection('invalid_argument', ` refuses the connection: ${why}.`)
     }
-    return refusal('unreachable', ` cannot be reached: ${why}.`)
+    return rejection('unreachable', ` cannot be reached: ${why}.`)
   }
 
-  #refusalOf(error: unknown): PostgresRefusal {
+  #rejectionOf(error: unknown): PostgresRejection {
     const why = describeDatabaseError(error)
     if (sqlStateOf(error) === INSUFFICIENT_PRIVILEGE) {
       const remedy = `Let the user create the schema ${JSON.stringify(this.#schema)} and use its tables`
-      return this.#refusal('not_allowed', `: ${why}. ${remedy}.`, error)
+      return this.#rejection('not_allowed', `: ${why}. ${remedy}.`, error)
     }
     const code = sqlStateOf(error) !== null && failureKindOf(error) === 'failed' ? 'internal' : 'unreachable'
-    return this.#refusal(code, ` cannot be used: ${why}.`, error)
+    return this.#rejection(code, ` cannot be used: ${why}.`, error)
   }
 }
 
@@ -347,6 +347,6 @@ async function loadClient(): Promise<typeof Client> {
     // Keep the package name as a string literal, so that bundlers can find and include the package.
     return (await import('pg')).Client
   } catch (error) {
-    throw new PostgresRefusal('invalid_argument', 'PostgreSQL needs the package pg: run npm install pg.', error)
+    throw new PostgresRejection('invalid_argument', 'PostgreSQL needs the package pg: run npm install pg.', error)
   }
 }

@@ -99,7 +99,7 @@ export class PostgresEngine implements ApiHandler, AdminHandler, Gatekeeper {
   #stopped: Promise<void> | null = null
 
   /**
-   * Connects, and creates the tables if they are missing. Throws a `PostgresRefusal` if the database cannot be used.
+   * Connects, and creates the tables if they are missing. Throws a `PostgresRejection` if the database cannot be used.
    */
   static async open(options: EngineOptions): Promise<PostgresEngine> {
     const connector = await Connector.at(options)
@@ -120,8 +120,8 @@ export class PostgresEngine implements ApiHandler, AdminHandler, Gatekeeper {
     this.#parser = new Parser(onError)
     const compiler = new Compiler(new ProgramCache(programCacheBytes))
     this.#preparation = new Preparation(compiler, this.#room, {
-      answer: (respond, response) => this.#answer({ respond, response }),
-      refuse: (respond) => this.#rejectOverloaded(respond),
+      respond: (respond, response) => this.#respond({ respond, response }),
+      reject: (respond) => this.#rejectOverloaded(respond),
       parse: (job) => this.#parser.parse(job, (outcome) => this.#onParsed(outcome)),
     })
     const host: LaneHost = {
@@ -130,7 +130,7 @@ export class PostgresEngine implements ApiHandler, AdminHandler, Gatekeeper {
       audit: options.audit,
       logRedacted: (failure) => options.logRedacted?.(failure),
       room: this.#room,
-      answer: (answer) => this.#answer(answer),
+      respond: (response) => this.#respond(response),
       committed: (done) => this.#onCommitted(done),
       onNeedsWrite: (works) => {
         for (const work of works) {
@@ -161,10 +161,10 @@ export class PostgresEngine implements ApiHandler, AdminHandler, Gatekeeper {
     return performance.now()
   }
 
-  submit(submitted: Request, answer: Respond): void {
+  submit(submitted: Request, response: Respond): void {
     const request = withScopedSession(submitted)
     const { kind } = request
-    const respond = kind.type === 'program' && kind.text === '' ? this.#withSubmissionRevision(answer) : answer
+    const respond = kind.type === 'program' && kind.text === '' ? this.#withSubmissionRevision(response) : response
     const work = this.#preparation.prepare(request, respond)
     if (work !== null) this.#accept(work)
   }
@@ -191,10 +191,10 @@ export class PostgresEngine implements ApiHandler, AdminHandler, Gatekeeper {
   }
 
   /** Restores a chunk of a backup, or undoes a restore. */
-  restore({ undo, ...piece }: RestoreRequest): Promise<RestoreResponse> {
+  restore({ undo, ...chunk }: RestoreRequest): Promise<RestoreResponse> {
     return new Promise((resolve) => {
       const respond: Respond = (response) => resolve({ leader: '', ...restoreResponse(response) })
-      this.#writes.do(restoreTask(undo ? null : piece, respond))
+      this.#writes.do(restoreTask(undo ? null : chunk, respond))
     })
   }
 
@@ -273,7 +273,7 @@ export class PostgresEngine implements ApiHandler, AdminHandler, Gatekeeper {
   async #stop(): Promise<void> {
     this.#isStopping = true
     clearInterval(this.#timer)
-    for (const { respond } of this.#preparation.takeAll()) this.#answer({ respond, response: PARSER_EXITED })
+    for (const { respond } of this.#preparation.takeAll()) this.#respond({ respond, response: PARSER_EXITED })
     await Promise.all([
       this.#writes.close(),
       this.#reads.close(),
@@ -318,26 +318,26 @@ export class PostgresEngine implements ApiHandler, AdminHandler, Gatekeeper {
     this.#writes.tick()
     this.#reads.tick()
     for (const { respond } of this.#preparation.takeExpired(this.nowMs()))
-      this.#answer({ respond, response: PARSER_EXITED })
+      this.#respond({ respond, response: PARSER_EXITED })
     this.#sweeper.tick()
     this.watches.tick(this.nowMs())
   }
 
-  #onCommitted({ answers, unparsed, tokens, hasWritten }: BatchResult): void {
+  #onCommitted({ responses, unparsed, tokens, hasWritten }: BatchResult): void {
     this.#tokens = tokens
-    for (const answer of answers) this.#answer(answer)
+    for (const response of responses) this.#respond(response)
     for (const [work, { text, job }] of unparsed) {
-      if (this.#isStopping) this.#answer({ respond: work.respond, response: PARSER_EXITED })
+      if (this.#isStopping) this.#respond({ respond: work.respond, response: PARSER_EXITED })
       else this.#preparation.park(work, text, job)
     }
     if (hasWritten) this.watches.wrote()
   }
 
   #rejectOverloaded(respond: Respond): void {
-    this.#answer({ respond, response: overloadedFailure('too many requests are waiting', 0) })
+    this.#respond({ respond, response: overloadedFailure('too many requests are waiting', 0) })
   }
 
-  #answer({ respond, response, encoded }: HeldResponse): void {
+  #respond({ respond, response, encoded }: HeldResponse): void {
     if (response.type === 'committed') this.#revision = Math.max(this.#revision, response.revision)
     try {
       respond(response, encoded)

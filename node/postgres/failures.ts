@@ -5,8 +5,8 @@ import { reasonOf } from '../shared/reason.ts'
  * Thrown when a database cannot be used as a store. The message explains how to fix the problem, and never contains a
  * password.
  */
-export class PostgresRefusal extends Error {
-  override readonly name = 'PostgresRefusal'
+export class PostgresRejection extends Error {
+  override readonly name = 'PostgresRejection'
   readonly code: ErrorCode
 
   constructor(code: ErrorCode, message: string, cause?: unknown) {
@@ -54,7 +54,7 @@ const CONNECTION_LOST_CODES: readonly string[] = ['08', '57P', '53300', '25P03',
 
 export function failureKindOf(error: unknown): FailureKind {
   if (error instanceof ConnectionLost) return 'lost'
-  if (error instanceof PostgresRefusal) return error.code === 'unreachable' ? 'lost' : 'failed'
+  if (error instanceof PostgresRejection) return error.code === 'unreachable' ? 'lost' : 'failed'
   const code = sqlStateOf(error)
   // An error without an SQLSTATE code indicates a bug in Decree.
   if (code === null) return 'failed'

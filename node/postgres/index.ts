@@ -1,3 +1,3 @@
 export { InProcessServer } from '../api/index.ts'
 export { type EngineOptions, PostgresEngine } from './engine.ts'
-export { PostgresRefusal } from './failures.ts'
+export { PostgresRejection } from './failures.ts'

@@ -21,14 +21,14 @@ import {
 import type { Connection } from './connection.ts'
 import type { Connector } from './connector.ts'
 import { Contention } from './contention.ts'
-import { describeDatabaseError, failureKindOf, PostgresRefusal } from './failures.ts'
+import { describeDatabaseError, failureKindOf, PostgresRejection } from './failures.ts'
 import { lazyConnection } from './lazy-connection.ts'
 import { batchMaxOf } from './statements.ts'
 
 export interface LaneHost extends Pick<BatchOptions, 'stored' | 'logRedacted' | 'audit'> {
   readonly connector: Connector
   readonly room: WaitingRoom
-  answer(answer: HeldResponse): void
+  respond(response: HeldResponse): void
   committed(done: BatchResult): void
   /** Called when a read-only lane finds that a batch needs to write. The host moves the requests to the write lane. */
   onNeedsWrite(works: readonly Work[]): void
@@ -155,7 +155,7 @@ export function openLane(
    * the parts are retried separately.
    */
   const fail = async ({ works, tasks, mayBeCommitted }: Attempt, error: unknown): Promise<void> => {
-    if (works.length + tasks.length > 1 && !(error instanceof PostgresRefusal)) {
+    if (works.length + tasks.length > 1 && !(error instanceof PostgresRejection)) {
       const half = Math.ceil(works.length / 2)
       await settle({ works: works.slice(0, half), tasks: [], mayBeCommitted })
       await settle({ works: works.slice(half), tasks: [], mayBeCommitted })
@@ -165,7 +165,7 @@ export function openLane(
     host.onError(error)
     const failure = failed('internal', `the database reported an error: ${reason}`)
     const response: Response = mayBeCommitted ? { ...failure, outcome: 'unknown' } : failure
-    for (const { respond } of works) host.answer({ respond, response })
+    for (const { respond } of works) host.respond({ respond, response })
     for (const task of tasks) task.failed(reason)
   }
 
@@ -179,7 +179,7 @@ export function openLane(
     const nowMs = performance.now() + (isRetry ? RESPONSE_MARGIN_MS : 0)
     const isLate = ({ deadlineMs }: { readonly deadlineMs: number }) => deadlineMs < nowMs || (isRetry && isClosed)
     for (const { request, respond } of works) {
-      if (isLate(request)) host.answer({ respond, response: mayBeCommitted ? RETRY_RESPONSE : timeout() })
+      if (isLate(request)) host.respond({ respond, response: mayBeCommitted ? RETRY_RESPONSE : timeout() })
     }
     for (const task of tasks) if (isLate(task)) task.failed(reason)
     return {
@@ -222,7 +222,7 @@ export function openLane(
      */
     tick: (): void => {
       lazy.keepAlive()
-      for (const { respond } of queue.takeExpired(performance.now())) host.answer({ respond, response: timeout() })
+      for (const { respond } of queue.takeExpired(performance.now())) host.respond({ respond, response: timeout() })
     },
     /** Waits until all requests have been answered, then closes the connection. */
     close: async (): Promise<void> => {

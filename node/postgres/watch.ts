@@ -30,7 +30,7 @@ export function postgresWatch(
   failed: () => void,
   wake: () => void,
 ) {
-  let piece: Batch | null = null
+  let chunk: Batch | null = null
   let isReading = false
   /** Whether anything has changed since the last read. */
   let isDue = false
@@ -121,14 +121,14 @@ export function postgresWatch(
     }
   }
 
-  const pieces = follow()
-  const readPiece = (): void => {
+  const chunks = follow()
+  const readChunk = (): void => {
     isReading = true
-    pieces.next().then(
+    chunks.next().then(
       ({ value, done }) => {
         isReading = false
         if (done === true || isClosed) return
-        piece = value
+        chunk = value
         wake()
       },
       () => {
@@ -144,7 +144,7 @@ export function postgresWatch(
   return {
     prefix,
     get isBehind(): boolean {
-      return piece !== null || stopWaiting === null
+      return chunk !== null || stopWaiting === null
     },
     effort: 0,
     poll,
@@ -153,10 +153,10 @@ export function postgresWatch(
       poll()
     },
     read: (): Progress => {
-      const next = piece
-      piece = null
+      const next = chunk
+      chunk = null
       // Prefetch another chunk while the caller sends this one.
-      if (!isReading && !isClosed) readPiece()
+      if (!isReading && !isClosed) readChunk()
       return next === null ? 'idle' : new EncodedBatches([next])
     },
   } satisfies StreamedWatch & Record<string, unknown>

@@ -51,12 +51,12 @@ export function postgresWatches(connector: Connector) {
   }
 
   /** Terminates all streams, so that their clients retry or switch to another server. */
-  const refuse = (why: string): void => {
+  const reject = (why: string): void => {
     const ended = [...streams]
     streams.clear()
-    for (const stream of ended) stream.refuse(why)
+    for (const stream of ended) stream.reject(why)
   }
-  const fail = (): void => refuse('The database cannot be reached.')
+  const fail = (): void => reject('The database cannot be reached.')
 
   /** Wakes the watches whose keys have changed. */
   const pollOnce = async (): Promise<void> => {
@@ -118,7 +118,7 @@ export function postgresWatches(connector: Connector) {
       for (const stream of streams) stream.sendHeartbeat()
     },
     stop: async (): Promise<void> => {
-      refuse('This server is stopping.')
+      reject('This server is stopping.')
       await reader.close()
     },
   }

@@ -20,9 +20,9 @@ export function createAdminHandler(engine: Engine, store: Store, log: Log): Admi
     changeMembers: (request) => {
       if (engine.core?.role !== 'leader')
         return { leader: leader(), why: 'This node is not the leader.', temporary: true }
-      const answer = engine.changeMembers(request)
-      if (answer.type !== 'refused') return { leader: leader(), why: '', temporary: false }
-      return { leader: leader(), why: answer.why, temporary: answer.isTemporary }
+      const response = engine.changeMembers(request)
+      if (response.type !== 'refused') return { leader: leader(), why: '', temporary: false }
+      return { leader: leader(), why: response.why, temporary: response.isTemporary }
     },
     // `changeTokens`, `manageModules` and `restore` resolve once the outcome is final or this node loses leadership.
     changeTokens: (request, caller) =>
@@ -48,9 +48,9 @@ export function createAdminHandler(engine: Engine, store: Store, log: Log): Admi
         backups -= 1
       }
     },
-    restore: ({ undo, ...piece }) =>
+    restore: ({ undo, ...chunk }) =>
       new Promise((resolve) => {
-        engine.restore(undo ? null : piece, (response) => resolve({ leader: leader(), ...restoreResponse(response) }))
+        engine.restore(undo ? null : chunk, (response) => resolve({ leader: leader(), ...restoreResponse(response) }))
       }),
   }
 }
@@ -61,19 +61,19 @@ export function createAdminHandler(engine: Engine, store: Store, log: Log): Admi
  */
 async function transfer(engine: Engine, to: string, log: Log): Promise<HandOffResponse> {
   const own = engine.leader?.address ?? ''
-  const refuse = (why: string): HandOffResponse => ({ leader: engine.leader?.address ?? '', why })
-  if (engine.core?.role !== 'leader') return refuse('This node is not the leader.')
+  const reject = (why: string): HandOffResponse => ({ leader: engine.leader?.address ?? '', why })
+  if (engine.core?.role !== 'leader') return reject('This node is not the leader.')
   const members = engine.config?.members ?? []
   const member = members.find(({ address }) => address === to)
   const addresses = members.map(({ address }) => address).sort()
   if (to !== '' && member === undefined) {
-    return refuse(`${to} is not a member of this cluster. Its members are ${addresses.join(', ')}.`)
+    return reject(`${to} is not a member of this cluster. Its members are ${addresses.join(', ')}.`)
   }
   if (to === own) return { leader: own, why: '' }
   engine.handOff(member?.id)
   if (!engine.isHandingOver) {
     const which = to === '' ? 'No other member can take over now: each' : `${to} cannot take over now: it`
-    return refuse(`${which} is unreachable, behind the others, or slow. See \`decree-client status\`.`)
+    return reject(`${which} is unreachable, behind the others, or slow. See \`decree-client status\`.`)
   }
   log.info({ to: to === '' ? undefined : to }, 'handing off leadership at the request of an operator')
   const untilMs = performance.now() + TRANSFER_MS_MAX
@@ -82,5 +82,5 @@ async function transfer(engine: Engine, to: string, log: Log): Promise<HandOffRe
     if (!engine.isHandingOver && leader !== null && leader.address !== own) return { leader: leader.address, why: '' }
     await after(POLL_MS)
   }
-  return refuse(`${to === '' ? 'The other member' : to} did not take over in time.`)
+  return reject(`${to === '' ? 'The other member' : to} did not take over in time.`)
 }

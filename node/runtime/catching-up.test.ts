@@ -68,9 +68,9 @@ class Member {
     for (const notice of notices) {
       if (notice.type !== 'serve') continue
       const { to, nonce, after, cursor, upTo } = notice
-      const piece = await this.store.chunk(after, cursor, 1)
+      const chunk = await this.store.chunk(after, cursor, 1)
       const { floor } = this.core.state.marks
-      const body = { type: 'syncChunk', nonce, after, upTo, floor, ...piece } as const
+      const body = { type: 'syncChunk', nonce, after, upTo, floor, ...chunk } as const
       this.sent.push({ cluster: CONFIG.cluster, from: this.id, to, body })
     }
   }

@@ -5,7 +5,7 @@ import { openLog, type ServerLog } from './log.ts'
 import { type ServerEnd, ServerRun } from './server-run.ts'
 
 export type { Network } from '../peer/index.ts'
-export { PostgresRefusal } from '../postgres/failures.ts'
+export { PostgresRejection } from '../postgres/failures.ts'
 // Entry point for servers embedded in an application. This is the only module in `node/` that `client/server.ts`
 // imports.
 export type { Log } from '../runtime/node.ts'

@@ -62,7 +62,7 @@ export class FrontendThread {
    * Handles a call from the frontend thread. The initial handler rejects every call, and is replaced once the node is
    * ready.
    */
-  serve: (call: ThreadCall) => void = (call) => new ServedThreadCall(call).refuse(NODE_STARTING)
+  serve: (call: ThreadCall) => void = (call) => new ServedThreadCall(call).reject(NODE_STARTING)
   #worker: Worker | null = null
   #restarting: NodeJS.Timeout | undefined
   #isClosing = false

@@ -11,11 +11,11 @@ class File {
   text = ''
   room = Number.POSITIVE_INFINITY
   code = 'ENOSPC'
-  refusals = 0
+  rejections = 0
 
   readonly output = new LogOutput((bytes, offset) => {
     if (this.room === 0) {
-      this.refusals += 1
+      this.rejections += 1
       throw Object.assign(new Error(this.code), { code: this.code })
     }
     const taken = Buffer.from(bytes).subarray(offset, offset + this.room)
@@ -50,10 +50,10 @@ describe('LogOutput', () => {
     file.code = 'EAGAIN'
     file.room = 0
     file.output.write('lost\n')
-    expect(file.refusals).toBeGreaterThan(5)
-    const before = file.refusals
+    expect(file.rejections).toBeGreaterThan(5)
+    const before = file.rejections
     file.output.write('lost, too\n')
-    expect(file.refusals).toBe(before + 1)
+    expect(file.rejections).toBe(before + 1)
     file.room = 100
     file.output.write('read\n')
     expect(file.text).toBe('read\n')
@@ -75,10 +75,10 @@ describe('LogOutput', () => {
       Object.assign(file, { code: 'EAGAIN', room: 0 })
       file.output.onResumed = (lost, why) => file.output.write(`lost ${lost} for ${why}\n`)
       for (const line of ['a\n', 'b\n', 'c\n']) file.output.write(line)
-      const before = file.refusals
+      const before = file.rejections
       vi.advanceTimersByTime(5_000)
       // `LogOutput` makes one write attempt per second, so five seconds add five failed writes.
-      expect(file.refusals).toBe(before + 5)
+      expect(file.rejections).toBe(before + 5)
       file.room = 100
       vi.advanceTimersByTime(1_000)
       expect(file.text).toBe('lost 3 for EAGAIN\n')

@@ -31,8 +31,8 @@ export function configureTls(
     },
   })
   identity.onChanged = () => renewConnections(credentials)
-  const onRefused = (address: string, why: string) => reports.add(address, why)
-  return { protection: { identity, isOptional, certifiesClients, onRefused }, credentials }
+  const onRejected = (address: string, why: string) => reports.add(address, why)
+  return { protection: { identity, isOptional, certifiesClients, onRejected }, credentials }
 }
 
 function identityOf(files: TlsFiles, log: ServerLog): NodeIdentity {

@@ -199,7 +199,7 @@ export class ServerRun {
 
   /**
    * Starts a gateway, which offers clients the same API as a node but keeps the data in PostgreSQL. Any number of
-   * gateways can serve the same data. Rejects with a `PostgresRefusal` if the database cannot be used.
+   * gateways can serve the same data. Rejects with a `PostgresRejection` if the database cannot be used.
    */
   async #openGateway(url: string, listenOptions: ListenOptions, frontends: Frontends): Promise<string> {
     const { PostgresEngine } = await import('../postgres/index.ts')

@@ -39,7 +39,7 @@ export const LIMITS = {
    * Number of extra connections accepted beyond the client limit, solely to send those clients an error message.
    * Further connections are closed without a message.
    */
-  refusedConnectionsMax: 16,
+  rejectedConnectionsMax: 16,
   /**
    * Messages to a peer are batched into frames of up to this size, so that a large batch does not delay later messages.
    * An oversized message gets its own frame.

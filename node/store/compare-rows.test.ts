@@ -11,13 +11,13 @@ async function compare(store: Store, parts: readonly PatchParts[], bytesMax = 1_
   for (let cursor = ''; ; ) {
     const snapshot = await other.snapshot(parts.length)
     expect(snapshot.complete).toBe(parts.length)
-    const piece = await snapshot.chunk(cursor, bytesMax)
-    const compared = store.merged.compare(piece.chunk, cursor, piece.cursor)
+    const chunk = await snapshot.chunk(cursor, bytesMax)
+    const compared = store.merged.compare(chunk.chunk, cursor, chunk.cursor)
     for (const row of compared?.unequal ?? []) {
       unequal.push({ at: row.at, own: row.own, deleted: row.deleted, other: row.other })
     }
-    expect(compared?.through).toBe(piece.cursor)
-    cursor = piece.cursor
+    expect(compared?.through).toBe(chunk.cursor)
+    cursor = chunk.cursor
     if (cursor === '') break
   }
   await other.close()

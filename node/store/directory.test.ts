@@ -4,10 +4,10 @@ import { join } from 'node:path'
 import { afterAll, afterEach, beforeEach, describe, expect, it, vi } from 'vitest'
 
 /**
- * State of the `fsyncSync` mock. `inodes` records what was synced. To make `fsyncSync` fail, set `refusal` to an error
+ * State of the `fsyncSync` mock. `inodes` records what was synced. To make `fsyncSync` fail, set `rejection` to an error
  * code.
  */
-const sync = vi.hoisted(() => ({ inodes: [] as number[], refusal: '' }))
+const sync = vi.hoisted(() => ({ inodes: [] as number[], rejection: '' }))
 
 /** Set `freeKiB` to make every file system report that much free space. If it is null, the real value is reported. */
 const disk = vi.hoisted(() => ({ freeKiB: null as number | null }))
@@ -21,7 +21,7 @@ const access = vi.hoisted(() => ({ refused: '/nothing' }))
 vi.mock('node:fs', async (importOriginal) => {
   const fs = await importOriginal<typeof import('node:fs')>()
   const fsyncSync = (descriptor: number) => {
-    if (sync.refusal !== '') throw Object.assign(new Error(sync.refusal), { code: sync.refusal })
+    if (sync.rejection !== '') throw Object.assign(new Error(sync.rejection), { code: sync.rejection })
     sync.inodes.push(fs.fstatSync(descriptor).ino)
   }
   const accessSync: typeof fs.accessSync = (path, mode) => {
@@ -44,7 +44,7 @@ const {
   diskFullHint: lackOfRoom,
   isMissing,
   prepareDirectory,
-  checkFreeSpace: refuseFull,
+  checkFreeSpace: rejectFull,
 } = await import('./directory.ts')
 const { StoreError } = await import('./errors.ts')
 afterAll(() => {
@@ -56,7 +56,7 @@ describe('the data directory', () => {
 
   beforeEach(() => {
     parent = mkdtempSync(join(tmpdir(), 'decree-directory-'))
-    Object.assign(sync, { inodes: [], refusal: '' })
+    Object.assign(sync, { inodes: [], rejection: '' })
     access.refused = '/nothing'
     disk.freeKiB = null
   })
@@ -78,8 +78,8 @@ describe('the data directory', () => {
 
   it("is rejected with an explanation if it or one of the node's files belongs to another user", () => {
     for (const name of ['data.mdb', 'journal-7', 'lost+found']) writeFileSync(join(parent, name), '')
-    for (const refused of [parent, 'data.mdb', 'journal-7']) {
-      access.refused = refused
+    for (const rejected of [parent, 'data.mdb', 'journal-7']) {
+      access.refused = rejected
       expect(() => prepareDirectory(parent)).toThrow(/cannot be used: EACCES.*; the directory and all files in it must/)
     }
     access.refused = 'lost+found'
@@ -99,9 +99,9 @@ describe('the data directory', () => {
   })
 
   it('is rejected if the sync fails, but not if syncing directories is unsupported', () => {
-    sync.refusal = 'EIO'
+    sync.rejection = 'EIO'
     expect(() => prepareDirectory(join(parent, 'a'))).toThrow(/cannot be used: EIO/)
-    sync.refusal = 'EINVAL'
+    sync.rejection = 'EINVAL'
     prepareDirectory(join(parent, 'b'))
   })
 
@@ -124,9 +124,9 @@ describe('the data directory', () => {
   })
 
   it('is checked for free space without leaving a file behind', () => {
-    refuseFull(parent)
+    rejectFull(parent)
     expect(readdirSync(parent)).toEqual([])
-    expect(() => refuseFull(join(parent, 'absent'))).toThrow(/has no space for 256 KiB: ENOENT/)
+    expect(() => rejectFull(join(parent, 'absent'))).toThrow(/has no space for 256 KiB: ENOENT/)
   })
 
   it('is reported as low on space only if it really is', () => {

@@ -56,15 +56,15 @@ export function takeSnapshot(
     }
   }
   function* checkedRows(slot: number, table: Table, onDamaged?: OnDamaged): Generator<readonly Row[]> {
-    for (const piece of walk(
+    for (const chunk of walk(
       onDamaged === undefined ? rows : skippingDamaged(rows, onDamaged),
       table,
       new Uint8Array(),
     )) {
-      for (const { value } of piece) {
+      for (const { value } of chunk) {
         if (slotOf(value) > slot) throw new Error(`${place} contains entries written after slot ${slot}.`)
       }
-      yield piece
+      yield chunk
     }
   }
   return {

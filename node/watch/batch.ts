@@ -96,7 +96,7 @@ export class EncodedBatches {
 }
 
 /** Encodes a `WatchResponse` that rejects a watch. */
-export function encodeRefusal(id: number, why: string): Uint8Array {
+export function encodeRejection(id: number, why: string): Uint8Array {
   return encodedBy((writer) =>
     writer
       .uint32(WatchResponseTag.batches)

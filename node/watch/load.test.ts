@@ -184,7 +184,7 @@ test('each event loop turn examines a bounded number of decrees, however many wa
   const node = await TestNode.open({ rowsAtOnce: 10 })
   watchAll(node, 1)
   for (let slot = 0; slot < 1_000; slot += 1) node.write({ a: 'v' })
-  node.watches.refuse('')
+  node.watches.reject('')
   node.wait(1)
   const client = new TestClient(node)
   for (let id = 1; id <= 20; id += 1) client.watch(`other ${id}`, 1, id)

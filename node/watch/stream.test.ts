@@ -12,13 +12,13 @@ it('closes the stream if a client keeps requesting forbidden watches without rea
     close: () => undefined,
   }
   let held = 0
-  const refuse = vi.fn()
+  const reject = vi.fn()
   const write = ({ length }: Uint8Array): void => {
     held += length
   }
-  const stream = new WatchStream(hub, new SlicedWork(), { write, refuse })
+  const stream = new WatchStream(hub, new SlicedWork(), { write, reject })
   const why = 'x'.repeat(1_000_000)
   for (let id = 1; id <= 100; id += 1) stream.deny(id, why)
-  expect(refuse).toHaveBeenCalledTimes(1)
+  expect(reject).toHaveBeenCalledTimes(1)
   expect(held).toBeLessThan(LIMITS.clientBacklogBytesMax + 2 * why.length)
 })

@@ -3,7 +3,7 @@ import type { SlicedWork } from '../../proto/util/sliced-work.ts'
 import { encodedBy } from '../../proto/wire/encode.ts'
 import { LIMITS } from '../shared/limits.ts'
 import { unlessDamaged } from '../store/index.ts'
-import { type EncodedBatches, encodeRefusal } from './batch.ts'
+import { type EncodedBatches, encodeRejection } from './batch.ts'
 import type { WatchOptions } from './options.ts'
 import type { Watch } from './watch.ts'
 
@@ -12,7 +12,7 @@ export interface WatchCall {
   /** Sends an encoded `WatchResponse`. Calls `written` asynchronously when the client can accept more. */
   write(response: Uint8Array, written: () => void): void
   /** Ends the call so that the client switches to another node. `why` is a full sentence. */
-  refuse(why: string): void
+  reject(why: string): void
 }
 
 /**
@@ -101,8 +101,8 @@ export class WatchStream<W extends StreamedWatch = Watch> {
    */
   deny(id: number, why: string): void {
     if (this.#isClosed) return
-    if (this.#unreadBytes > LIMITS.clientBacklogBytesMax) return this.refuse('The client is not reading its responses.')
-    this.#send([encodeRefusal(id, why)])
+    if (this.#unreadBytes > LIMITS.clientBacklogBytesMax) return this.reject('The client is not reading its responses.')
+    this.#send([encodeRejection(id, why)])
   }
 
   remove(id: number): void {
@@ -122,10 +122,10 @@ export class WatchStream<W extends StreamedWatch = Watch> {
   }
 
   /** Closes the stream with an error. The client receives `why` as the message. */
-  refuse(why: string): void {
+  reject(why: string): void {
     if (this.#isClosed) return
     this.close()
-    this.#call.refuse(why)
+    this.#call.reject(why)
   }
 
   /** Sends a heartbeat. It tells the client the revision up to which all changes have been sent. */
@@ -142,7 +142,7 @@ export class WatchStream<W extends StreamedWatch = Watch> {
 
   /** Makes the client resume its watches on another node. */
   #endAfterDamage(): number {
-    this.refuse('A record that a watch needs is damaged on this node.')
+    this.reject('A record that a watch needs is damaged on this node.')
     return READ_UNITS
   }
 

@@ -27,7 +27,7 @@ export interface WatchesHost {
 }
 
 /** A streaming call that the server has accepted. Its methods manage the call's watches. */
-export type ServedCall = Pick<WatchStream, 'size' | 'has' | 'remove' | 'deny' | 'refuse' | 'requestProgress'>
+export type ServedCall = Pick<WatchStream, 'size' | 'has' | 'remove' | 'deny' | 'reject' | 'requestProgress'>
 
 /** Serves clients that watch for changes. A client opens a streaming call, which can carry many watches. */
 export interface WatchService {
@@ -116,7 +116,7 @@ export class Watches implements WatchService {
     this.#ticks += 1
     this.#hub.tick()
     this.#unavailableReason = unavailableReason
-    if (unavailableReason !== null) return this.refuse(unavailableReason)
+    if (unavailableReason !== null) return this.reject(unavailableReason)
     if (this.#hub.isActive && !this.#hub.isReady) {
       // Poll for the latest decree, because watches need its revision. After catching up from a snapshot, the node
       // fetches that decree separately, and we are not always notified when the decree arrives.
@@ -127,12 +127,12 @@ export class Watches implements WatchService {
   }
 
   /** Ends all streaming calls with the error message `why`, and marks this node as unable to serve watches. */
-  refuse(why: string): void {
+  reject(why: string): void {
     this.#unavailableReason = why
     for (const streams of this.#streams) {
       const ended = [...streams]
       streams.clear()
-      for (const stream of ended) stream.refuse(why)
+      for (const stream of ended) stream.reject(why)
     }
   }
 }

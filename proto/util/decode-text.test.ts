@@ -3,8 +3,8 @@ import { decodeText } from './decode-text.ts'
 
 const TEXT = 'put "city" "Zürich 😀";\n'
 
-function bytes(...pieces: readonly (string | readonly number[])[]): Uint8Array {
-  return Buffer.concat(pieces.map((piece) => (typeof piece === 'string' ? Buffer.from(piece) : Buffer.from(piece))))
+function bytes(...chunks: readonly (string | readonly number[])[]): Uint8Array {
+  return Buffer.concat(chunks.map((chunk) => (typeof chunk === 'string' ? Buffer.from(chunk) : Buffer.from(chunk))))
 }
 
 describe('decodeText', () => {

@@ -1,4 +1,4 @@
-import { describeAnswer, describeError, describeNotes } from '../../client/cli/output.ts'
+import { describeError, describeNotes, describeResponse } from '../../client/cli/output.ts'
 import { parseParameters } from '../../client/cli/parameters.ts'
 import { DecreeError } from '../../client/errors.ts'
 import { formatValue } from '../../client/json/value.ts'
@@ -44,7 +44,7 @@ export async function runExample(session: Session, text: string, timeoutMs = 30_
     const program = encodeProgram(text, parametersOf(text))
     const answer = await session.execute(program, mayWrite(text), { timeoutMs })
     const notes = describeNotes(notesIn(answer.value), text).flatMap((note) => note.split('\n'))
-    const lines = [...describeAnswer(answer).filter((line) => line !== 'result: {}'), ...notes]
+    const lines = [...describeResponse(answer).filter((line) => line !== 'result: {}'), ...notes]
     const value = formatValue(answer.value.value, 'spaced')
     const isCommitted = answer.$case === 'committed'
     return { status: answer.$case, lines, brief: isCommitted ? value : `aborted: ${value}` }

@@ -10,11 +10,11 @@ export const MUTANTS: Readonly<Record<string, Rules>> = {
   ...WALK_MUTANTS,
   'A1 without the ballot': {
     ...RULES,
-    refusesAccept: (_promised, accepted, _ballot, slot) => accepted !== null && accepted.slot > slot,
+    rejectsAccept: (_promised, accepted, _ballot, slot) => accepted !== null && accepted.slot > slot,
   },
   'A1 without the slot': {
     ...RULES,
-    refusesAccept: (promised, _accepted, ballot) => compareBallots(ballot, promised) < 0,
+    rejectsAccept: (promised, _accepted, ballot) => compareBallots(ballot, promised) < 0,
   },
   'every slot treated as merged': { ...RULES, isMerged: () => true },
   'a leader executes without catching up': { ...RULES, completeThrough: () => Number.MAX_SAFE_INTEGER },

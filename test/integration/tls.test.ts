@@ -72,8 +72,8 @@ describe('a node with TLS', () => {
     const peers = grpcPeers(server, undefined, !protection.isOptional)
     serveClients(server, new FakeHandler())
     serveForwarded(server, new FakeHandler())
-    const onRefused = (_: string, why: string) => void refused.push(why)
-    countClients = manageConnections(server, 100, () => undefined, { ...protection, onRefused })
+    const onRejected = (_: string, why: string) => void refused.push(why)
+    countClients = manageConnections(server, 100, () => undefined, { ...protection, onRejected })
     address = `127.0.0.1:${await server.listen('127.0.0.1:0')}`
     const transport = peers(address, { received: () => {}, unreachable: () => {}, misbehaved: () => {} })
     ends.push(

@@ -71,7 +71,7 @@ describe('a call from the HTTP thread to its node', () => {
   it('reports a rejection by the node after the last frame', async () => {
     const { call, numbers, endings } = open()
     call.write(FRAME, () => undefined)
-    call.refuse({ code: status.UNAVAILABLE, details: 'not now' })
+    call.reject({ code: status.UNAVAILABLE, details: 'not now' })
     await until(() => expect(endings).toHaveLength(1))
     expect(numbers).toEqual([7])
     expect(endings).toMatchObject([{ fatal: false, arrived: true, error: { code: 'unreachable' } }])
@@ -79,7 +79,7 @@ describe('a call from the HTTP thread to its node', () => {
 
   it('is reported as not delivered if the node rejects it before any response', async () => {
     const { call, endings } = open()
-    call.refuse({ code: status.UNAVAILABLE, details: 'not yet' })
+    call.reject({ code: status.UNAVAILABLE, details: 'not yet' })
     await until(() => expect(endings).toMatchObject([{ fatal: false, arrived: false }]))
   })
 

@@ -48,7 +48,7 @@ interface PendingCall {
   /** How many copies of the request have been sent, counting duplicates that the network may have created. */
   copies: number
   /** Whether any copy of the request has been rejected as `overloaded`. */
-  isRefused: boolean
+  isRejected: boolean
   /** The session in which all copies of the call were sent. */
   session: string
   /** Whether the client asks for the outcome instead of retrying the call. */
@@ -143,7 +143,7 @@ export class Client {
       oneShot: isFree ? `r${this.name.slice(1)}` : isOneShot ? `l${this.name.slice(1)}0${++this.#oneShotCount}` : null,
       givesUp: this.#random.chance(this.#options.givesUp),
       copies: 0,
-      isRefused: false,
+      isRejected: false,
       session: '',
       asks: false,
       attempts: 0,
@@ -214,7 +214,7 @@ export class Client {
     target: string,
     request: Omit<Request, 'deadlineMs' | 'caller'>,
     respond: (response: Response) => void,
-    refused: () => void,
+    rejected: () => void,
   ): void {
     const { network } = this.#world
     const machine = this.#world.machine(target)
@@ -224,7 +224,7 @@ export class Client {
         { deadlineMs: 0, caller: this.#world.caller, ...request },
         this.#options.patienceMs * 2,
         (response) => network.send(target, this.name, () => respond(response)),
-        () => network.send(target, this.name, refused),
+        () => network.send(target, this.name, rejected),
       ),
     )
   }
@@ -298,7 +298,7 @@ export class Client {
     switch (response.code) {
       // The node rejected this copy of the request, but another copy may have been executed.
       case 'overloaded':
-        open.isRefused = true
+        open.isRejected = true
         if (response.message.includes('too many results')) this.#isFull = true
         // We sent only one copy and the node rejected it, so the call definitely did not run.
         if (open.givesUp && !this.#isCalm && open.copies === 1) {
@@ -368,7 +368,7 @@ export class Client {
   ): void {
     this.#pending.delete(open.number)
     const { history } = this.#world
-    if (how.type === 'committed' && open.canWrite && open.isRefused) {
+    if (how.type === 'committed' && open.canWrite && open.isRejected) {
       this.#world.witness.record('overloaded request executed later')
     }
     if (how.type === 'committed') history.ok(open.process, open.call, how.response)

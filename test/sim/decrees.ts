@@ -60,8 +60,8 @@ export class Decrees {
   readonly #written = new Map<string, Written[]>()
   readonly #versions = new Map<string, number>()
   /** The highest revision reported in any response so far. */
-  #answeredRevision = 0
-  readonly #answeredWhenForwarded = new WeakMap<Request, number>()
+  #respondedRevision = 0
+  readonly #respondedWhenForwarded = new WeakMap<Request, number>()
   /** The expiry time of each expiring key. */
   readonly #expiries = new Map<string, number>()
   /**
@@ -129,15 +129,15 @@ export class Decrees {
    * docs/internals/protocol.md.
    */
   forwarded(request: Request): void {
-    if (request.backing !== undefined) this.#answeredWhenForwarded.set(request, this.#answeredRevision)
+    if (request.backing !== undefined) this.#respondedWhenForwarded.set(request, this.#respondedRevision)
   }
 
   /**
    * Call this when a follower responds to a client with a result taken from a chosen decree. Later reads must see the
    * response's revision or a newer one.
    */
-  answeredByFollower(response: Response): void {
-    if (response.type === 'committed') this.#answeredRevision = Math.max(this.#answeredRevision, response.revision)
+  servedByFollower(response: Response): void {
+    if (response.type === 'committed') this.#respondedRevision = Math.max(this.#respondedRevision, response.revision)
   }
 
   /**
@@ -145,11 +145,11 @@ export class Decrees {
    * anything from a decree that has not been chosen. A read must also see every revision that was reported to a client
    * before the read arrived.
    */
-  expectAnswer(node: string, request: Request): (response: Response) => void {
+  expectResponse(node: string, request: Request): (response: Response) => void {
     const { kind } = request
     const isRead = isReadOnly(kind)
     const isRecorded = 'parameters' in kind && !isRead
-    const revisionMin = isRead ? (this.#answeredWhenForwarded.get(request) ?? this.#answeredRevision) : 0
+    const revisionMin = isRead ? (this.#respondedWhenForwarded.get(request) ?? this.#respondedRevision) : 0
     return (response) => {
       if (isRecorded && response.type === 'failed' && response.code === 'type_error') {
         const { session, number } = withScopedSession(request)
@@ -164,7 +164,7 @@ export class Decrees {
       if (response.type === 'committed' && revision < revisionMin) {
         fail(`${node} answered a read at revision ${revision}; ${revisionMin} had been answered before`)
       }
-      this.#answeredRevision = Math.max(this.#answeredRevision, revision)
+      this.#respondedRevision = Math.max(this.#respondedRevision, revision)
     }
   }
 

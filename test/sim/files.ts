@@ -120,16 +120,16 @@ export class SimFiles {
   }
 
   /** Returns a read-only view of the data that is certain to survive a power cut. */
-  durable(refuse: () => never): SegmentFiles {
+  durable(reject: () => never): SegmentFiles {
     return {
       place: this.#place,
       list: () => this.#list(),
       read: (segment) => this.#file(segment),
-      write: refuse,
+      write: reject,
       readMark: () => this.#marks.durable,
-      writeMark: refuse,
-      create: refuse,
-      remove: refuse,
+      writeMark: reject,
+      create: reject,
+      remove: reject,
     }
   }
 

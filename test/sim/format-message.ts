@@ -4,7 +4,7 @@ import type { PeerMessage } from '../../node/peer/index.ts'
 /** A short description of a message for the event log. */
 export function formatMessage(message: PeerMessage): string {
   if (message.type === 'core') return formatBody(message.message)
-  if (message.type === 'ping') return message.ping.answer === null ? 'ping' : 'pong'
+  if (message.type === 'ping') return message.ping.response === null ? 'ping' : 'pong'
   const { from, pledge, formed } = message.form
   const has = formed !== null ? ' formed' : pledge !== null ? ' pledged' : ''
   return `form ${from.slice(0, 4)}${has}`

@@ -37,11 +37,11 @@ export function forwardRequest(
 ): void {
   const { network, witness, truth } = world
   const receiver = world.machineAt(leader)
-  let isAnswered = false
+  let hasResponse = false
   const release = engine.forwarded.expect(request, (response) => {
-    isAnswered = true
+    hasResponse = true
     witness.record('answered by a follower')
-    truth.decrees.answeredByFollower(response)
+    truth.decrees.servedByFollower(response)
     world.checkSoon(() => {
       if (isDeepStrictEqual(response, truth.decrees.resultOf(withScopedSession(request).session, request.number)))
         return
@@ -52,12 +52,12 @@ export function forwardRequest(
     })
     respond(response)
   })
-  const answered = (response: Response): void => {
+  const responded = (response: Response): void => {
     network.send(receiver.name, name, () =>
       act(() => {
         release()
-        if (isAnswered) return
-        isAnswered = true
+        if (hasResponse) return
+        hasResponse = true
         respond(response)
       }),
     )
@@ -74,9 +74,9 @@ export function forwardRequest(
     const respond = (response: Response): void => {
       const isRead = response.type === 'committed' && isOfKind('reads', request.session)
       if (isSynchronous && isRead) witness.record('read confirmed by the forwarding node')
-      answered(response)
+      responded(response)
     }
-    receiver.submit(backed, timeoutMs, respond, () => answered(REDIRECT_WITHOUT_LEADER), false)
+    receiver.submit(backed, timeoutMs, respond, () => responded(REDIRECT_WITHOUT_LEADER), false)
     isSynchronous = false
   })
 }

@@ -2,7 +2,7 @@ import { isDeepStrictEqual } from 'node:util'
 import { BEING_DELETED_EXPIRY } from '../../lang/keys.ts'
 import { compareKeys } from '../../lang/values.ts'
 import { trustedValue } from '../../node/codec/encoded-value.ts'
-import { encodeFullResult, type Failure as Refusal } from '../../node/codec/result.ts'
+import { encodeFullResult, type Failure as Rejection } from '../../node/codec/result.ts'
 import type { Response } from '../../node/exec/index.ts'
 import type { Page } from '../../node/history/index.ts'
 import { type RowsQuery, Response as WireResponse } from '../../proto/gen/decree/v1/store.ts'
@@ -23,7 +23,7 @@ export class HistoryReader {
   readonly #world: World
   readonly #random: Random
   /** The machines that have answered a read. The set is cleared when fault injection ends. */
-  readonly #answered = new Set<Machine>()
+  readonly #responded = new Set<Machine>()
   #isOver = false
 
   constructor(world: World, random: Random) {
@@ -55,11 +55,11 @@ export class HistoryReader {
    * reads.
    */
   calm(): void {
-    this.#answered.clear()
+    this.#responded.clear()
   }
 
   hasReadFrom(machine: Machine): boolean {
-    return machine.engine?.history === undefined || this.#answered.has(machine)
+    return machine.engine?.history === undefined || this.#responded.has(machine)
   }
 
   end(): void {
@@ -75,7 +75,7 @@ export class HistoryReader {
       schedule.after(0, () => {
         if ('code' in result) return this.#checkRejection(result)
         this.#check(machine, query, revisionMin, result)
-        this.#answered.add(machine)
+        this.#responded.add(machine)
         this.#continue(query, result)
       })
     })
@@ -115,7 +115,7 @@ export class HistoryReader {
     )
   }
 
-  #checkRejection({ code, message }: Refusal): void {
+  #checkRejection({ code, message }: Rejection): void {
     if (code === 'compacted') this.#world.witness.record('read of a revision older than the history')
     else if (!['timeout', 'closed', 'overloaded'].includes(code))
       throw new Failure('history', `a read failed: ${message}`)

@@ -377,14 +377,14 @@ export class Machine {
     request: Request,
     timeoutMs: number,
     respond: (response: Response) => void,
-    refused: () => void,
+    rejected: () => void,
     mayForward = this.#options.isForwarding,
   ): void {
     // After a disk takeover, send half of the requests to the old process. This simulates clients that are still
     // connected to that process.
     const shadow = this.#shadow
     if (shadow !== null && this.#random.chance(0.5)) {
-      const check = this.#world.truth.decrees.expectAnswer(this.name, request)
+      const check = this.#world.truth.decrees.expectResponse(this.name, request)
       return shadow.submit(request, (response) => {
         if (mayForward && isForwardable(response)) {
           const act = (run: () => void): void => this.#ifRunning(shadow.generation, run)
@@ -404,14 +404,14 @@ export class Machine {
         respond(response)
       })
     }
-    if (!this.#isRunning || this.#engine === null) return refused()
+    if (!this.#isRunning || this.#engine === null) return rejected()
     const generation = this.#generation
     this.#act(() => {
       const engine = this.#engine
       if (engine === null) return
       this.#waiting += 1
-      const check = this.#world.truth.decrees.expectAnswer(this.name, request)
-      let isAnswered = false
+      const check = this.#world.truth.decrees.expectResponse(this.name, request)
+      let hasResponse = false
       const slot = slotInFlight(engine)
       engine.submit({ ...request, deadlineMs: this.#nowMs() + timeoutMs }, (response) => {
         if (generation !== this.#generation) return
@@ -425,8 +425,8 @@ export class Machine {
         if (isBeforeSlot && response.type === 'committed')
           this.#world.witness.record('read answered before the slot in flight')
         this.#world.checkSoon(() => {
-          if (isAnswered) throw new Failure('invariants', `${this.name} answered one request twice`)
-          isAnswered = true
+          if (hasResponse) throw new Failure('invariants', `${this.name} answered one request twice`)
+          hasResponse = true
           check(response)
         })
         respond(response)
@@ -446,10 +446,10 @@ export class Machine {
       const watches = this.#engine?.watches
       const stream = watches?.accept({
         write: (response, written) => call.write(response, () => this.#ifAlive(generation, written)),
-        refuse: (why) => call.refuse(why),
+        reject: (why) => call.reject(why),
       })
       if (watches === undefined || stream === undefined) return
-      if (typeof stream === 'string') return call.refuse(stream)
+      if (typeof stream === 'string') return call.reject(stream)
       watches.begin(stream, 1, prefix, after, detail)
       end = () => watches.end(stream)
     })
@@ -465,10 +465,10 @@ export class Machine {
   }
 
   /** Restores a chunk of a backup. A stopped node does not respond. */
-  restore(piece: RestoreChunk, respond: (response: Response) => void): void {
+  restore(chunk: RestoreChunk, respond: (response: Response) => void): void {
     const generation = this.#generation
     this.#act(() => {
-      this.#engine?.restore(piece, (response) => {
+      this.#engine?.restore(chunk, (response) => {
         if (generation === this.#generation) respond(response)
       })
     })
@@ -686,7 +686,7 @@ export class Machine {
           network.send(this.name, receiver.name, () => receiver.receive(this.name, message))
         },
         soon: (run) => {
-          if ((this.#engine?.executor.unsentAnswers ?? 0) > 0)
+          if ((this.#engine?.executor.unsentResponses ?? 0) > 0)
             this.#world.witness.record('answer waited for the next turn')
           schedule.after(this.#options.turnMs, () => this.#ifRunning(generation, run))
         },

@@ -135,8 +135,8 @@ export const MEMBER_FAULTS: readonly Fault[] = [
       const { identity, address } = waiting
       const replaces = random.pick(config.members).address
       if (identity === null || !canRepairWithout(world, [world.machineAt(replaces)])) return false
-      const answer = leader.engine.changeMembers({ type: 'add', member: { id: identity, address }, replaces })
-      return answer.type === 'accepted'
+      const response = leader.engine.changeMembers({ type: 'add', member: { id: identity, address }, replaces })
+      return response.type === 'accepted'
     },
   },
   {
@@ -148,8 +148,8 @@ export const MEMBER_FAULTS: readonly Fault[] = [
         return false
       const { id, address } = random.pick(config.members)
       if (!canRepairWithout(world, [world.machineAt(address)])) return false
-      const answer = leader.engine.changeMembers({ type: 'remove', address })
-      if (answer.type !== 'accepted') return false
+      const response = leader.engine.changeMembers({ type: 'remove', address })
+      if (response.type !== 'accepted') return false
       if (id === leader.identity) world.witness.record('leader removed')
       return true
     },

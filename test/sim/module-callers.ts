@@ -163,12 +163,12 @@ export class ModuleCallers {
   #send(call: ModuleCall, machine = this.#random.pick(this.#world.machines), mayFollow = this.#mayResend): void {
     const world = this.#world
     const hadWritten = this.#truth.hasWritten(call.id)
-    const answered = (response: Response): void => {
+    const responded = (response: Response): void => {
       const leader = leaderIn(response, world)
       if (leader !== undefined && mayFollow) this.#send(call, leader, false)
       world.checkSoon(() => this.#check(call, hadWritten, response))
     }
-    const deliver = (): void => machine.submit(call.request, 1_000, answered, () => undefined)
+    const deliver = (): void => machine.submit(call.request, 1_000, responded, () => undefined)
     world.network.send('c service', machine.name, deliver, this.#mayResend)
   }
 

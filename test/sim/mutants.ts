@@ -328,7 +328,7 @@ export const MUTANTS: readonly Mutant[] = [
       change(
         'node/store/state-overlay.ts',
         '    return {\n      size: entries.size',
-        '    const now = () => [journal.accepted, stateChange(this.#state, this.#journal.accepted, log)]\n    return {\n      get late() {\n        return now()\n      },\n      size: entries.size',
+        '    const now = () => [recentDecrees.accepted, stateChange(this.#state, this.#recentDecrees.accepted, log)]\n    return {\n      get late() {\n        return now()\n      },\n      size: entries.size',
       ),
       change(
         'node/store/checkpointer.ts',
@@ -357,8 +357,8 @@ export const MUTANTS: readonly Mutant[] = [
   mutant(
     'checkpoints without sessions',
     'node/store/state-overlay.ts',
-    'chain(entries.changes, sessions.changes, journal.changes, expiries.changes)',
-    'chain(entries.changes, journal.changes, expiries.changes)',
+    'chain(entries.changes, sessions.changes, recentDecrees.changes, expiries.changes)',
+    'chain(entries.changes, recentDecrees.changes, expiries.changes)',
   ),
   mutant(
     'a checkpoint begins while writes wait for the disk',
@@ -370,7 +370,7 @@ export const MUTANTS: readonly Mutant[] = [
     'rows are gone from memory before they are on the disk',
     'node/store/checkpointer.ts',
     '    const [slices, done]',
-    '    this.ledger.thaw()\n    const [slices, done]',
+    '    this.overlay.thaw()\n    const [slices, done]',
   ),
   mutant(
     'writes are reported as durable after the files are deleted',
@@ -387,7 +387,7 @@ export const MUTANTS: readonly Mutant[] = [
   mutant(
     'writes are still logged to deleted files',
     'node/store/durable-store.ts',
-    '    this.recorder.loseLog()\n',
+    '    this.checkpointer.loseLog()\n',
     '',
   ),
   mutant(
@@ -399,8 +399,8 @@ export const MUTANTS: readonly Mutant[] = [
   mutant(
     'a deferred record counts as durable',
     'node/store/durable-store.ts',
-    'this.recorder.write(writes, durable, isDeferred)',
-    'this.recorder.write(writes, durable, isDeferred); if (isDeferred) resolve()',
+    'this.checkpointer.write(writes, durable, isDeferred)',
+    'this.checkpointer.write(writes, durable, isDeferred); if (isDeferred) resolve()',
   ),
   mutant(
     'a chunk from the disk claims slots that it may lack',
@@ -465,25 +465,25 @@ export const MUTANTS: readonly Mutant[] = [
   mutant(
     'results of failed programs not recorded',
     'node/exec/execute.ts',
-    '  return record(term, request, number, withDeletionMarks(',
-    "  if (ran.result.type === 'failed') {\n    context.answer(respond, ran.result)\n    return true\n  }\n  return record(term, request, number, withDeletionMarks(",
+    '  const audited = withAudit(',
+    "  if (ran.result.type === 'failed') {\n    context.respond(respond, ran.result)\n    return true\n  }\n  const audited = withAudit(",
   ),
   mutant(
     'a write rejected for lack of space is still applied',
     'node/exec/execute.ts',
-    '    return rejectStorageFull(term, request, context.shortage, respond, context)\n',
-    "    return record(term, request, number, { ...ran, result: failed('limit_exceeded', 'x') }, respond, context)\n",
+    '    return rejectStorageFull(leaderState, request, context.shortage, respond, context)\n',
+    "    return record(leaderState, request, number, { ...ran, result: failed('limit_exceeded', 'x') }, respond, context)\n",
   ),
   mutant(
     'answered when proposed',
     'node/exec/executor.ts',
     '    flight.slot = slot\n',
-    '    flight.slot = slot\n    for (const answer of flight.answers.splice(0)) this.#answer(answer)\n',
+    '    flight.slot = slot\n    for (const response of flight.responses.splice(0)) this.#respond(response)\n',
   ),
   mutant(
     'a deposed leader drops the answers that wait for the next turn',
     'node/exec/executor.ts',
-    '    for (const answer of certain) this.#answer(answer)\n',
+    '    for (const response of certain) this.#respond(response)\n',
     '',
   ),
   mutant(
@@ -637,10 +637,10 @@ export const MUTANTS: readonly Mutant[] = [
   mutant(
     'a request that would wait too long is rejected but still executed',
     'node/exec/executor.ts',
-    '      if (refusal !== null) return this.#answer({ respond, response: refusal })\n',
-    '      if (refusal !== null) {\n        this.#answer({ respond, response: refusal })\n        return this.#enqueue({ request, respond: () => undefined, program: null })\n      }\n',
+    '      if (rejection !== null) return this.#respond({ respond, response: rejection })\n',
+    '      if (rejection !== null) {\n        this.#respond({ respond, response: rejection })\n        return this.#enqueue({ request, respond: () => undefined, program: null })\n      }\n',
   ),
-  mutant('programs run during a restore', 'node/exec/execute.ts', '  return refusal !== null\n', '  return false\n'),
+  mutant('programs run during a restore', 'node/exec/execute.ts', '  return rejection !== null\n', '  return false\n'),
   mutant(
     'a session is never scheduled a second time',
     'node/exec/queue.ts',
@@ -928,7 +928,7 @@ export const MUTANTS: readonly Mutant[] = [
   ),
   mutant('writes are not checked', 'lang/runtime/guard.ts', '!guard.mayWrite(key)', 'false'),
   mutant('reads are not checked', 'lang/runtime/guard.ts', '!guard.mayRead(key)', 'false'),
-  mutant('a revoked token still works', 'node/exec/change-tokens.ts', '  term.tokens = next\n', ''),
+  mutant('a revoked token still works', 'node/exec/change-tokens.ts', '  leaderState.tokens = next\n', ''),
   mutant(
     'results are recorded for callers without write access',
     'node/exec/execute.ts',
@@ -966,7 +966,12 @@ export const MUTANTS: readonly Mutant[] = [
     from: 34,
   },
   {
-    ...mutant('a redeployed module keeps running', 'node/exec/manage-modules.ts', '  term.modules.delete(name)\n', ''),
+    ...mutant(
+      'a redeployed module keeps running',
+      'node/exec/manage-modules.ts',
+      '  leaderState.modules.delete(name)\n',
+      '',
+    ),
     from: 34,
   },
   {
@@ -1013,8 +1018,8 @@ export const MUTANTS: readonly Mutant[] = [
     ...mutant(
       'a module call skips its record',
       'node/exec/execute.ts',
-      'if (tryAnswerFromRecord(term, session, number,',
-      "if (call.type === 'program' && tryAnswerFromRecord(term, session, number,",
+      'if (tryRespondFromRecord(leaderState, session, number,',
+      "if (call.type === 'program' && tryRespondFromRecord(leaderState, session, number,",
     ),
     from: 34,
   },

@@ -84,21 +84,21 @@ async function medianLatencies(isForwarding: boolean, text = INCREMENT): Promise
       const fromMs = schedule.now
       const parameters = new Map([['key', beside.name]])
       const kind: Request['kind'] = session === '' ? { type: 'open' } : { type: 'program', text, parameters }
-      const answered = (response: Response): void => {
+      const responded = (response: Response): void => {
         if (response.type === 'opened') session = `s${response.session}`
         else if (response.type === 'committed') waited.push(schedule.now - fromMs)
         else throw new Error(`answered ${response.type}`)
         schedule.after(LOCAL_DELAY_MS, () => ask(number + 1))
       }
-      const refused = (): never => {
+      const rejected = (): never => {
         throw new Error('the node is not listening')
       }
       travel(beside, asked, () =>
         asked.submit(
           { session, number, acked: number, deadlineMs: 0, kind },
           5_000,
-          (response) => travel(asked, beside, () => answered(response)),
-          refused,
+          (response) => travel(asked, beside, () => responded(response)),
+          rejected,
         ),
       )
     }

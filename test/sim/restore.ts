@@ -55,7 +55,7 @@ export function restoreInSim(world: World, backup: SimBackup, random: Random, be
         if (mine === turn) attempt()
       })
     }
-    const answered = (response: Response): void => {
+    const responded = (response: Response): void => {
       if (mine !== turn) return
       if (response.type === 'committed') {
         const isFirst = restored === 0
@@ -78,9 +78,9 @@ export function restoreInSim(world: World, backup: SimBackup, random: Random, be
       else if (response.type === 'redirect') target = random.pick(world.machines).name
       again(random.between(1, 30))
     }
-    const piece = backup.chunk(restored, 1 + random.below(4))
+    const chunk = backup.chunk(restored, 1 + random.below(4))
     world.network.send(NAME, target, () => {
-      world.machine(target).restore(piece, (response) => world.network.send(target, NAME, () => answered(response)))
+      world.machine(target).restore(chunk, (response) => world.network.send(target, NAME, () => responded(response)))
     })
     world.schedule.after(TIMEOUT_MS, () => {
       if (mine !== turn) return

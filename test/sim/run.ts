@@ -284,10 +284,10 @@ class Run {
     const areAllComplete = () => hasConverged(machines, truth) && knowAll()
     await this.#await('only members are running, and all members and watchers have caught up', areAllComplete)
     this.#historyReader.calm()
-    const haveAnswered = () =>
+    const haveResponded = () =>
       remainingMachines(machines, truth).every((machine) => this.#historyReader.hasReadFrom(machine))
     if (this.#swarm.hasHistory) {
-      await this.#await('every node answers from its history', () => haveAnswered() && areAllComplete())
+      await this.#await('every node answers from its history', () => haveResponded() && areAllComplete())
     }
     this.#historyReader.end()
     const leaving = this.#swarm.changesMembers ? removeLeader(this.#world) : null

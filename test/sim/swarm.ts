@@ -379,7 +379,7 @@ function drawOverload(random: Random): Partial<ExecutorOptions> {
     waitMsMax: random.pick([1_000, 1_000, 20]),
     queueBytesMax: random.pick([64 * 1024 * 1024, 64 * 1024 * 1024, 2_000]),
     metadataBytesMax: random.pick([8 * 1024 * 1024, 8 * 1024 * 1024, 1]),
-    answersBytesMax: random.pick([16 * 1024 * 1024, 16 * 1024 * 1024, 300]),
+    responsesBytesMax: random.pick([16 * 1024 * 1024, 16 * 1024 * 1024, 300]),
   }
 }
 

@@ -153,8 +153,8 @@ export class Tenants {
 
   #send(request: TenantRequest, check: (response: Response) => void): void {
     const machine = this.#random.pick(this.#world.machines)
-    const answered = (response: Response): void => this.#world.checkSoon(() => check(response))
-    const deliver = (): void => machine.submit({ ...request, deadlineMs: 0 }, 1_000, answered, () => undefined)
+    const responded = (response: Response): void => this.#world.checkSoon(() => check(response))
+    const deliver = (): void => machine.submit({ ...request, deadlineMs: 0 }, 1_000, responded, () => undefined)
     this.#world.network.send(NAME, machine.name, deliver, this.#mayResend)
   }
 
@@ -165,8 +165,8 @@ export class Tenants {
     if (response.type === 'committed' && response.revision === revision) {
       return this.#world.witness.record('recorded result of a token that may not write any more')
     }
-    const isRefused = response.type === 'failed' && response.code === 'not_allowed'
-    if (response.type !== 'committed' && !(isRefused && tenant.state === 'reader')) return
+    const isRejected = response.type === 'failed' && response.code === 'not_allowed'
+    if (response.type !== 'committed' && !(isRejected && tenant.state === 'reader')) return
     fail(tenant, `wrote at revision ${revision}, but resending the request returned ${JSON.stringify(response.type)}`)
   }
 
@@ -176,14 +176,14 @@ export class Tenants {
    * is also acceptable.
    */
   #check(tenant: Tenant, before: State, allowed: readonly State[], text: string, response: Response): void {
-    const isRefused = response.type === 'failed' && response.code === 'not_allowed'
+    const isRejected = response.type === 'failed' && response.code === 'not_allowed'
     const isAllowed = allowed.includes(before === 'asked' ? 'valid' : before)
     const { witness } = this.#world
     if (response.type === 'committed' && !isAllowed) fail(tenant, `ran a forbidden program: ${text}`)
     if (before === 'reader' && tenant.state === 'reader' && text.includes('put')) {
       witness.record('program without the right to write')
     }
-    if (!isRefused) return
+    if (!isRejected) return
     if (isAllowed && before !== 'asked' && tenant.state === before)
       fail(tenant, `was denied a permitted program: ${text}`)
     if (before === 'revoked') witness.record('program rejected with a revoked token')

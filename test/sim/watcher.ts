@@ -155,7 +155,7 @@ export class Watcher {
           const bytes = Uint8Array.from(response)
           arrive(() => this.#received(connection, WatchResponse.decode(bytes), written))
         },
-        refuse: () => arrive(() => this.#reconnectAfter(this.#random.between(5, 100))),
+        reject: () => arrive(() => this.#reconnectAfter(this.#random.between(5, 100))),
       }
       const close = machine.watch(this.#options.prefix, after, call, this.#detail)
       if (close === null) this.#reconnectAfter(this.#random.between(5, 100))

@@ -85,13 +85,13 @@ export async function backUp(
 
 /** Saves the chunks of a backup. Throws the same errors as `backUp`. */
 export async function saveBackup(
-  pieces: AsyncIterable<BackupPiece>,
+  chunks: AsyncIterable<BackupPiece>,
   to: string | Writable,
   { onProgress, guard, end }: SaveOptions = {},
 ): Promise<Backup> {
-  if (typeof to !== 'string') return summaryOf(await writeBackup(pieces, to, onProgress, end))
+  if (typeof to !== 'string') return summaryOf(await writeBackup(chunks, to, onProgress, end))
   try {
-    return summaryOf(await writeWholeFile(to, (file) => writeBackup(pieces, file, onProgress), guard))
+    return summaryOf(await writeWholeFile(to, (file) => writeBackup(chunks, file, onProgress), guard))
   } catch (error) {
     if (error instanceof DecreeError) throw error
     const why = `${to} cannot be written: ${systemReason(error)}; choose another location or free up disk space`
@@ -152,13 +152,13 @@ export async function restoreFile(
 }
 
 /**
- * Writes a backup's chunks (`pieces`) to a stream, and returns the snapshot's metadata. Ends the stream unless `end` is
+ * Writes a backup's chunks (`chunks`) to a stream, and returns the snapshot's metadata. Ends the stream unless `end` is
  * false.
  *
  * Throws a DecreeError `unreachable` if chunks are missing. Read and write errors are rethrown unchanged.
  */
 export async function writeBackup(
-  pieces: AsyncIterable<BackupPiece>,
+  chunks: AsyncIterable<BackupPiece>,
   to: Writable,
   onProgress: OnEntries = () => {},
   end = true,
@@ -168,18 +168,18 @@ export async function writeBackup(
   const lines = async function* (): AsyncGenerator<string> {
     const hash = createHash('sha256')
     let written = 0
-    for await (const piece of pieces) {
-      damage.skipped.push(...(piece.damage?.skipped ?? []))
-      damage.warnings.push(...(piece.damage?.warnings ?? []))
+    for await (const chunk of chunks) {
+      damage.skipped.push(...(chunk.damage?.skipped ?? []))
+      damage.warnings.push(...(chunk.damage?.warnings ?? []))
       let text = ''
-      if (piece.state !== undefined) {
-        state = piece.state
+      if (chunk.state !== undefined) {
+        state = chunk.state
         text = formatHead(state)
       }
-      for (const entry of piece.entries) text += formatEntry(entry)
+      for (const entry of chunk.entries) text += formatEntry(entry)
       hash.update(text)
       yield text
-      written += piece.entries.length
+      written += chunk.entries.length
       if (state !== undefined) onProgress({ entries: written, all: state.entries })
     }
     if (written !== state?.entries) {

@@ -132,8 +132,8 @@ export class ChangeRecorder implements FeedConsumer {
     this.#coveredMs = Math.max(this.#coveredMs, (reading?.timeMs ?? 0) - 1)
     this.#reading = 'requested'
     this.#session.execute(programOf('return now();', {}), false, { timeoutMs: Number.POSITIVE_INFINITY }).then(
-      (answer) => {
-        this.#reading = { revision: Number(stateOf(answer).at), timeMs: Number(asInt(answer.value.value)) }
+      (response) => {
+        this.#reading = { revision: Number(stateOf(response).at), timeMs: Number(asInt(response.value.value)) }
       },
       (error: unknown) => this.end(DecreeError.from(error)),
     )

@@ -20,11 +20,11 @@ export async function* entriesOf(
 }
 
 /** Flattens chunks into individual entries. */
-export async function* flattenChunks<Piece, Entry>(
-  pieces: AsyncIterable<Piece>,
-  entriesIn: (piece: Piece) => readonly Entry[],
+export async function* flattenChunks<Chunk, Entry>(
+  chunks: AsyncIterable<Chunk>,
+  entriesIn: (chunk: Chunk) => readonly Entry[],
 ): AsyncGenerator<Entry, undefined> {
-  for await (const piece of pieces) yield* entriesIn(piece)
+  for await (const chunk of chunks) yield* entriesIn(chunk)
 }
 
 /** Merge-joins two sequences that are sorted by key. */

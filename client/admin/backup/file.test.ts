@@ -76,12 +76,12 @@ async function write(values = VALUES, state: Partial<BackupState> = {}): Promise
     tracked: true,
     ...state,
   }
-  async function* pieces(): AsyncGenerator<BackupPiece> {
+  async function* chunks(): AsyncGenerator<BackupPiece> {
     yield { state: head, entries: [] }
     yield { state: undefined, entries: entries.slice(0, 3) }
     yield { state: undefined, entries: entries.slice(3) }
   }
-  expect(await writeWholeFile(file, (to) => writeBackup(pieces(), to, () => {}))).toEqual(head)
+  expect(await writeWholeFile(file, (to) => writeBackup(chunks(), to, () => {}))).toEqual(head)
   return entries
 }
 

@@ -32,10 +32,10 @@ beforeAll(async () => {
     ...entry,
   }))
   const head = { cluster: 'c', slot: 1, revision: 1, timeMs: Date.now(), expires: true, tokens: false, tracked: true }
-  const pieces = async function* () {
+  const chunks = async function* () {
     yield { state: { ...head, entries: entries.length }, entries }
   }
-  await writeBackup(pieces(), createWriteStream(file))
+  await writeBackup(chunks(), createWriteStream(file))
 })
 
 afterAll(() => rmSync(directory, { recursive: true }))

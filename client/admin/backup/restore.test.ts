@@ -10,7 +10,7 @@ const MANY = 1_500
 const NO_TOKEN = 'a:1: This cluster can only be used with an access token.'
 const HINT = /^.* If no token was required before, the backup has probably been restored, .* to make sure\.$/
 
-const refusal = (message: string, outcome: Outcome) => new DecreeError('not_allowed', message, { outcome })
+const rejection = (message: string, outcome: Outcome) => new DecreeError('not_allowed', message, { outcome })
 
 /**
  * Restores `count` entries to a fake cluster, 1,000 per request. A request fails with `error` if the index of its first
@@ -44,7 +44,7 @@ test.each([
 ] as const)(
   'hints that the restore may have completed if a token is demanded for %s',
   async (_, count, failFrom, outcome) => {
-    const error = refusal(NO_TOKEN, outcome)
+    const error = rejection(NO_TOKEN, outcome)
     const result = { code: 'not_allowed', message: expect.stringMatching(HINT), outcome: 'unknown', cause: error }
     await expect(restore(count, failFrom, error)).rejects.toMatchObject(result)
   },
@@ -57,13 +57,13 @@ it('reports an unknown outcome if a request times out without a response', async
 })
 
 it('adds no hint to other rejections', async () => {
-  const error = refusal(NO_TOKEN, 'unknown')
+  const error = rejection(NO_TOKEN, 'unknown')
   // The hint applies only if the restore may have activated the backup's access tokens. Here, the first restore fails
   // too early to activate them, and the second uses a backup without tokens.
   await expect(restore(MANY, 0, error)).rejects.toBe(error)
   await expect(restore(MANY, 1_000, error, 'a')).rejects.toBe(error)
   // This restore cannot have completed, because its only request was rejected and had no effect.
-  const first = refusal(NO_TOKEN, 'none')
+  const first = rejection(NO_TOKEN, 'none')
   await expect(restore(2, 0, first)).rejects.toBe(first)
   const invalid = new DecreeError('invalid_argument', 'the access tokens are damaged')
   await expect(restore(MANY, 1_000, invalid)).rejects.toBe(invalid)

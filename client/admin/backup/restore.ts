@@ -61,8 +61,8 @@ export async function restoreBackup(
     const format = formatFor(next.map((entry) => [entry.key, entry]))
     const content = { format, revision, timeMs, entries: next, sessions: [], replaced: [], whole: false }
     const patch = Patch.encode(content).finish()
-    const piece = { backup: sha256, entries: all, from: restored, patch: Buffer.from(patch), undo: false }
-    const now = await send(piece).catch((error: unknown) => {
+    const chunk = { backup: sha256, entries: all, from: restored, patch: Buffer.from(patch), undo: false }
+    const now = await send(chunk).catch((error: unknown) => {
       throw isLast && hasTokens ? explainFinalRejection(error, restored) : error
     })
     if (now < restored) {
@@ -128,9 +128,9 @@ export async function undoRestore(send: SendRestoreChunk, onProgress: (left: num
 
 /** Returns a function that sends backup chunks to the current leader. */
 export function createRestoreSender(leader: LeaderClient, timeoutMs = RESTORE_TIMEOUT_MS): SendRestoreChunk {
-  return (piece) =>
+  return (chunk) =>
     retryRestoreRequest(async () => {
-      const result = await leader.attempt<RestoreResponse>((client, ...rest) => client.restore(piece, ...rest))
+      const result = await leader.attempt<RestoreResponse>((client, ...rest) => client.restore(chunk, ...rest))
       // Unlike other admin requests, a restore should survive a brief outage. So retry if the cluster is unreachable.
       return 'error' in result && isUnreachable(result.error) ? { ...result, isTemporary: true } : result
     }, timeoutMs)

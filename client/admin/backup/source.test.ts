@@ -8,7 +8,7 @@ import { receiveBackup } from './source.ts'
 
 afterEach(() => void vi.useRealTimers())
 
-const PIECE: BackupPiece = { state: undefined, entries: [] }
+const CHUNK: BackupPiece = { state: undefined, entries: [] }
 
 /**
  * Starts a backup from a fake server and receives the first chunk. The server keeps answering pings, but sends another
@@ -18,7 +18,7 @@ async function beginBackup() {
   const server = new Server()
   onTestFinished(() => server.forceShutdown())
   const calls: ServerWritableStream<BackupRequest, BackupPiece>[] = []
-  const send = () => calls[0]?.write(PIECE)
+  const send = () => calls[0]?.write(CHUNK)
   const backup = (call: (typeof calls)[number]) => {
     calls.push(call)
     send()
@@ -26,25 +26,25 @@ async function beginBackup() {
   server.addService({ backup: AdminService.backup }, { backup })
   const addresses = [await listen(server)]
   vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout'] })
-  const pieces = receiveBackup({ servers: addresses, credentials: PLAIN_CREDENTIALS }, { addresses, revision: 0 })
-  await pieces.next()
-  return { pieces, send }
+  const chunks = receiveBackup({ servers: addresses, credentials: PLAIN_CREDENTIALS }, { addresses, revision: 0 })
+  await chunks.next()
+  return { chunks, send }
 }
 
 describe('a backup', () => {
   it('times out if the node sends nothing on a live connection', async () => {
-    const { pieces } = await beginBackup()
-    const next = pieces.next()
+    const { chunks } = await beginBackup()
+    const next = chunks.next()
     await nextTurn()
     vi.advanceTimersByTime(90_000)
     await expect(next).rejects.toMatchObject({ code: 'unreachable', message: expect.stringContaining('for 90 s') })
   })
 
   it('does not time out because its consumer is slow', async () => {
-    const { pieces, send } = await beginBackup()
+    const { chunks, send } = await beginBackup()
     vi.advanceTimersByTime(200_000)
     send()
-    expect(await pieces.next()).toMatchObject({ done: false })
-    await pieces.return(undefined)
+    expect(await chunks.next()).toMatchObject({ done: false })
+    await chunks.return(undefined)
   })
 })

@@ -32,8 +32,8 @@ interface Sources extends Readonly<BackupRequest> {
 export function findSources(access: ClusterAccess, timeoutMs?: number): Promise<Sources> {
   return withCluster(access, timeoutMs, async (session, all) => {
     const waiting = { timeoutMs, signal: access.signal }
-    const answer = await session.execute({ text: '', parameters: [] }, false, waiting)
-    const revision = answer.$case === 'committed' ? answer.value.revision : 0
+    const response = await session.execute({ text: '', parameters: [] }, false, waiting)
+    const revision = response.$case === 'committed' ? response.value.revision : 0
     const found = await fetchClusterStatus(all, { timeoutMs })
     const { leader } = assessHealth(found)
     const addresses = found.flatMap((server) =>
@@ -79,13 +79,13 @@ async function* receiveFrom(
   }
   let timer = setTimeout(giveUp, CHUNK_TIMEOUT_MS)
   try {
-    for await (const piece of call) {
+    for await (const chunk of call) {
       // Time spent in the consumer does not count toward the timeout.
       clearTimeout(timer)
       // While the node verifies its entries, it sends empty chunks to show that it is still working.
-      const { state, damage, entries } = piece as BackupPiece
+      const { state, damage, entries } = chunk as BackupPiece
       if (!request.verifyFirst || state || damage || entries.length > 0)
-        yield shiftChunkTimes(piece as BackupPiece, -aheadMs)
+        yield shiftChunkTimes(chunk as BackupPiece, -aheadMs)
       timer = setTimeout(giveUp, CHUNK_TIMEOUT_MS)
     }
   } catch (error) {
@@ -114,20 +114,20 @@ async function* receiveFrom(
  */
 export async function* receiveBackup(access: ClusterAccess, sources: Sources): AsyncGenerator<BackupPiece> {
   const attempts = planAttempts(sources)
-  const { first, pieces } = await firstReachable(attempts, async (attempt) => {
+  const { first, chunks } = await firstReachable(attempts, async (attempt) => {
     // A node must find any damage before its first chunk, because we cannot switch to the next node afterwards.
-    const pieces = receiveFrom(access, attempt.address, {
+    const chunks = receiveFrom(access, attempt.address, {
       ...attempt,
       verifyFirst: attempt.skipDamaged || attempt !== attempts.at(-1),
     })
-    return { first: await pieces.next(), pieces }
+    return { first: await chunks.next(), chunks }
   })
   try {
     if (!first.done) yield first.value
-    yield* pieces
+    yield* chunks
   } finally {
     // Free the node's backup slot even if the consumer stops after the first chunk.
-    await pieces.return(undefined)
+    await chunks.return(undefined)
   }
 }
 
@@ -168,11 +168,11 @@ export function isUnreachable(error: unknown): error is DecreeError {
 }
 
 /** Adds `ms` to the timestamps in a backup chunk. */
-export function shiftChunkTimes(piece: BackupPiece, ms: number): BackupPiece {
-  if (ms === 0) return piece
-  const { state, entries } = piece
+export function shiftChunkTimes(chunk: BackupPiece, ms: number): BackupPiece {
+  if (ms === 0) return chunk
+  const { state, entries } = chunk
   return {
-    ...piece,
+    ...chunk,
     state: state && { ...state, timeMs: Math.max(0, state.timeMs + ms) },
     entries: entries.map((entry) => shiftExpiry(entry, ms)),
   }

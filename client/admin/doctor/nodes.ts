@@ -18,7 +18,7 @@ export const missingNodes: Rule = (view) => {
     if (hasRecentPeerContact(servers, member)) return [unreachableFinding(node)]
     const silentMs = silenceOf(servers, member)
     const since = silentMs === null ? '' : ` The other nodes have not heard from it for ${durationText(silentMs)}.`
-    if (node.isRefusal) return [tlsFailureFinding(node, since, toleranceOf(view))]
+    if (node.isRejection) return [tlsFailureFinding(node, since, toleranceOf(view))]
     return {
       code: 'node-down',
       nodes: [address],
@@ -64,7 +64,7 @@ function tlsFailureFinding({ address, why }: NoStatus, since: string, effect: st
   }
 }
 
-function unreachableFinding({ address, why, isRefusal = false }: NoStatus): FindingDraft {
+function unreachableFinding({ address, why, isRejection = false }: NoStatus): FindingDraft {
   return {
     code: 'node-unreachable',
     nodes: [address],
@@ -72,7 +72,7 @@ function unreachableFinding({ address, why, isRefusal = false }: NoStatus): Find
     effect:
       'The cluster works. Clients on this machine are slower while this node is the leader, because other nodes must ' +
       'forward their requests to it.',
-    remedy: isRefusal
+    remedy: isRejection
       ? 'Compare the access token and the certificates of this command with what that node requires.'
       : 'Allow connections from this machine to that address: check firewall, routes and name resolution.',
   }

@@ -56,14 +56,14 @@ const EXPLAIN: Readonly<Record<Standstill, (view: View) => FindingDraft>> = {
     }
   },
   'no-access': ({ servers }) => {
-    const refused = servers.flatMap((server) => (!server.reached && server.isRefusal ? [server] : []))
+    const rejected = servers.flatMap((server) => (!server.reached && server.isRejection ? [server] : []))
     return {
       code: 'no-access',
-      nodes: refused.map(({ address }) => address),
+      nodes: rejected.map(({ address }) => address),
       observed: `No member could be examined: ${describeUnreachableServers(servers)}.${describeEmptyNodes(servers)}`,
       effect:
-        `${listText(refused.map(({ address }) => address))} ${refused.length === 1 ? 'is' : 'are'} running, but ` +
-        `${refused.length === 1 ? 'its' : 'their'} status is not accessible to this command, so it is not known whether the cluster ` +
+        `${listText(rejected.map(({ address }) => address))} ${rejected.length === 1 ? 'is' : 'are'} running, but ` +
+        `${rejected.length === 1 ? 'its' : 'their'} status is not accessible to this command, so it is not known whether the cluster ` +
         'works. Clients with the same access token and certificate are rejected as well.',
       remedy:
         'Do not restart the nodes. Give this command the required credentials: a valid access token in DECREE_TOKEN or ' +

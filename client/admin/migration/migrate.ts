@@ -102,8 +102,8 @@ async function migrate(
     resultOf(await createRequester(session)(encodeProgram(text, parameters, true), waiting))
   const readState = (): Promise<Value> => evaluate('return get $at;', { at })
   // Only a write can lose its result in a retry, and every write here returns the stored state.
-  const resultOf = async (answer: ProgramResult) =>
-    answer.$case === 'committed' && !answer.value.complete ? readState() : decodeValue(answer.value.value)
+  const resultOf = async (response: ProgramResult) =>
+    response.$case === 'committed' && !response.value.complete ? readState() : decodeValue(response.value.value)
 
   const { hash } = program
   const first = { prefix, hash, start: null, after: null, finished: false, keys: 0, skipped: 0, madePermanent: 0 }
@@ -135,14 +135,15 @@ async function migrate(
     if (finished) return progress
     const beganMs = performance.now()
     const batch = encodeProgram(text, { at, state, hash, size: size.keys })
-    const answer = await resultOrFailure(session.execute(batch, mayWrite(text), waiting))
-    if (answer instanceof DecreeError) {
-      if (size.keys === 1) throw program.failureAt(String((await evaluate(NEXT_KEY, { prefix, after })) ?? at), answer)
+    const response = await resultOrFailure(session.execute(batch, mayWrite(text), waiting))
+    if (response instanceof DecreeError) {
+      if (size.keys === 1)
+        throw program.failureAt(String((await evaluate(NEXT_KEY, { prefix, after })) ?? at), response)
       size.failed()
     } else {
-      state = checkState(await resultOf(answer), prefix, at)
+      state = checkState(await resultOf(response), prefix, at)
       size.succeeded(performance.now() - beganMs)
-      const changes = writesIn(answer) ?? []
+      const changes = writesIn(response) ?? []
       writes.count += changes.length
       for (const change of changes.slice(0, SHOWN_WRITES_MAX - writes.first.length)) {
         writes.first.push(decodeWrite(change))
@@ -156,9 +157,9 @@ async function migrate(
 /** Returns the error of a batch that aborted or failed because of its keys. Throws any other error. */
 async function resultOrFailure(response: Promise<ProgramResult>): Promise<ProgramResult | DecreeError> {
   try {
-    const answer = await response
-    if (answer.$case === 'committed') return answer
-    return invalid(`the program aborted with ${formatValue(answer.value.value, 'spaced')}`)
+    const result = await response
+    if (result.$case === 'committed') return result
+    return invalid(`the program aborted with ${formatValue(result.value.value, 'spaced')}`)
   } catch (error) {
     const isFinal = error instanceof DecreeError && error.outcome === 'none'
     if (isFinal && isProgramError(error.code) && !isCompileError(error.code)) return error

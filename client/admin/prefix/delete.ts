@@ -59,8 +59,8 @@ export async function countPrefix(request: Request, prefix: string): Promise<Pre
       return request(programOf(pageProgram('result = null;'), parameters))
     })
   })
-  for await (const { after, answer, rows } of pages) {
-    if (after === null) revision = stateOf(answer).at
+  for await (const { after, response, rows } of pages) {
+    if (after === null) revision = stateOf(response).at
     entries += rows.length
     for (const { key, columns } of rows) {
       const owned = asList(columns[0])

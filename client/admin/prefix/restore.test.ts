@@ -220,8 +220,8 @@ test('exports a backup as JSON lines or CSV without a cluster', async () => {
 })
 
 test('rejects invalid usage before writing anything', async () => {
-  const refused = await runClient(['restore', file, '', '--exact', '--directory', directory])
-  expect(refused).toMatchObject({
+  const rejected = await runClient(['restore', file, '', '--exact', '--directory', directory])
+  expect(rejected).toMatchObject({
     status: 1,
     stderr: expect.stringMatching(/cannot overwrite an entire live cluster; specify a pre/),
   })

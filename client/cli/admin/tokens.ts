@@ -17,7 +17,7 @@ interface AddTokenOptions extends SharedOptions {
 
 export function addTokenCommands(define: Define, streams: Streams): void {
   const report = (given: SharedOptions, act: () => Promise<CommandResult>) =>
-    runAndReport(given, streams, act, refusalJson)
+    runAndReport(given, streams, act, rejectionJson)
   const warnAbout = (grants: readonly string[]): void => {
     for (const grant of grants) streams.stderr.write(`warning: no deployed program matches ${grant}\n`)
   }
@@ -79,7 +79,7 @@ function withRightsOptions(command: Command): Command {
     .option('--admin', 'allow everything, including administration')
 }
 
-function refusalJson({ message }: DecreeError): string {
+function rejectionJson({ message }: DecreeError): string {
   return JSON.stringify({ status: 'refused', why: message })
 }
 

@@ -66,9 +66,9 @@ describe('client copy', () => {
       await using db = await openLocal({ directory: from })
       await db.put('a', 3)
     }
-    const refused = await runClient(['copy', from, to])
-    expect(refused).toMatchObject({ status: 1, stdout: '' })
-    expect(refused.stderr).toMatch(/^error: The cluster has entries\./)
+    const rejected = await runClient(['copy', from, to])
+    expect(rejected).toMatchObject({ status: 1, stdout: '' })
+    expect(rejected.stderr).toMatch(/^error: The cluster has entries\./)
   })
 
   it('resumes or undoes an interrupted copy', async () => {
@@ -116,7 +116,7 @@ describe('client copy', () => {
         timeAheadMs: async () => aheadMs,
         async *read() {
           aheadMs -= 500
-          for await (const piece of store.read()) yield shiftChunkTimes(piece, -aheadMs)
+          for await (const chunk of store.read()) yield shiftChunkTimes(chunk, -aheadMs)
         },
       }
       return copy(stores.source, stores.target, NO_PROGRESS)
@@ -154,17 +154,17 @@ describe('verification after a copy', () => {
    * Copies the source store to the target, and then compares the two. To simulate differences, the comparison passes
    * each chunk from the source through `change`.
    */
-  const compared = (change: (piece: BackupPiece) => BackupPiece) =>
+  const compared = (change: (chunk: BackupPiece) => BackupPiece) =>
     withStores(async (source, target) => {
       const copied = await copyEntries(source, target, ignoreProgress)
       const read = async function* () {
-        for await (const piece of source.read()) yield change(piece)
+        for await (const chunk of source.read()) yield change(chunk)
       }
       return verifyCopy({ ...source, read }, target, copied, ignoreProgress)
     })
 
   it('distinguishes a match, a mismatch and a concurrent write', async () => {
-    expect(await compared((piece) => piece)).toEqual({ changed: 0, wrong: null })
+    expect(await compared((chunk) => chunk)).toEqual({ changed: 0, wrong: null })
     const without = ({ state, entries }: BackupPiece): BackupPiece => {
       return { state, entries: entries.filter(({ key }) => key !== 'key 1000') }
     }
@@ -183,8 +183,8 @@ describe('verification after a copy', () => {
     }
     rmSync(to, { recursive: true })
     expect(await compared(owned)).toMatchObject({ wrong: null })
-    const later = (piece: BackupPiece): BackupPiece => {
-      const { state, entries } = without(piece)
+    const later = (chunk: BackupPiece): BackupPiece => {
+      const { state, entries } = without(chunk)
       return { state: state === undefined ? undefined : { ...state, revision: state.revision + 1 }, entries }
     }
     rmSync(to, { recursive: true })

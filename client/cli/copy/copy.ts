@@ -101,15 +101,15 @@ export async function copy(source: DataSource, target: CopyTarget, progress: Pro
  * DecreeError if the store cannot be read.
  */
 async function openSnapshot(store: DataSource) {
-  const pieces = store.read()[Symbol.asyncIterator]()
-  const first = await pieces.next()
+  const chunks = store.read()[Symbol.asyncIterator]()
+  const first = await chunks.next()
   const state = first.done ? undefined : first.value.state
   if (state === undefined) throw new DecreeError('protocol_error', `${store.name} sent entries without their state`)
-  return { state, pieces: { [Symbol.asyncIterator]: () => pieces } }
+  return { state, chunks: { [Symbol.asyncIterator]: () => chunks } }
 }
 
-async function* entriesIn(pieces: AsyncIterable<BackupPiece>): AsyncGenerator<readonly BackupEntry[]> {
-  for await (const { entries } of pieces) yield entries
+async function* entriesIn(chunks: AsyncIterable<BackupPiece>): AsyncGenerator<readonly BackupEntry[]> {
+  for await (const { entries } of chunks) yield entries
 }
 
 /**
@@ -123,8 +123,8 @@ export async function copyEntries(
 ): Promise<BackupState & CopiedSnapshot> {
   if (await to.isPostgres?.()) await checkFitsPostgres(entriesIn(from.read()))
   const sourceAheadMs = (await from.timeAheadMs?.()) ?? 0
-  const { state, pieces } = await openSnapshot(from)
-  const read = () => entriesIn(pieces)
+  const { state, chunks } = await openSnapshot(from)
+  const read = () => entriesIn(chunks)
   // Fingerprint the snapshot, so that an interrupted copy can resume only if the source is unchanged.
   const hash = createHash('sha256').update(JSON.stringify([state.cluster, state.revision, state.entries]))
   const backup = { head: state, trailer: { entries: state.entries, sha256: hash.digest('hex') }, read }
@@ -153,7 +153,7 @@ export async function verifyCopy(
   const hasChanged = source.state.revision > copied.revision
   let [compared, changed] = [0, 0]
   let wrong: string | null = null
-  const entriesOf = ({ pieces }: typeof source) => flattenChunks(pieces, ({ entries }) => entries)
+  const entriesOf = ({ chunks }: typeof source) => flattenChunks(chunks, ({ entries }) => entries)
   for await (const [a, b] of mergeJoin(entriesOf(source), entriesOf(target))) {
     compared += 1
     if (compared % ENTRIES_PER_PROGRESS_REPORT === 0) onProgress({ entries: compared, all: copied.entries })

@@ -95,7 +95,7 @@ async function openPostgres(url: string, patienceMs: number): Promise<CopyTarget
   return {
     name: `${protocol}//${host}${pathname}`,
     read: async function* () {
-      for await (const piece of engine.backup()) yield BackupPiece.decode(piece)
+      for await (const chunk of engine.backup()) yield BackupPiece.decode(chunk)
     },
     write: (request) => retryRestoreRequest(async () => checkAdminResponse(await engine.restore(request)), patienceMs),
     isPostgres: async () => true,

@@ -141,10 +141,10 @@ async function put(key: string, argument: string | undefined, given: PutOptions,
   const ttl = owner === undefined ? given.ttl : unquote(owner, '--owner', given)
   return withRequests(given, streams, true, async (request) => {
     const entry = { key: encodeValue(key, 'the key'), value }
-    const answer = await (ttl === undefined
+    const response = await (ttl === undefined
       ? request(programOf('put $key $value;', entry))
       : requireTtlSupport(request(programOf('put $key $value ttl $ttl;', { ...entry, ttl: encodeValue(ttl, 'ttl') }))))
-    if (given.json) streams.stdout.write(`{"status":"done","revision":${stateOf(answer).at}}\n`)
+    if (given.json) streams.stdout.write(`{"status":"done","revision":${stateOf(response).at}}\n`)
     else if (streams.stdout.isTTY) streams.stdout.write('OK\n')
     return 0
   })

@@ -1,6 +1,6 @@
 import { withConnection } from '../../admin/diagnosis.ts'
 import { DecreeError } from '../../errors.ts'
-import { answerJson } from '../../json/answer.ts'
+import { responseJson } from '../../json/response.ts'
 import { parseValue } from '../../json/value.ts'
 import { requestText } from '../../program/dry-run.ts'
 import { callText } from '../../program/named.ts'
@@ -12,7 +12,7 @@ import { encodeValue, type Input } from '../../value.ts'
 import { createConnector } from '../connect-with-progress.ts'
 import { describeNotes, reportCommandFailure } from '../output.ts'
 import { parseParameters, splitAssignment } from '../parameters.ts'
-import { formatCallAnswer } from '../pretty.ts'
+import { formatCallResponse } from '../pretty.ts'
 import { type Define, type SharedOptions, type Streams, timeoutOf } from '../shared-options.ts'
 import { UsageError } from '../usage.ts'
 
@@ -33,12 +33,14 @@ export function addCallCommand(define: Define, streams: Streams): void {
     const connect = createConnector(given, streams)
     const timeoutMs = timeoutOf(given)
     try {
-      const answer = await withConnection(await connect(false), (session) =>
+      const response = await withConnection(await connect(false), (session) =>
         callProgram(session, name, args, { timeoutMs, dryRun: given.dryRun }),
       )
-      streams.stdout.write(`${given.json ? answerJson(answer) : formatCallAnswer(answer, name, streams.stdout)}\n`)
-      if (!given.json) for (const note of describeNotes(notesIn(answer.value))) streams.stderr.write(`${note}\n`)
-      return answer.$case === 'committed' ? 0 : 1
+      streams.stdout.write(
+        `${given.json ? responseJson(response) : formatCallResponse(response, name, streams.stdout)}\n`,
+      )
+      if (!given.json) for (const note of describeNotes(notesIn(response.value))) streams.stderr.write(`${note}\n`)
+      return response.$case === 'committed' ? 0 : 1
     } catch (error) {
       return reportCommandFailure(error, given.json, streams)
     }

@@ -20,7 +20,7 @@ import { describeExplanation } from '../explain-text.ts'
 import { callProgram, parseCallArguments } from '../modules/call.ts'
 import { describeError, describeNotes } from '../output.ts'
 import { readValue } from '../parameters.ts'
-import { formatAnswer, formatCallAnswer } from '../pretty.ts'
+import { formatCallResponse, formatResponse } from '../pretty.ts'
 import type { OutputStream } from '../shared-options.ts'
 import { checkArgument } from '../text-input.ts'
 import { UsageError } from '../usage.ts'
@@ -196,10 +196,10 @@ class Repl {
     const located = (message: string) => (isExpression ? decrementLineNumbers(message) : message)
     await this.#request(
       async (options) => {
-        const answer = await this.#execute(text, parametersOf(this.#parameters, text), options)
-        this.#rememberKeys(answer.value.reads.map(({ key }) => key))
-        const notes = describeNotes(notesIn(answer.value), text).map(located)
-        return [formatAnswer(answer, text, this.#options.output), ...notes]
+        const response = await this.#execute(text, parametersOf(this.#parameters, text), options)
+        this.#rememberKeys(response.value.reads.map(({ key }) => key))
+        const notes = describeNotes(notesIn(response.value), text).map(located)
+        return [formatResponse(response, text, this.#options.output), ...notes]
       },
       (error) => {
         const advice = error.code === 'missing_parameter' ? '\n.param sets one: .param name value' : ''
@@ -212,8 +212,8 @@ class Repl {
     if (name === undefined) return this.#print(helpOn('.call'))
     const args = parseCallArguments(words)
     await this.#request(async (options) => {
-      const answer = await callProgram(this.#options.session, name, args, options)
-      return [formatCallAnswer(answer, name, this.#options.output), ...describeNotes(notesIn(answer.value))]
+      const response = await callProgram(this.#options.session, name, args, options)
+      return [formatCallResponse(response, name, this.#options.output), ...describeNotes(notesIn(response.value))]
     })
   }
 

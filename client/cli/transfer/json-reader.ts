@@ -1,5 +1,5 @@
 import { isUtf8 } from 'node:buffer'
-import { type JsonPiece, JsonPieces, type Shape, splitMember } from '../../../lang/json/pieces.ts'
+import { type JsonPart, JsonSplitter, type Shape, splitMember } from '../../../lang/json/splitter.ts'
 import { DecreeError } from '../../errors.ts'
 import { parseValue } from '../../json/value.ts'
 import type { Input } from '../../value.ts'
@@ -45,11 +45,11 @@ export async function* readJson(
   note: FieldWarner,
   key?: string,
 ): AsyncGenerator<ParsedRecord[]> {
-  const pieces = new JsonPieces(shape)
+  const chunks = new JsonSplitter(shape)
   const entry = isConsul ? (record: Input) => consulEntry(record, note) : (record: Input) => entryOf(record, key)
-  const read = (piece: JsonPiece) => (shape === 'object' ? parseMember(piece, note) : parseRecord(piece, note, entry))
-  for await (const text of texts) yield push(pieces, text, name).map(read)
-  yield pieces.end().map(read)
+  const read = (chunk: JsonPart) => (shape === 'object' ? parseMember(chunk, note) : parseRecord(chunk, note, entry))
+  for await (const text of texts) yield push(chunks, text, name).map(read)
+  yield chunks.end().map(read)
 }
 
 /** Reads the output of `etcdctl get -w json`: an object whose `kvs` field lists base64-encoded keys and values. */
@@ -58,33 +58,33 @@ export async function* readEtcd(
   name: string,
   note: FieldWarner,
 ): AsyncGenerator<ParsedRecord[]> {
-  const pieces = new JsonPieces('array')
-  const read = (piece: JsonPiece) => parseRecord(piece, note, etcdEntry)
+  const chunks = new JsonSplitter('array')
+  const read = (chunk: JsonPart) => parseRecord(chunk, note, etcdEntry)
   let head = ''
   let hasBegun = false
   for await (const text of texts) {
-    if (hasBegun) yield push(pieces, text, name).map(read)
+    if (hasBegun) yield push(chunks, text, name).map(read)
     else {
       head += text
       const at = head.indexOf('"kvs"')
       if (at >= 0) {
         hasBegun = true
-        yield push(pieces, head.slice(at), name).map(read)
+        yield push(chunks, head.slice(at), name).map(read)
       } else if (head.length > RECORD_UNITS_MAX) throw new UsageError(`${name} is not etcdctl output: it has no "kvs".`)
     }
   }
-  if (hasBegun && !pieces.isOver) yield pieces.end().map(read)
+  if (hasBegun && !chunks.isOver) yield chunks.end().map(read)
   else {
-    const [rest] = pieces.end()
+    const [rest] = chunks.end()
     const fault = checkEtcdMetadata(hasBegun ? `{"kvs":[]${rest?.text}` : head)
     if (fault !== undefined) yield [{ line: rest?.line ?? 1, raw: () => '', entry: fault }]
   }
 }
 
 /** Feeds a chunk of the file to the JSON splitter. Returns the JSON values that end in this chunk. */
-function push(pieces: JsonPieces, text: string, name: string): readonly JsonPiece[] {
-  const complete = pieces.push(text)
-  const { length, line } = pieces.open
+function push(chunks: JsonSplitter, text: string, name: string): readonly JsonPart[] {
+  const complete = chunks.push(text)
+  const { length, line } = chunks.open
   if (length <= RECORD_UNITS_MAX) return complete
   const cause = 'a quotation mark or a bracket may be missing'
   throw new UsageError(`${name}:${line}: the value that begins here does not end; ${cause}.`)
@@ -104,7 +104,7 @@ function checkEtcdMetadata(text: string): string | undefined {
 }
 
 function parseRecord(
-  { line, text, fault }: JsonPiece,
+  { line, text, fault }: JsonPart,
   note: FieldWarner,
   read: (value: Input) => Entry | string,
 ): ParsedRecord {
@@ -125,12 +125,12 @@ function parseRecord(
  * Parses one `"key": value` member of a JSON object as a record to import. Rejected records are saved so that the user
  * can retry them. A member is not valid JSON on its own, so `raw` returns it as `[key, value]`.
  */
-function parseMember(piece: JsonPiece, note: FieldWarner): ParsedRecord {
-  const parts = splitMember(piece.text)
+function parseMember(chunk: JsonPart, note: FieldWarner): ParsedRecord {
+  const parts = splitMember(chunk.text)
   if (parts === undefined)
-    return parseRecord({ ...piece, fault: piece.fault ?? 'invalid JSON: a key and a colon are missing' }, note, entryOf)
+    return parseRecord({ ...chunk, fault: chunk.fault ?? 'invalid JSON: a key and a colon are missing' }, note, entryOf)
   const { key, value } = parts
-  const found = parseRecord({ ...piece, text: value }, note, (read) => validateEntry(JSON.parse(key), read))
+  const found = parseRecord({ ...chunk, text: value }, note, (read) => validateEntry(JSON.parse(key), read))
   return { ...found, raw: () => `[${key}, ${value}]` }
 }
 

@@ -1,6 +1,6 @@
 import { extname } from 'node:path'
 import { abbreviate } from '../../../lang/diagnostics/abbreviate.ts'
-import { type JsonPiece, JsonPieces, type Shape } from '../../../lang/json/pieces.ts'
+import { type JsonPart, JsonSplitter, type Shape } from '../../../lang/json/splitter.ts'
 import { UsageError } from '../usage.ts'
 import { isConsulEntry } from './consul.ts'
 import type { ImportFormat, ReadOptions } from './options.ts'
@@ -55,7 +55,7 @@ const ETCD = /^\{\s*("count"\s*:\s*"?\d+"?\s*,\s*)?"header"\s*:\s*\{\s*"cluster_
 
 /** Whether the first element of an array is a Consul entry. */
 function isFromConsul(text: string): boolean {
-  const [first]: readonly (JsonPiece | undefined)[] = text.startsWith('[') ? new JsonPieces('array').push(text) : []
+  const [first]: readonly (JsonPart | undefined)[] = text.startsWith('[') ? new JsonSplitter('array').push(text) : []
   return first !== undefined && isComplete(first.text) && isConsulEntry(Object(JSON.parse(first.text)))
 }
 
@@ -82,8 +82,8 @@ function isComplete(line: string): boolean {
  * object is always a single entry.
  */
 function shapeOf(text: string, key: string | undefined): Shape {
-  const pieces = new JsonPieces('sequence')
-  const [first]: readonly (JsonPiece | undefined)[] = pieces.push(text)
+  const chunks = new JsonSplitter('sequence')
+  const [first]: readonly (JsonPart | undefined)[] = chunks.push(text)
   const isFollowed = first !== undefined && /^\s*[[{]/.test(text.slice(first.text.length))
   if (isFollowed) return 'sequence'
   if (text.startsWith('[')) return 'array'

@@ -5,7 +5,7 @@ import { accessOf, type ClusterConnection, DIAGNOSIS_TIMEOUT_MS } from '../../ad
 import { fetchClusterStatus } from '../../admin/fetch-status.ts'
 import { assessHealth, type Health } from '../../admin/health.ts'
 import { countText } from '../../admin/words.ts'
-import { batchJson, joinIntoChunks } from '../../json/answer.ts'
+import { batchJson, joinIntoChunks } from '../../json/response.ts'
 import { formatValue } from '../../json/value.ts'
 import { checkWatch } from '../../watch/options.ts'
 import type { WholeBatch } from '../../watch/parts.ts'
@@ -45,7 +45,7 @@ export async function watchChanges(
     const start = after === undefined ? watches.currentRevision(signal) : Promise.resolve(after)
     const watching = watches.begin(prefix, { after: start, deliversEmptyFirstBatch: after !== undefined, signal })
     for (let batch = await watching.next(); batch !== undefined; batch = await watching.next()) {
-      for (const piece of joinIntoChunks(json ? batchLine(batch) : batchText(batch))) await print(piece)
+      for (const chunk of joinIntoChunks(json ? batchLine(batch) : batchText(batch))) await print(chunk)
     }
     return 0
   } catch (thrown) {

@@ -1,6 +1,6 @@
 import { signal } from '@preact/signals'
 import { useEffect, useRef, useState } from 'preact/hooks'
-import { answerToken, isTokenWanted, token } from '../api/token.ts'
+import { isTokenWanted, respondToTokenRequest, token } from '../api/token.ts'
 import { askBeforeClosing } from '../forms.ts'
 import { onSubmitted } from '../ui/action.ts'
 import { Button } from '../ui/button.tsx'
@@ -15,8 +15,8 @@ export function TokenDialog() {
 function TokenForm() {
   const [secret, setSecret] = useState('')
   return (
-    <Dialog title="Access token" onClose={() => answerToken(null)}>
-      <form class="stack" onSubmit={onSubmitted(() => answerToken(secret.trim()))}>
+    <Dialog title="Access token" onClose={() => respondToTokenRequest(null)}>
+      <form class="stack" onSubmit={onSubmitted(() => respondToTokenRequest(secret.trim()))}>
         <p>
           {token.value === ''
             ? 'This cluster requires an access token.'
@@ -32,8 +32,8 @@ function TokenForm() {
           onText={setSecret}
         />
         <div class="row actions">
-          {token.value !== '' && <Button onClick={() => answerToken('')}>Forget the token</Button>}
-          <Button onClick={() => answerToken(null)}>Cancel</Button>
+          {token.value !== '' && <Button onClick={() => respondToTokenRequest('')}>Forget the token</Button>}
+          <Button onClick={() => respondToTokenRequest(null)}>Cancel</Button>
           <Button kind="main" type="submit">
             Use this token
           </Button>

@@ -79,8 +79,8 @@ async function parseProblem(response: Response): Promise<Problem> {
   const isDescribed = response.headers.get('content-type')?.startsWith('application/problem+json') === true
   const described: Partial<Described> = { ...(isDescribed && (await response.json())), status: response.status }
   const { code, outcome } = described
-  const isWithoutAnswer = code === 'timeout' || code === 'unreachable'
-  if (!isWithoutAnswer || !/\/v1\/(kv|run)\b/.test(response.url)) return new Problem(described)
+  const isWithoutResponse = code === 'timeout' || code === 'unreachable'
+  if (!isWithoutResponse || !/\/v1\/(kv|run)\b/.test(response.url)) return new Problem(described)
   // The node's message refers to servers and HTTP headers. That does not help a console user, so show a simpler
   // message.
   const effect =

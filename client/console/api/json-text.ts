@@ -1,5 +1,5 @@
-import { partsOf, splitMember } from '../../../lang/json/pieces.ts'
 import { readJson } from '../../../lang/json/read.ts'
+import { partsOf, splitMember } from '../../../lang/json/splitter.ts'
 import { closing, group, indent, type Layout, line, renderLayout, softline } from '../../../lang/tools/layout.ts'
 
 // These functions work directly on JSON text, because converting it to JavaScript values would round large ints, turn

@@ -27,15 +27,15 @@ export function askForToken(): void {
  * Asks the user for a new token after the node has rejected one. Skips the prompt if the token has already been
  * replaced or the user declined earlier. Resolves with true if a new token is available.
  */
-export function replaceRejectedToken(refused: string): Promise<boolean> {
-  if (token.value !== refused) return Promise.resolve(true)
+export function replaceRejectedToken(rejected: string): Promise<boolean> {
+  if (token.value !== rejected) return Promise.resolve(true)
   if (isDeclined) return Promise.resolve(false)
   askForToken()
   return new Promise((resolve) => waiting.push(resolve))
 }
 
 /** Completes the token prompt. `secret` is the token that the user entered, or null if the user declined. */
-export function answerToken(secret: string | null): void {
+export function respondToTokenRequest(secret: string | null): void {
   isTokenWanted.value = false
   isDeclined = secret === null
   if (secret !== null) saveToken(secret)

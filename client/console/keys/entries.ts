@@ -52,14 +52,14 @@ export async function readEntry(key: string, signal?: AbortSignal): Promise<Whol
 }
 
 async function readWithProgram(program: string, key: string, signal?: AbortSignal): Promise<WholeEntry | null> {
-  const answer = await read(program, { key }, signal)
-  const found = answer.get('value') ?? 'null'
+  const response = await read(program, { key }, signal)
+  const found = response.get('value') ?? 'null'
   if (found === 'null') return null
   const members = membersOf(found)
   const textOf = (name: string) => members.get(name) ?? 'null'
   return {
     key,
-    json: membersOf(answer.get('reads') ?? '{}').get(key) ?? 'null',
+    json: membersOf(response.get('reads') ?? '{}').get(key) ?? 'null',
     version: textOf('version'),
     revision: textOf('revision'),
     expiresMs: JSON.parse(textOf('expires')),
@@ -87,9 +87,9 @@ export async function writeEntry(
   // If only the value is changing, run a program that preserves the key's owner. A PUT request would have to specify
   // the owner, which our access token might not be allowed to read.
   if (revision !== null && expiresMs === null && current?.expiresMs === null && current.owner === owner) {
-    const answer = await run(REPLACE, key, revision, json)
-    if (answer?.get('value') === 'true') return { revision: answer.get('revision') ?? '' }
-    if (answer !== null) return outcomeOfConflict(key, json)
+    const response = await run(REPLACE, key, revision, json)
+    if (response?.get('value') === 'true') return { revision: response.get('revision') ?? '' }
+    if (response !== null) return outcomeOfConflict(key, json)
   }
   if (lifecycleOf({ expiresMs, owner }) === 'ownerHidden') {
     throw new Error(
@@ -159,8 +159,8 @@ export interface OwnedKeys {
  */
 export async function deleteEntry(key: string, revision: string): Promise<boolean | OwnedKeys> {
   try {
-    const answer = await run(DELETE_UNLESS_OWNER, key, revision)
-    return answer === null ? await deleteWithOwnedKeys(key, revision) : JSON.parse(answer.get('value') ?? 'false')
+    const response = await run(DELETE_UNLESS_OWNER, key, revision)
+    return response === null ? await deleteWithOwnedKeys(key, revision) : JSON.parse(response.get('value') ?? 'false')
   } catch (error) {
     if (error instanceof Problem && error.code === 'limit_exceeded') return { count: null, examples: [] }
     throw error

@@ -51,8 +51,8 @@ function Failure({ error, repeat }: { readonly error: unknown; readonly repeat: 
     return <ProblemMessage error={error.message.split('\n')[0]} />
   }
   // Do not offer to retry a rejected request, which the node would reject again.
-  const isRefused = error instanceof Problem && error.status >= 400 && error.status < 500
-  return <ProblemMessage error={error} {...(!isRefused && { onRetry: repeat })} />
+  const isRejected = error instanceof Problem && error.status >= 400 && error.status < 500
+  return <ProblemMessage error={error} {...(!isRejected && { onRetry: repeat })} />
 }
 
 function Done({ program, result, tookMs }: Extract<Run, { readonly is: 'done' }>) {

@@ -76,13 +76,13 @@ export async function run(
   const { timeoutMs, signal } = call
   const program = { ...encodeProgram(text, parameters, !reads), managesLeases: managesLeases || undefined }
   const isWrite = mayWrite(text)
-  const answer = await withSession(call, ({ session }) => session.execute(program, isWrite, { timeoutMs, signal }))
+  const response = await withSession(call, ({ session }) => session.execute(program, isWrite, { timeoutMs, signal }))
   // `reserve(0)` throws if the connection went over its memory budget while the program ran. Skip this check for
   // writes, so that a committed write is not reported as failed.
   if (!isWrite) call.reserve?.(0)
-  if (call.needsExactState && !stateOf(answer).isExact) throw compacted()
-  if (answer.$case === 'committed') noteRevision(call.sessions, answer.value.revision)
-  return answer
+  if (call.needsExactState && !stateOf(response).isExact) throw compacted()
+  if (response.$case === 'committed') noteRevision(call.sessions, response.value.revision)
+  return response
 }
 
 const EMPTY = fixed('')
@@ -113,10 +113,10 @@ async function leaveRevisionZero(
 ): Promise<void> {
   const options = { timeoutMs, signal }
   const empty = { text: EMPTY, parameters: [] }
-  let answer = await session.execute(empty, false, options)
+  let response = await session.execute(empty, false, options)
   // The library opens a session before it sends a call that may write.
-  if (headerOf(answer).revision === 0n) answer = await session.execute(empty, true, options)
-  noteRevision(sessions, Number(headerOf(answer).revision))
+  if (headerOf(response).revision === 0n) response = await session.execute(empty, true, options)
+  noteRevision(sessions, Number(headerOf(response).revision))
 }
 
 /** Builds a response header. The ids and the Raft term are nonzero, because clients treat a zero field as missing. */
@@ -125,8 +125,8 @@ export function headerAt(revision: number): ResponseHeader {
 }
 
 /** Builds the response header for a program's result. An aborted program has no revision, so its header reports 0. */
-export function headerOf(answer: ProgramResult): ResponseHeader {
-  return headerAt(answer.$case === 'committed' ? answer.value.revision : 0)
+export function headerOf(response: ProgramResult): ResponseHeader {
+  return headerAt(response.$case === 'committed' ? response.value.revision : 0)
 }
 
 /**

@@ -34,12 +34,12 @@ export async function compareAndSwap(call: EtcdCall, request: TxnRequest): Promi
   const swap = matchSwap(request)
   if (swap === undefined) return undefined
   const { read, ...parameters } = swap
-  const answer = await run(call, SWAP, { ...parameters, reads: read !== undefined }).catch((error: unknown) => {
+  const result = await run(call, SWAP, { ...parameters, reads: read !== undefined }).catch((error: unknown) => {
     if (!isTooLarge(error)) throw error
   })
-  if (answer === undefined) return undefined
-  if (answer.$case === 'aborted') throw leaseNotFound()
-  const { revision, value, complete } = answer.value
+  if (result === undefined) return undefined
+  if (result.$case === 'aborted') throw leaseNotFound()
+  const { revision, value, complete } = result.value
   // The cluster saves results to answer retries, but omits very large values. Only a failed comparison returns such a
   // value, so nothing was written, and the transaction can run again.
   if (!complete) return undefined

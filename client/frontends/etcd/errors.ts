@@ -1,6 +1,6 @@
 import { status } from '@grpc/grpc-js'
 import { DecreeError, type ErrorCode } from '../../errors.ts'
-import { isInvalidTokenError } from '../shared/refusal.ts'
+import { isInvalidTokenError } from '../shared/rejection.ts'
 
 /** An error with etcd's status code and message, which etcd clients match on. */
 export class EtcdError extends Error {

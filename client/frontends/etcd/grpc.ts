@@ -17,7 +17,7 @@ export async function serveGrpc(grpc: Http2Call, port: Port, disconnected: Abort
     const method = methods.get(path)
     if (method === undefined) throw unknownMethod(path)
     if (needsLeader) leadership.check()
-    const isLong = method.answer === undefined || method.waits
+    const isLong = method.respond === undefined || method.waits
     // Short calls share the connection's abort signal, because creating one per call would add noticeable overhead.
     const signal = isLong ? grpc.signal : disconnected
     // Exempt long-running calls, such as lock requests, from the connection's memory limit. Otherwise a call that is
@@ -25,13 +25,13 @@ export async function serveGrpc(grpc: Http2Call, port: Port, disconnected: Abort
     const reserve = isLong ? undefined : grpc.reserve
     const call = { token, timeoutMs: timeoutOf(headers['grpc-timeout']), signal, sessions, reserve, onLimit }
     const send = (response: unknown) => grpc.send(encodeResponse(method.responseType, response))
-    if (method.answer === undefined) {
+    if (method.respond === undefined) {
       grpc.respond()
       await serveStream(method, call, requestsOf(grpc, method), send, port, needsLeader)
     } else {
       const request = await grpc.receive()
       if (request === null) throw unsupportedFeature('calls without a complete request', 'Send one message.')
-      void send(await method.answer(call, decode(method.requestType, request)))
+      void send(await method.respond(call, decode(method.requestType, request)))
     }
     grpc.end()
   } catch (error) {

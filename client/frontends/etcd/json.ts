@@ -85,12 +85,12 @@ export async function serveJson(exchange: Exchange, port: Port): Promise<void> {
     if (method === undefined) throw unknownMethod(path)
     const requests = parseRequests(exchange.body, method.requestType)
     const { value: first = method.requestType.fromJSON({}) } = await requests.next()
-    isStream = method.answer === undefined
+    isStream = method.respond === undefined
     if (needsLeader) leadership.check()
-    if (method.answer !== undefined) {
+    if (method.respond !== undefined) {
       await requests.return()
       const reserve = method.waits ? undefined : exchange.reserve
-      return reply(200, method.responseType.toJSON(await method.answer({ ...call, reserve }, first)))
+      return reply(200, method.responseType.toJSON(await method.respond({ ...call, reserve }, first)))
     }
     exchange.respond(200, JSON_TYPE)
     await exchange.write('')

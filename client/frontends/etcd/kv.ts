@@ -61,8 +61,8 @@ export const keyValues = {
       if (response?.$case !== 'responsePut') throw unexpectedResponse('a put')
       return { ...response.value, header }
     }
-    const answer = await run(call, PUT, { key: keyOf(key), value: storedValue(value) })
-    return { header: headerOf(answer), prevKv: undefined }
+    const result = await run(call, PUT, { key: keyOf(key), value: storedValue(value) })
+    return { header: headerOf(result), prevKv: undefined }
   },
 
   async deleteRange(call, request) {
@@ -117,10 +117,10 @@ async function runSingleOperation(
 
 async function readKey(call: EtcdCall, request: RangeRequest): Promise<RangeResponse> {
   const key = keyOf(request.key)
-  const answer = await run(call, GET, { key }, { reads: true })
-  const entry = foundEntry(key, answer.value.value, readsOf(answer))
+  const response = await run(call, GET, { key }, { reads: true })
+  const entry = foundEntry(key, response.value.value, readsOf(response))
   const found = entry === undefined ? [] : [entry]
-  return { header: headerOf(answer), ...buildRangeResponse(request, found, BigInt(found.length)) }
+  return { header: headerOf(response), ...buildRangeResponse(request, found, BigInt(found.length)) }
 }
 
 async function rangeWithoutHistory(call: EtcdCall, request: RangeRequest): Promise<RangeResponse> {

@@ -50,29 +50,29 @@ export const leases = {
     // Generated ids have only 49 bits, so they fit in a JavaScript or JSON number. Be careful when changing the format,
     // because not all clients treat lease ids as opaque. For example, CoreDNS derives DNS TTLs from the low 32 bits.
     const id = ID === 0n ? BigInt(randomBytes(6).readUIntBE(0, 6)) + (1n << 48n) : ID
-    const answer = await run(call, GRANT, { lease: leaseKey(id), seconds }, LEASE_ACCESS)
-    if (answer.$case === 'aborted') throw leaseExists()
-    return { header: headerAt(answer.value.revision), ID: id, TTL: seconds, error: '' }
+    const response = await run(call, GRANT, { lease: leaseKey(id), seconds }, LEASE_ACCESS)
+    if (response.$case === 'aborted') throw leaseExists()
+    return { header: headerAt(response.value.revision), ID: id, TTL: seconds, error: '' }
   },
 
   async leaseRevoke(call, { ID }) {
-    const answer = await run(call, REVOKE, { lease: leaseKey(ID) }, LEASE_ACCESS)
-    if (answer.$case === 'aborted') throw leaseNotFound()
-    return { header: headerAt(answer.value.revision) }
+    const response = await run(call, REVOKE, { lease: leaseKey(ID) }, LEASE_ACCESS)
+    if (response.$case === 'aborted') throw leaseNotFound()
+    return { header: headerAt(response.value.revision) }
   },
 
   async leaseKeepAlive(call, requests, send) {
     for await (const { ID } of requests) {
-      const answer = await run(call, KEEP_ALIVE, { lease: leaseKey(ID) }, LEASE_ACCESS)
-      await send({ header: headerOf(answer), ID, TTL: intOf(answer.value.value) })
+      const response = await run(call, KEEP_ALIVE, { lease: leaseKey(ID) }, LEASE_ACCESS)
+      await send({ header: headerOf(response), ID, TTL: intOf(response.value.value) })
     }
   },
 
   async leaseTimeToLive(call, { ID, keys }) {
     const lease = leaseKey(ID)
-    const { answer, owned } = keys ? await readLeaseWithKeys(call, lease) : await readLease(call, lease)
-    const header = headerOf(answer)
-    const { value } = answer.value
+    const { response, owned } = keys ? await readLeaseWithKeys(call, lease) : await readLease(call, lease)
+    const header = headerOf(response)
+    const { value } = response.value
     if (isNull(value)) return { header, ID, TTL: -1n, grantedTTL: 0n, keys: [] }
     const [leftMs, granted] = listOf(value)
     const grantedTTL = intOf(granted)
@@ -82,8 +82,8 @@ export const leases = {
   async leaseLeases(call) {
     const found: { readonly ID: bigint; readonly expiresMs: number }[] = []
     for (let after = ''; ; ) {
-      const answer = await run(call, LIST, { leases: LEASE_KEY_PREFIX, after, limit: LEASES_PER_PAGE }, LEASE_ACCESS)
-      const page = listOf(answer.value.value).map(listOf)
+      const response = await run(call, LIST, { leases: LEASE_KEY_PREFIX, after, limit: LEASES_PER_PAGE }, LEASE_ACCESS)
+      const page = listOf(response.value.value).map(listOf)
       for (const [key, expiresMs] of page) {
         after = textIn(key)
         if (isLease(after)) found.push({ ID: leaseId(after), expiresMs: Number(intOf(expiresMs)) })
@@ -91,7 +91,7 @@ export const leases = {
       if (page.length === LEASES_PER_PAGE) continue
       // etcd lists the leases in the order in which they expire.
       found.sort((a, b) => a.expiresMs - b.expiresMs)
-      return { header: headerOf(answer), leases: found.map(({ ID }) => ({ ID })) }
+      return { header: headerOf(response), leases: found.map(({ ID }) => ({ ID })) }
     }
   },
 } satisfies ServiceHandlers<typeof LeaseDefinition>
@@ -110,9 +110,9 @@ function secondsLeft(leftMs: bigint, grantedSeconds: bigint): bigint {
 
 /** Runs one of the `READ_LEASE*` programs. Returns the response and any attached keys that the program listed. */
 async function readLease(call: EtcdCall, lease: string, text = READ_LEASE, parameters: Parameters = {}) {
-  const answer = await run(call, text, { lease, ...parameters })
-  const { value } = answer.value
-  return { answer, owned: isNull(value) ? [] : listOf(listOf(value)[2]).map(textIn) }
+  const response = await run(call, text, { lease, ...parameters })
+  const { value } = response.value
+  return { response, owned: isNull(value) ? [] : listOf(listOf(value)[2]).map(textIn) }
 }
 
 /** Reads a lease and its attached keys. Falls back to paging if the keys do not fit in one transaction. */
@@ -125,9 +125,9 @@ async function readLeaseWithKeys(call: EtcdCall, lease: string): ReturnType<type
   const all: string[] = []
   for (let limit = KEYS_PER_PAGE; ; ) {
     try {
-      const { answer, owned } = await readLease(call, lease, READ_LEASE_PAGE, { after: all.at(-1) ?? '', limit })
+      const { response, owned } = await readLease(call, lease, READ_LEASE_PAGE, { after: all.at(-1) ?? '', limit })
       for (const key of owned) all.push(key)
-      if (owned.length < limit) return { answer, owned: all }
+      if (owned.length < limit) return { response, owned: all }
     } catch (error) {
       if (!isTooLarge(error) || limit === 1) throw error
       // The page was too large for one transaction, so retry with fewer keys.

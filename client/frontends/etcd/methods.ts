@@ -20,13 +20,13 @@ import { election, locks } from './queues.ts'
 import { watches } from './watches.ts'
 
 /**
- * An etcd API method, served over both gRPC and JSON. A unary method sets `answer`, and a streaming method sets
+ * An etcd API method, served over both gRPC and JSON. A unary method sets `respond`, and a streaming method sets
  * `serveStream`.
  */
 export interface Method {
   readonly requestType: Codec<unknown>
   readonly responseType: Codec<unknown>
-  readonly answer?: (call: EtcdCall, request: unknown) => Promise<unknown>
+  readonly respond?: (call: EtcdCall, request: unknown) => Promise<unknown>
   readonly serveStream?: (call: EtcdCall, requests: AsyncIterable<unknown>, send: Send<unknown>) => Promise<void>
   /** Whether the method can block indefinitely while waiting for another client, as acquiring a lock does. */
   readonly waits: boolean
@@ -66,7 +66,7 @@ export function methodsOf(place: EtcdEndpoint, hasHistory: boolean): ReadonlyMap
   const methods = services.flatMap(([{ fullName, methods }, serving]) =>
     Object.entries(serving).map(([key, serve]) => {
       const { name, responseStream, ...types } = (methods as Readonly<Record<string, unknown>>)[key] as Definition
-      const act = responseStream ? { serveStream: serve } : { answer: serve }
+      const act = responseStream ? { serveStream: serve } : { respond: serve }
       return [`/${fullName}/${name}`, { ...types, ...act, waits: BLOCKING_METHODS.has(serve) }]
     }),
   )

@@ -98,9 +98,9 @@ export const election = {
 
   async proclaim(call, { leader, value }) {
     const lease = leader?.lease ? leaseKey(leader.lease) : null
-    const answer = await run(call, PROCLAIM, { ...leaderParameters(leader), lease, value: storedValue(value) })
-    if (answer.$case === 'aborted') throw isNull(answer.value.value) ? notLeader() : leaseNotFound(status.UNKNOWN)
-    return { header: headerOf(answer) }
+    const response = await run(call, PROCLAIM, { ...leaderParameters(leader), lease, value: storedValue(value) })
+    if (response.$case === 'aborted') throw isNull(response.value.value) ? notLeader() : leaseNotFound(status.UNKNOWN)
+    return { header: headerOf(response) }
   },
 
   async resign(call, { leader }) {
@@ -187,13 +187,13 @@ async function search(call: EtcdCall, program: FixedProgram, parameters: Paramet
   const found: KeyValue[] = []
   let since: bigint | undefined
   for (let after: string | null = null; ; ) {
-    const answer = await run(call, program, { ...parameters, after }, { reads: true })
-    if (answer.$case === 'aborted') throw aborted()
-    const header = headerOf(answer)
+    const response = await run(call, program, { ...parameters, after }, { reads: true })
+    if (response.$case === 'aborted') throw aborted()
+    const header = headerOf(response)
     since ??= header.revision
-    const [last, best] = listOf(answer.value.value)
+    const [last, best] = listOf(response.value.value)
     const [key, entry] = isNull(best) ? [] : listOf(best)
-    const kv = key === undefined ? undefined : foundEntry(textIn(key), entry, readsOf(answer))
+    const kv = key === undefined ? undefined : foundEntry(textIn(key), entry, readsOf(response))
     if (kv !== undefined) found.push(kv)
     if (isNull(last)) return { header, since, found: found.sort((a, b) => Number(a.createRevision - b.createRevision)) }
     after = textIn(last)

@@ -96,7 +96,7 @@ async function execute(
   const texts = steps.every(({ operation }) => operation.$case === 'requestRange') ? PROGRAMS.reading : PROGRAMS.writing
   const runWith = (comparesAnyType: boolean): Promise<ProgramResult> =>
     run(call, isDeep ? texts.byReads : texts.inline, { conditions, operations, comparesAnyType }, { reads: isDeep })
-  const answer = await runWith(false)
+  const response = await runWith(false)
     .catch((error: unknown) => {
       if (error instanceof DecreeError && error.code === 'type_error') return runWith(true)
       throw error
@@ -104,20 +104,20 @@ async function execute(
     .catch((error: unknown) => {
       if (!isTooLarge(error)) throw error
     })
-  if (answer === undefined) return undefined
+  if (response === undefined) return undefined
 
-  if (answer.$case === 'aborted') {
-    const reason = answer.value.value
+  if (response.$case === 'aborted') {
+    const reason = response.value.value
     if (asString(reason) === ABORTS.large) return undefined
     const failing = steps[Number(asInt(reason))]
     throw (
       (failing && earlier.get(failing)) ?? ABORT_ERRORS.get(textIn(reason))?.() ?? unexpectedResponse('a transaction')
     )
   }
-  if (!answer.value.complete) throw resultLost()
-  const [branches, results] = listOf(answer.value.value).map(listOf)
+  if (!response.value.complete) throw resultLost()
+  const [branches, results] = listOf(response.value.value).map(listOf)
   const taken = (branches ?? []).map((isTaken) => asBool(isTaken) === true)
-  const reads = readsOf(answer)
+  const reads = readsOf(response)
   const found = steps
     .filter(({ branch }) => taken[branch])
     .map((step, index) => {
@@ -125,7 +125,7 @@ async function execute(
       if (result instanceof EtcdError) throw unexpectedResponse('a transaction')
       return [step, result] as const
     })
-  return { revision: answer.value.revision, taken, found: new Map(found) }
+  return { revision: response.value.revision, taken, found: new Map(found) }
 }
 
 function decodeFound(result: WireValue | undefined, reads: Reads): Found {

@@ -32,7 +32,7 @@ import { guardOrigins } from './origins.ts'
 import { HttpError, invalid, type Problem, problemOf, problemOfRetry } from './problem.ts'
 import { addProgramRoutes } from './programs.ts'
 import { checkQueries } from './queries.ts'
-import { fromFastifyError, JSON_REQUIRED_MESSAGE, refuseConnection, violationError } from './refusals.ts'
+import { fromFastifyError, JSON_REQUIRED_MESSAGE, rejectConnection, violationError } from './rejections.ts'
 import type { AddRoutes } from './schema-types.ts'
 import { CHANGES, ENTRY, LIST, PROBLEM, RESULT } from './schemas.ts'
 import { addStatusRoute, STATUS, TOP } from './status.ts'
@@ -91,7 +91,7 @@ export async function createApp(
     routerOptions: { maxParamLength: limits.pathLengthMax },
     schemaErrorFormatter: violationError,
     frameworkErrors: (error, _request, reply: FastifyReply) => sendProblem(reply, describe(error)),
-    clientErrorHandler: refuseConnection,
+    clientErrorHandler: rejectConnection,
   }) as unknown as FastifyInstance
   app.server.maxConnections = options.connectionsMax
   const onLimit = limitLogger(log, 'rejected an HTTP connection')
@@ -173,7 +173,7 @@ export async function createApp(
       reply.header('cache-control', 'no-store')
       done()
     })
-    const refuse = rejectUnsupportedMethods(api)
+    const reject = rejectUnsupportedMethods(api)
     const context = { limits, log }
     await api.register(async (own) => {
       checkQueries(own)
@@ -183,7 +183,7 @@ export async function createApp(
     // These routes skip `checkQueries`, because the stores they emulate (Ogorod and DKV) ignore unknown query
     // parameters.
     for (const add of COMPATIBILITY_ROUTES) add(api.withTypeProvider(), sessions, context)
-    refuse()
+    reject()
   })
   await app.register(addConsole)
   return app

@@ -31,29 +31,29 @@ export function setUpTls(app: FastifyInstance, settings: TlsSettings, log: Servi
   const server = tlsServerOf(app.server)
   const reports = new ThrottledReporter((address, why) => log.warn({ address, why }, 'TLS connection failed'))
   /** Maps each rejected connection to the reason it was rejected. */
-  const refusals = new WeakMap<object, string>()
+  const rejections = new WeakMap<object, string>()
   /** Connections with a request in progress. */
   const busy = new WeakSet<object>()
-  const refuse = (socket: TLSSocket, why: string) => {
-    refusals.set(socket, why)
+  const reject = (socket: TLSSocket, why: string) => {
+    rejections.set(socket, why)
     reports.add(socket.remoteAddress ?? 'a client', why)
   }
   /** Closes a connection, after a grace period if a request is in progress. The client may reconnect. */
   const dismiss = (socket: TLSSocket) => {
     setTimeout(() => socket.destroy(), busy.has(socket) ? GRACE_PERIOD_MS : 0).unref()
   }
-  refusePlainHttp(server)
+  rejectPlainHttp(server)
   server.on('request', ({ socket }, response) => {
     busy.add(socket)
     response.on('finish', () => busy.delete(socket))
   })
   app.addHook('onRequest', async ({ raw }) => {
-    const why = refusals.get(raw.socket)
+    const why = rejections.get(raw.socket)
     if (why === undefined) return
     const remedy = 'Use a certificate from an authority that the node accepts; see docs/operating/tls.md'
     throw new HttpError('not_allowed', 403, `This node refuses the connection: ${why}. ${remedy}.`)
   })
-  renewIdentity(server, settings, log, refuse, dismiss)
+  renewIdentity(server, settings, log, reject, dismiss)
 }
 
 function tlsServerOf(server: Server): TlsServer {
@@ -75,7 +75,7 @@ const RESPONSE = [
 ].join('\r\n')
 
 /** Responds to plain HTTP with instructions to use HTTPS. Otherwise the connection would close without a response. */
-function refusePlainHttp(server: TlsServer): void {
+function rejectPlainHttp(server: TlsServer): void {
   const listeners = server.listeners('connection')
   server.removeAllListeners('connection')
   server.on('connection', (socket: Socket) => {

@@ -55,8 +55,8 @@ function addRoutes(app: Api, sessions: SessionPool): void {
   const read = async (base64: string, request: TimedRequest, reply: FastifyReply) => {
     const key = bytesIn('key', base64)
     const program = { text: 'get $key;', parameters: { key: keyOfBytes(key) }, reads: true }
-    const answer = await runCall(sessions, request, reply, program)
-    const value = answer.value.reads[0]?.value
+    const response = await runCall(sessions, request, reply, program)
+    const value = response.value.reads[0]?.value
     if (value === undefined) throw new HttpError('not_found', 404, 'There is no such key.')
     const body = { key: key.toString('base64'), value: bytesOf(value).toString('base64') }
     return reply.type('application/json').send(JSON.stringify(body))

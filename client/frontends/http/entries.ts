@@ -110,9 +110,14 @@ async function findEntry(sessions: SessionPool, key: string, request: ReadReques
     )
     return { value: entry?.value, version: entry?.version, revision: BigInt(entry?.revision ?? 0) }
   }
-  const answer = await runCall(sessions, request, reply, { name: 'read', text: READ, parameters: { key }, reads: true })
-  const [version, revision] = listOf(answer.value.value).map(asInt)
-  return { value: answer.value.reads[0]?.value, version, revision }
+  const response = await runCall(sessions, request, reply, {
+    name: 'read',
+    text: READ,
+    parameters: { key },
+    reads: true,
+  })
+  const [version, revision] = listOf(response.value.value).map(asInt)
+  return { value: response.value.reads[0]?.value, version, revision }
 }
 
 /** Reads a key and sends its entry as the response. */
@@ -184,10 +189,10 @@ async function writeEntry(
   const ttl = ttlFor(request.query)
   if (value === undefined) throw invalid('The body is missing. It must be the value, as JSON.')
   if (value === null) throw invalid('The value must not be null. To delete the key, use DELETE.')
-  const answer = await (ttl === undefined
+  const response = await (ttl === undefined
     ? runWrite(sessions, request, reply, 'put', { key, value })
     : requireTtlSupport(runWrite(sessions, request, reply, 'put with ttl', { key, value, ttl })))
-  const { revision, existed } = decodeWriteResult(answer)
+  const { revision, existed } = decodeWriteResult(response)
   return reply
     .code(existed ? 200 : 201)
     .header('etag', etagOf(revision))
@@ -213,8 +218,8 @@ function addRoutes(app: Api, sessions: SessionPool): void {
   const write = (key: string, request: WriteRequest, reply: FastifyReply) => writeEntry(sessions, key, request, reply)
 
   const remove = async (key: string, request: TimedRequest, reply: FastifyReply) => {
-    const answer = await runWrite(sessions, request, reply, 'delete', { key })
-    const { revision, existed } = decodeWriteResult(answer)
+    const response = await runWrite(sessions, request, reply, 'delete', { key })
+    const { revision, existed } = decodeWriteResult(response)
     return reply.type('application/json').send(`{"revision":${revision},"existed":${existed}}`)
   }
 
@@ -314,9 +319,9 @@ function addRoutes(app: Api, sessions: SessionPool): void {
   }
 }
 
-function decodeWriteResult(answer: ProgramResult): { readonly revision: number; readonly existed: boolean } {
-  const { value } = answer.value
-  if (answer.$case === 'committed') return { revision: answer.value.revision, existed: asBool(value) === true }
+function decodeWriteResult(response: ProgramResult): { readonly revision: number; readonly existed: boolean } {
+  const { value } = response.value
+  if (response.$case === 'committed') return { revision: response.value.revision, existed: asBool(value) === true }
   const revision = asInt(value)
   if (revision === undefined) throw unexpectedResponse('a write')
   throw preconditionFailed(Number(revision), 'nothing was changed')

@@ -29,7 +29,7 @@ async function textOf(...steps: readonly (WholeBatch | Error | undefined)[]): Pr
   const first = next()
   first.catch(() => undefined)
   let text = ''
-  for await (const piece of eventsOf(first, next, HEARTBEAT_MS)) text += piece
+  for await (const chunk of eventsOf(first, next, HEARTBEAT_MS)) text += chunk
   return text
 }
 

@@ -1,19 +1,19 @@
 import { Readable } from 'node:stream'
 import type { FastifyReply } from 'fastify'
 import { DecreeError } from '../../errors.ts'
-import { batchJson, joinIntoChunks } from '../../json/answer.ts'
+import { batchJson, joinIntoChunks } from '../../json/response.ts'
 import { LATE, repeatedlyWithin } from '../../session/deadline.ts'
 import type { WholeBatch } from '../../watch/parts.ts'
 import { problemOf } from './problem.ts'
 
 /**
- * Streams `pieces` to the client as server-sent events. The next chunk is taken from `pieces` only after the client has
+ * Streams `chunks` to the client as server-sent events. The next chunk is taken from `chunks` only after the client has
  * accepted the previous one.
  */
-export function sendEvents(reply: FastifyReply, pieces: AsyncIterable<string>): FastifyReply {
+export function sendEvents(reply: FastifyReply, chunks: AsyncIterable<string>): FastifyReply {
   // Tell proxies such as nginx not to buffer the response, because buffering would delay events.
   reply.type('text/event-stream').header('x-accel-buffering', 'no')
-  return reply.send(Readable.from(pieces, { objectMode: false }))
+  return reply.send(Readable.from(chunks, { objectMode: false }))
 }
 
 /** Formats an error as the `problem` event that ends a failed stream. */

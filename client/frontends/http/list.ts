@@ -110,12 +110,12 @@ export function addListRoute(app: Api, sessions: SessionPool): void {
       return send({ items: page.entries, hasMore: page.last !== null, at: page.at })
     }
     if (at !== undefined) throw invalid('at cannot be combined with delimiter; omit one of them.')
-    const [answer, asked] = await withinLimits(size, (count) =>
+    const [response, asked] = await withinLimits(size, (count) =>
       runCall(sessions, request, reply, groupedProgram(prefix, after ?? '', delimiter, count)),
     )
-    const values = readsOf(answer)
-    const items = listOf(answer.value.value).map((item) => asString(item) ?? entryOf(item, values))
-    return send({ items, hasMore: items.length === asked, at: stateOf(answer).at })
+    const values = readsOf(response)
+    const items = listOf(response.value.value).map((item) => asString(item) ?? entryOf(item, values))
+    return send({ items, hasMore: items.length === asked, at: stateOf(response).at })
   })
 }
 

@@ -62,10 +62,10 @@ export function addOgorodRoutes(app: Api, sessions: SessionPool): void {
     '/api/:key',
     { schema: schemaOf('getOgorodKey', 'Read a key through the Ogorod API') },
     async (request, reply) => {
-      const answer = await run(request, reply, READ, {})
-      const version = versionIn(answer)
+      const response = await run(request, reply, READ, {})
+      const version = versionIn(response)
       if (version === null) throw new HttpError('not_found', 404, 'There is no such key.')
-      return reply.type('application/json').send(entryJson(version, valueIn(answer)))
+      return reply.type('application/json').send(entryJson(version, valueIn(response)))
     },
   )
 
@@ -94,14 +94,14 @@ export function addOgorodRoutes(app: Api, sessions: SessionPool): void {
         throw invalid('"version" must be the version that was read, or null to create the key.')
       }
       const value = storable(next)
-      const answer = await run(request, reply, CAS, { expected, value })
-      const version = versionIn(answer)
-      if (answer.$case === 'committed') {
+      const response = await run(request, reply, CAS, { expected, value })
+      const version = versionIn(response)
+      if (response.$case === 'committed') {
         return reply.type('application/json').send(entryJson(version, encodeValue(value, 'the value')))
       }
       const state = version === null ? 'The key does not exist' : `The key has the version ${version}`
       const { problem } = new HttpError('precondition_failed', 409, `${state}; nothing was changed.`)
-      const present = entryJson(version, valueIn(answer))
+      const present = entryJson(version, valueIn(response))
       return reply
         .code(problem.status)
         .type('application/problem+json')

@@ -1,7 +1,7 @@
 import { STATUS_CODES } from 'node:http'
 import { AdminRejection } from '../../admin/leader-client.ts'
 import { DecreeError, type ErrorCode, type Note, type Position } from '../../errors.ts'
-import { isInvalidTokenError } from '../shared/refusal.ts'
+import { isInvalidTokenError } from '../shared/rejection.ts'
 
 /** The HTTP-specific error codes that supplement `ErrorCode`, with their statuses. */
 export const HTTP_ONLY = {

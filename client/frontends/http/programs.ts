@@ -1,4 +1,4 @@
-import { answerJson } from '../../json/answer.ts'
+import { responseJson } from '../../json/response.ts'
 import { requestText } from '../../program/dry-run.ts'
 import { callText } from '../../program/named.ts'
 import { withoutReads } from '../../program/result.ts'
@@ -47,8 +47,8 @@ export function addProgramRoutes(app: Api, sessions: SessionPool): void {
     // `name` is used to check that a retry matches the original request. Make it depend on the `reads` option, so that
     // changing the option counts as a mismatch.
     const name = reads ? text : `without reads: ${text}`
-    const answer = await runCall(sessions, request, reply, { name, text, parameters, reads, isOfClient: true })
-    return reply.type('application/json').send(answerJson(reads ? answer : withoutReads(answer)))
+    const response = await runCall(sessions, request, reply, { name, text, parameters, reads, isOfClient: true })
+    return reply.type('application/json').send(responseJson(reads ? response : withoutReads(response)))
   })
 
   const calling = {
@@ -60,7 +60,7 @@ export function addProgramRoutes(app: Api, sessions: SessionPool): void {
   } as const
   app.post('/v1/call/:name', { schema: calling, config: { valueDepth: 1 } }, async (request, reply) => {
     const program = { text: callText(request.params.name), parameters: request.body ?? {}, isOfClient: true }
-    return reply.type('application/json').send(answerJson(await runCall(sessions, request, reply, program)))
+    return reply.type('application/json').send(responseJson(await runCall(sessions, request, reply, program)))
   })
 
   // Dry runs have separate routes, because an older node could ignore an option and commit.
@@ -74,7 +74,7 @@ export function addProgramRoutes(app: Api, sessions: SessionPool): void {
   app.post('/v1/dry-run', { schema: dryRun, config: { valueDepth: 2 } }, async (request, reply) => {
     const { parameters = {}, reads = true } = request.body
     const program = { text: requestText(request.body.program, true), parameters, reads, isOfClient: true }
-    return reply.type('application/json').send(answerJson(await runCall(sessions, request, reply, program)))
+    return reply.type('application/json').send(responseJson(await runCall(sessions, request, reply, program)))
   })
 
   const { params, body } = calling
@@ -91,6 +91,6 @@ export function addProgramRoutes(app: Api, sessions: SessionPool): void {
       parameters: request.body ?? {},
       isOfClient: true,
     }
-    return reply.type('application/json').send(answerJson(await runCall(sessions, request, reply, program)))
+    return reply.type('application/json').send(responseJson(await runCall(sessions, request, reply, program)))
   })
 }

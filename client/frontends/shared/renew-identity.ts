@@ -18,14 +18,14 @@ const RELOAD_MS = 2_000
  * if a file is missing or invalid at startup.
  *
  * If clients must present certificates, two callbacks enforce that requirement:
- * - `refuse` is called when a client connects without a valid certificate.
+ * - `reject` is called when a client connects without a valid certificate.
  * - `dismiss` is called when a connected client's certificate stops being valid.
  */
 export function renewIdentity(
   server: Server,
   { files, certifiesClients }: TlsSettings,
   log: ServingLog,
-  refuse: (socket: TLSSocket, why: string) => void,
+  reject: (socket: TLSSocket, why: string) => void,
   dismiss: (socket: TLSSocket) => void,
 ): void {
   let identity = readIdentity(files, SERVER_OPTION_NAMES)
@@ -33,7 +33,7 @@ export function renewIdentity(
   const trusts = new Map<TLSSocket, Trust>()
   const examine = (socket: TLSSocket) => {
     const isProven = socket.authorized && socket.getPeerCertificate().raw !== undefined
-    if (!isProven) return refuse(socket, describeAuthFailure(socket))
+    if (!isProven) return reject(socket, describeAuthFailure(socket))
     trusts.set(socket, trustOf(socket))
     socket.once('close', () => trusts.delete(socket))
   }

@@ -97,11 +97,11 @@ export class FakeHandler implements ApiHandler {
   /** Notifies the server of a membership change. Tests must call this after setting `membership`. */
   changed: () => void = () => {}
   /** If set, this function answers each request immediately. */
-  answer: ((request: Request) => Response) | null = null
+  respond: ((request: Request) => Response) | null = null
 
   submit(request: Request, respond: Respond): void {
     this.asked.push({ request, respond })
-    if (this.answer !== null) respond(this.answer(request))
+    if (this.respond !== null) respond(this.respond(request))
   }
 
   onMembership(changed: () => void): void {

@@ -117,7 +117,7 @@ export class Disk {
       key > behind && (key > after || (this.rows.get(key)?.slot ?? 0) > after)
     const keys = [...new Set([...this.merged.keys(), ...this.rows.keys()])].filter(isRequested).sort((a, b) => a - b)
     const included = keys.slice(0, count)
-    const piece: ChunkContents = {
+    const chunk: ChunkContents = {
       merged: included.flatMap((slot) => {
         const body = this.merged.get(slot)
         return body === undefined || slot <= after ? [] : [[slot, body]]
@@ -128,7 +128,7 @@ export class Disk {
       }),
     }
     return {
-      chunk: new TextEncoder().encode(JSON.stringify(piece)),
+      chunk: new TextEncoder().encode(JSON.stringify(chunk)),
       cursor: keys.length > count ? String(included.at(-1)) : '',
     }
   }

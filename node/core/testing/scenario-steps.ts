@@ -57,8 +57,8 @@ export function tickUntilCandidate(world: World, node: Node): void {
     return questions.some((question) => {
       world.network = []
       world.deliver(question)
-      const answers = world.network.filter(({ body }) => body.type === 'preVoteReply')
-      return answers.some((answer) => isCandidateAfter(() => world.deliver(answer)))
+      const responses = world.network.filter(({ body }) => body.type === 'preVoteReply')
+      return responses.some((response) => isCandidateAfter(() => world.deliver(response)))
     })
   }
   for (let count = 1; !tryStartElection(); count += 1) {

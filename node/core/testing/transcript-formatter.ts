@@ -63,8 +63,8 @@ export class TranscriptFormatter {
         return `preVote ${this.#requestId(from, body)} accepted ${accepted} complete ${complete}`
       }
       case 'preVoteReply': {
-        const answer = body.granted ? 'yes' : 'no'
-        return `preVoteReply ${this.#requestId(to, body)} ${answer} promised ${ballot(body.promised)}`
+        const response = body.granted ? 'yes' : 'no'
+        return `preVoteReply ${this.#requestId(to, body)} ${response} promised ${ballot(body.promised)}`
       }
       case 'chosen':
         return `chosen slot ${body.slot} ${this.#decree(body.decree)}`

@@ -125,10 +125,10 @@ export class World {
         continue
       }
       const { to, nonce, after, upTo } = notice
-      const piece = node.view.chunk(after, notice.cursor, this.#rowsPerChunk)
+      const chunk = node.view.chunk(after, notice.cursor, this.#rowsPerChunk)
       const { floor } = node.view.marks
       const { cluster } = node.view.config
-      const body = { type: 'syncChunk', nonce, after, upTo, floor, ...piece } as const
+      const body = { type: 'syncChunk', nonce, after, upTo, floor, ...chunk } as const
       this.#send([{ cluster, from: idOf(node.name), to, body }])
     }
     while (!node.isSlow && node.underWay.length > 0) this.persistOldest(node)

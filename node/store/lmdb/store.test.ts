@@ -61,7 +61,7 @@ describe('a data directory', () => {
     await root.close()
   }
 
-  async function refusal(): Promise<StoreError> {
+  async function rejection(): Promise<StoreError> {
     const thrown: unknown = await openLmdbStore(directory).then(
       () => null,
       (error: unknown) => error,
@@ -100,7 +100,7 @@ describe('a data directory', () => {
   it('can have a path that is too long for a socket address', async () => {
     directory = join(directory, 'long'.repeat(40), 'er'.repeat(50))
     const store = await openLmdbStore(directory)
-    expect((await refusal()).code).toBe('locked')
+    expect((await rejection()).code).toBe('locked')
     await store.close()
   })
 
@@ -145,7 +145,7 @@ describe('a data directory', () => {
       Buffer.from('state'),
       State.encode({ ...State.decode(new Uint8Array()), format: 10 }).finish(),
     )
-    const error = await refusal()
+    const error = await rejection()
     expect(error.code).toBe('newer_format')
     expect(error.message).toMatch(/format 10.* formats up to 9/)
   })
@@ -153,8 +153,8 @@ describe('a data directory', () => {
   it('is rejected if the state record is corrupt', async () => {
     await fill()
     await tamper('state', Buffer.from('state'), Buffer.from([0xff, 0xff, 0xff]))
-    expect((await refusal()).code).toBe('corrupt')
-    expect((await refusal()).code).toBe('corrupt')
+    expect((await rejection()).code).toBe('corrupt')
+    expect((await rejection()).code).toBe('corrupt')
   })
 
   it('opens without a chosen decree whose record is corrupt', async () => {
@@ -181,7 +181,7 @@ describe('a data directory', () => {
     }
     await tamper('state', Buffer.from('state'), State.encode(state).finish())
     await removeManifest(directory)
-    expect((await refusal()).message).toContain('slot 9')
+    expect((await rejection()).message).toContain('slot 9')
   })
 
   it('reports a corrupt entry or session when it is read', async () => {
@@ -220,15 +220,15 @@ describe('a data directory', () => {
     const root = open({ path: directory, noSubdir: false, overlappingSync: false, ...BINARY })
     await root.openDB('entries', BINARY).drop()
     await root.close()
-    expect((await refusal()).message).toMatch(/lacks the table entries/)
-    expect((await refusal()).code).toBe('corrupt')
+    expect((await rejection()).message).toMatch(/lacks the table entries/)
+    expect((await rejection()).code).toBe('corrupt')
   })
 
   it.each([0, 100, 5_000, 12_288, 40_000])('is rejected if its data file is truncated to %i bytes', async (size) => {
     await fill()
     const file = join(directory, 'data.mdb')
     truncateSync(file, size)
-    expect((await refusal()).code).toBe('corrupt')
+    expect((await rejection()).code).toBe('corrupt')
   })
 
   it('can have fewer pages than lmdb reports, as long as no used page is missing', async () => {
@@ -253,14 +253,14 @@ describe('a data directory', () => {
   it('is rejected if it has a write-ahead log but no data file', async () => {
     await fill()
     rmSync(join(directory, 'data.mdb'))
-    expect((await refusal()).message).toMatch(/a write-ahead log, but data.mdb/)
+    expect((await rejection()).message).toMatch(/a write-ahead log, but data.mdb/)
   })
 
   it('is rejected if its write-ahead log is missing', async () => {
     await fill()
     rmSync(join(directory, 'journal-1'))
-    expect((await refusal()).message).toMatch(/lacks segment 1/)
-    expect((await refusal()).code).toBe('corrupt')
+    expect((await rejection()).message).toMatch(/lacks segment 1/)
+    expect((await rejection()).code).toBe('corrupt')
   })
 
   it('is rejected if its write-ahead log belongs to another store', async () => {
@@ -269,7 +269,7 @@ describe('a data directory', () => {
     directory = join(parent, 'other')
     await fill()
     copyFileSync(join(own, 'journal-1'), join(directory, 'journal-1'))
-    expect((await refusal()).message).toMatch(/of another store/)
+    expect((await rejection()).message).toMatch(/of another store/)
   })
 
   it('is rejected if its write-ahead log has a newer format', async () => {
@@ -279,13 +279,13 @@ describe('a data directory', () => {
     const head = decodeHead(bytes)
     if (head !== null) bytes.set(encodeHead({ ...head, format: 7 }))
     writeFileSync(file, bytes)
-    expect((await refusal()).message).toMatch(/write-ahead log .*format 7.* formats up to 1/)
+    expect((await rejection()).message).toMatch(/write-ahead log .*format 7.* formats up to 1/)
   })
 
   it('is rejected if its data file contains garbage', async () => {
     mkdirSync(directory)
     writeFileSync(join(directory, 'data.mdb'), Buffer.alloc(50_000, 'garbage'))
-    expect((await refusal()).code).toBe('corrupt')
+    expect((await rejection()).code).toBe('corrupt')
   })
 
   it('is rejected if its data file has a different lmdb format version', async () => {
@@ -294,18 +294,18 @@ describe('a data directory', () => {
     const bytes = readFileSync(file)
     bytes.writeUInt32LE(1, 28)
     writeFileSync(file, bytes)
-    expect((await refusal()).message).toContain('version 1')
+    expect((await rejection()).message).toContain('version 1')
   })
 
   it.each(['data.mdb', 'lock.mdb'])('is rejected if %s is not a file', async (name) => {
     mkdirSync(join(directory, name), { recursive: true })
-    expect((await refusal()).code).toBe('unusable')
+    expect((await rejection()).code).toBe('unusable')
   })
 
   it('is rejected and left untouched if it contains unrelated files', async () => {
     mkdirSync(directory)
     writeFileSync(join(directory, 'thesis.tex'), 'years of work')
-    const error = await refusal()
+    const error = await rejection()
     expect(error.code).toBe('unusable')
     expect(error.message).toContain('thesis.tex')
     expect(readdirSync(directory)).toEqual(['thesis.tex'])
@@ -315,17 +315,17 @@ describe('a data directory', () => {
     const root = open({ path: directory, noSubdir: false })
     await root.openDB('recipes', {}).put('cake', 'flour')
     await root.close()
-    const error = await refusal()
+    const error = await rejection()
     expect(error.code).toBe('unusable')
     expect(error.message).toContain('recipes')
   })
 
   it('is rejected if it is a file or cannot be created', async () => {
     writeFileSync(directory, 'a file')
-    expect((await refusal()).code).toBe('unusable')
+    expect((await rejection()).code).toBe('unusable')
     expect(readFileSync(directory, 'utf8')).toBe('a file')
     directory = join(directory, 'below')
-    expect((await refusal()).code).toBe('unusable')
+    expect((await rejection()).code).toBe('unusable')
     expect(existsSync(directory)).toBe(false)
   })
 
@@ -333,7 +333,7 @@ describe('a data directory', () => {
     await fill()
     const good = readFileSync(join(directory, 'data.mdb'))
     await tamper('state', Buffer.from('state'), Buffer.from([0xff]))
-    await refusal()
+    await rejection()
     writeFileSync(join(directory, 'data.mdb'), good)
     const store = await openLmdbStore(directory)
     expect(store.view.session('s1')?.slot).toBe(1)

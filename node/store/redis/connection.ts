@@ -94,14 +94,14 @@ export async function connect(url: string, token: string, password = process.env
   const lost = new Promise<void>((resolve) => {
     client.on('error', () => resolve())
   })
-  const within = async <T>(msMax: number, answer: Promise<T>): Promise<T> => {
+  const within = async <T>(msMax: number, response: Promise<T>): Promise<T> => {
     let isOverdue = false
     const timer = setTimeout(() => {
       isOverdue = true
       client.destroy()
     }, msMax)
     try {
-      return await answer
+      return await response
     } catch (thrown) {
       throw isOverdue ? new Error('it is not responding') : thrown
     } finally {

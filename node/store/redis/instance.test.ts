@@ -7,7 +7,7 @@ const settings = new Map([
   ['no-appendfsync-on-rewrite', 'no'],
 ])
 
-function refusal(...info: readonly (readonly [string, string])[]): string {
+function rejection(...info: readonly (readonly [string, string])[]): string {
   try {
     throwIfUnsafe({ place: 'Redis at h:1', info: new Map([['role', 'master'], ...info]), settings })
     return ''
@@ -18,7 +18,7 @@ function refusal(...info: readonly (readonly [string, string])[]): string {
 
 test('accepts standalone Redis and Valkey, but rejects them in cluster mode', () => {
   for (const mode of ['redis_mode', 'server_mode']) {
-    expect(refusal([mode, 'standalone'], ['cluster_enabled', '0'])).toBe('')
-    expect(refusal([mode, 'cluster'], ['cluster_enabled', '1'])).toMatch(/is part of a Redis cluster/)
+    expect(rejection([mode, 'standalone'], ['cluster_enabled', '0'])).toBe('')
+    expect(rejection([mode, 'cluster'], ['cluster_enabled', '1'])).toMatch(/is part of a Redis cluster/)
   }
 })

@@ -86,8 +86,8 @@ export function redisWriter(options: WriterOptions) {
       const agoMs = stopwatch()
       // An operator can turn off fsync in Redis at any time, so recheck the settings before treating a write as
       // durable.
-      const [answer] = await Promise.all([over.call(...command), confirmSync(over)])
-      if (String(answer) !== 'done') throw toWriteFailure(place, String(answer))
+      const [response] = await Promise.all([over.call(...command), confirmSync(over)])
+      if (String(response) !== 'done') throw toWriteFailure(place, String(response))
       owned = { over, agoMs }
     })
     if (isEmpty(next)) return
@@ -194,14 +194,14 @@ export function redisWriter(options: WriterOptions) {
 }
 
 /** Converts a failure result from the `WRITE` script to an error. */
-function toWriteFailure(place: string, answer: string): StoreError {
-  switch (answer) {
+function toWriteFailure(place: string, response: string): StoreError {
+  switch (response) {
     case 'gone':
       return new StoreError('corrupt', `The data of this node was deleted from ${place}.`)
     case 'taken':
       return new StoreError('locked', `Another node has taken over ${place}; each node needs a dedicated Redis.`)
     default:
-      return new StoreError('corrupt', `The data in ${place} cannot be used: ${answer}`)
+      return new StoreError('corrupt', `The data in ${place} cannot be used: ${response}`)
   }
 }
 

@@ -34,7 +34,7 @@ export class TestNode {
       soon: (run: () => void) => void this.#turns.push(run),
       workClock: () => 0,
       nowMs: () => this.nowMs,
-      refusal: () => null,
+      rejection: () => null,
       merged: () => {
         const body = this.#bodies.get(this.#complete) ?? null
         const isKnown = this.#complete === 0 || body !== null
@@ -157,7 +157,7 @@ export class TestClient {
         this.sizes.push(response.length)
         this.#unread.push(written)
       },
-      refuse: (why) => {
+      reject: (why) => {
         this.why = why
       },
     })

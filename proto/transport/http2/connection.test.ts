@@ -81,8 +81,8 @@ function serve(isRead = true, profile?: ServerProfile) {
   )
   socket.push(OPENINGS.client)
   connection.attach(Object.assign(socket, { setNoDelay: () => {} }) as unknown as Socket)
-  const receive = async (...pieces: readonly Buffer[]) => {
-    for (const piece of pieces) socket.push(piece)
+  const receive = async (...chunks: readonly Buffer[]) => {
+    for (const chunk of chunks) socket.push(chunk)
     do await nextTurn()
     while (socket.readableLength > 0 && !socket.destroyed)
   }
@@ -98,7 +98,7 @@ describe('the server side of a connection', () => {
     const size = fc.integer({ min: 1, max: 50 })
     await fc.assert(
       fc.asyncProperty(size, size, async (frameBytes, packetBytes) => {
-        const frames = cut(data, frameBytes).map((piece) => frame(DATA, 0, 1, piece))
+        const frames = cut(data, frameBytes).map((chunk) => frame(DATA, 0, 1, chunk))
         const { receive, events } = serve()
         await receive(...cut(Buffer.concat([opening(1), ...frames, frame(DATA, END_STREAM, 1)]), packetBytes))
         expect(events).toEqual([...texts, 'finished'])

@@ -54,10 +54,10 @@ export function dial(address: string, secure: Secure, done: (outcome: DialResult
       else if (attempts.size === 0) finish(error)
     }
     const greet = (socket: Socket): void => {
-      const unanswered = () => fail(new Error('Failed to connect'))
-      socket.on('error', fail).on('close', unanswered).write(OPENINGS.client)
+      const pending = () => fail(new Error('Failed to connect'))
+      socket.on('error', fail).on('close', pending).write(OPENINGS.client)
       socket.once('readable', () => {
-        if (socket.readableLength === 0) return unanswered()
+        if (socket.readableLength === 0) return pending()
         attempts.delete(carrier)
         finish({ socket, carrier })
       })

@@ -5,8 +5,8 @@ const TIMED_OUT = { why: 'connection timed out' }
 const MEMBERS = [A, B, C].map((address) => ({ id: idOf(address), address }))
 /** A node that runs at a member's address but has no data. */
 const EMPTY = { id: 'another', cluster: '', role: 'forming', members: [] }
-const REFUSED = { why: 'This cluster needs a token.', isRefusal: true }
-const EXPIRED = { why: 'its certificate has expired', isRefusal: true }
+const REJECTED = { why: 'This cluster needs a token.', isRejection: true }
+const EXPIRED = { why: 'its certificate has expired', isRejection: true }
 
 /** Test cases for node and membership problems, keyed by finding code. */
 export const CLUSTER_CASES = {
@@ -29,7 +29,7 @@ export const CLUSTER_CASES = {
   ],
   'no-access': [
     {
-      servers: healthy({ [A]: { why: 'This cluster needs a token.', isRefusal: true }, [B]: DOWN }, []),
+      servers: healthy({ [A]: { why: 'This cluster needs a token.', isRejection: true }, [B]: DOWN }, []),
       fragments: [
         `No member could be examined: ${A} (This cluster needs a token.) and ${B} (connection refused).`,
         `${A} is running, but its status is not accessible to this command, so it is not known whether the cluster works.`,
@@ -40,7 +40,7 @@ export const CLUSTER_CASES = {
     {
       // B and C are running but deny us access, so the finding must not suggest starting them. A lets us in, because a
       // node without data requires no token.
-      servers: healthy({ [A]: EMPTY, [B]: REFUSED, [C]: REFUSED }),
+      servers: healthy({ [A]: EMPTY, [B]: REJECTED, [C]: REJECTED }),
       fragments: [
         `${A} is running without data`,
         `${B} and ${C} are running, but their status is not accessible to this command,`,

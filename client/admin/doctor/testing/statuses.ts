@@ -12,7 +12,7 @@ type StatusOverrides = Partial<Omit<StatusResponse, 'process'>> & {
 /** A node that does not answer. */
 interface UnreachableNode {
   readonly why: string
-  readonly isRefusal?: boolean
+  readonly isRejection?: boolean
   readonly isStopped?: boolean
 }
 

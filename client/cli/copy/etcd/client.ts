@@ -32,7 +32,7 @@ export class EtcdClient {
   #client: Client | undefined
   /** How many times a member has failed to respond. Each failure moves the client on to the next member. */
   #failures = 0
-  #hasAnswered = false
+  #hasResponded = false
   /** The etcd authentication token. Empty until the client has authenticated. */
   #token = ''
 
@@ -90,7 +90,7 @@ export class EtcdClient {
       },
       { timeoutMs: REQUEST_TIMEOUT_MS },
     )
-    this.#hasAnswered = true
+    this.#hasResponded = true
     return response as Response
   }
 
@@ -104,7 +104,7 @@ export class EtcdClient {
     // etcd tokens expire after a few minutes. Discard a rejected token, so that the retry authenticates again.
     const hasNoToken = code === codes.UNAUTHENTICATED
     if (hasNoToken) this.#token = ''
-    const canRetry = this.#hasAnswered ? isSilent || hasNoToken : isSilent && this.#failures < addresses.length
+    const canRetry = this.#hasResponded ? isSilent || hasNoToken : isSilent && this.#failures < addresses.length
     const error = new DecreeError(
       isSilent ? 'unreachable' : 'invalid_argument',
       `${name}: ${describeEtcdError(code, details, name.startsWith('etcds'))}`,

@@ -62,14 +62,14 @@ export function checkExpectedWait(
   waitMsMax: number,
   nowMs: number,
 ): Failure | null {
-  const executed = leaderState.unanswered
+  const executed = leaderState.pending
   const waiting = queue.ahead(session)
   if (executed + queue.length === 0) {
     leaderState.pace.begin(nowMs)
     return null
   }
   const waitMs = leaderState.pace.expectedMs(waiting)
-  const answerMs = leaderState.pace.expectedMs(executed + waiting)
-  if (waitMs <= waitMsMax && answerMs <= Math.max(0, deadlineMs - nowMs) * DEADLINE_FRACTION_MAX) return null
-  return overloadedFailure(`the queued requests will take about ${Math.ceil(answerMs)} ms`, answerMs)
+  const responseMs = leaderState.pace.expectedMs(executed + waiting)
+  if (waitMs <= waitMsMax && responseMs <= Math.max(0, deadlineMs - nowMs) * DEADLINE_FRACTION_MAX) return null
+  return overloadedFailure(`the queued requests will take about ${Math.ceil(responseMs)} ms`, responseMs)
 }

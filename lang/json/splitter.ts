@@ -7,7 +7,7 @@ export type Shape = 'array' | 'object' | 'sequence'
  * The source text and starting line of one top-level item: an array element, an object member, or a value in a
  * sequence.
  */
-export interface JsonPiece {
+export interface JsonPart {
   readonly line: number
   readonly text: string
   /** An error message, set if the text is not a well-formed element, member or value. */
@@ -18,7 +18,7 @@ export interface JsonPiece {
  * Splits streamed JSON into its top-level items ("pieces") without parsing them. An ordinary streaming parser is
  * unsuitable, because it would round numbers, drop duplicate keys, and discard the text of invalid input.
  */
-export class JsonPieces {
+export class JsonSplitter {
   /** The nesting depth at which the input is split: 0 for a sequence of values, or 1 for an array or object. */
   readonly #level: 0 | 1
   #text = ''
@@ -35,13 +35,13 @@ export class JsonPieces {
   }
 
   /** Consumes a chunk of text and returns the pieces that it completes. */
-  push(text: string): readonly JsonPiece[] {
+  push(text: string): readonly JsonPart[] {
     this.#text = this.#text.slice(this.#start) + text
     this.#at -= this.#start
     this.#start = 0
-    const pieces: JsonPiece[] = []
-    for (; this.#at < this.#text.length && !this.#isOver; this.#at += 1) this.#step(pieces)
-    return pieces
+    const parts: JsonPart[] = []
+    for (; this.#at < this.#text.length && !this.#isOver; this.#at += 1) this.#step(parts)
+    return parts
   }
 
   /** The length and starting line of the current incomplete piece. */
@@ -58,16 +58,16 @@ export class JsonPieces {
    * Signals the end of the input. Returns a piece with `fault` set if the input was truncated or has trailing text, and
    * an empty array otherwise.
    */
-  end(): readonly JsonPiece[] {
-    const pieces: JsonPiece[] = []
+  end(): readonly JsonPart[] {
+    const parts: JsonPart[] = []
     const fault = this.#isOver ? 'unexpected text after the JSON value' : 'the file ends within this value'
-    this.#emitPiece(this.#text.length, pieces, fault)
+    this.#emitPart(this.#text.length, parts, fault)
     // Detect a file that was truncated between two elements, which would otherwise look complete.
-    const isCut = pieces.length === 0 && this.#level === 1 && !this.#isOver
-    return isCut ? [{ line: this.#line, text: '', fault: 'the file ends before its last bracket' }] : pieces
+    const isCut = parts.length === 0 && this.#level === 1 && !this.#isOver
+    return isCut ? [{ line: this.#line, text: '', fault: 'the file ends before its last bracket' }] : parts
   }
 
-  #step(pieces: JsonPiece[]): void {
+  #step(parts: JsonPart[]): void {
     const unit = this.#text.charCodeAt(this.#at)
     if (this.#isInString) {
       if (unit === BACKSLASH) this.#at += 1
@@ -88,20 +88,20 @@ export class JsonPieces {
       case CLOSE_MAP:
         this.#depth -= 1
         if (this.#level === 0 && this.#depth <= 0) {
-          this.#emitPiece(this.#at + 1, pieces)
+          this.#emitPart(this.#at + 1, parts)
           // An unmatched closing bracket makes the depth negative. Reset the depth so that later values are still split
           // correctly.
           this.#depth = 0
         }
         if (this.#level === 1 && this.#depth === 0) {
-          this.#emitPiece(this.#at, pieces)
+          this.#emitPart(this.#at, parts)
           this.#skip(this.#at + 1)
           this.#isOver = true
         }
         return
       case COMMA:
         if (this.#level === 1 && this.#depth === 1) {
-          this.#emitPiece(this.#at, pieces)
+          this.#emitPart(this.#at, parts)
           this.#skip(this.#at + 1)
         }
         return
@@ -110,11 +110,11 @@ export class JsonPieces {
   }
 
   /** Emits the text from `#start` up to `end` as a piece, unless it is all white space. */
-  #emitPiece(end: number, pieces: JsonPiece[], fault?: string): void {
+  #emitPart(end: number, parts: JsonPart[], fault?: string): void {
     const blank = this.#leadingWhiteSpace()
     const text = this.#text.slice(this.#start + blank.length, end).trimEnd()
     const line = this.#line + countLines(blank)
-    if (text !== '') pieces.push(fault === undefined ? { line, text } : { line, text, fault })
+    if (text !== '') parts.push(fault === undefined ? { line, text } : { line, text, fault })
     this.#skip(end)
   }
 
@@ -133,7 +133,7 @@ export class JsonPieces {
 
 /** Splits a valid JSON array or object into the source texts of its elements or members. */
 export function partsOf(json: string): readonly string[] {
-  return new JsonPieces('array').push(json).map(({ text }) => text)
+  return new JsonSplitter('array').push(json).map(({ text }) => text)
 }
 
 /** Splits an object member into its key and value, both as JSON text. Returns undefined if the text is not a member. */

@@ -28,17 +28,17 @@ function valueJson({ value }: KeyChange): string {
   return value === undefined ? 'null' : formatValue(value, 'compact')
 }
 
-export function answerJson(answer: ProgramResult): string {
-  const { value } = answer.value
-  const reads = formatEntries(answer.value.reads, 'compact')
-  const found = notesIn(answer.value)
+export function responseJson(response: ProgramResult): string {
+  const { value } = response.value
+  const reads = formatEntries(response.value.reads, 'compact')
+  const found = notesIn(response.value)
   const notes = found.length === 0 ? '' : `,"notes":${JSON.stringify(found)}`
-  if (answer.$case === 'aborted') {
+  if (response.$case === 'aborted') {
     return `{"status":"aborted","value":${formatValue(value, 'compact')},"reads":${reads}${notes}}`
   }
-  const { revision, complete } = answer.value
+  const { revision, complete } = response.value
   const result = complete ? `"value":${formatValue(value, 'compact')}` : '"value":null,"complete":false'
-  const writes = writesIn(answer)?.map(
+  const writes = writesIn(response)?.map(
     (change) => `{"key":${quoted(change.key)},"before":${entryJson(change.previous)},"after":${entryJson(change)}}`,
   )
   if (writes !== undefined) return `{"status":"dry_run","reads":${reads},${result},"writes":[${writes.join()}]${notes}}`
@@ -60,12 +60,12 @@ const CHUNK_LENGTH = 64 * 1024
 
 /** Joins short strings into chunks. */
 export function* joinIntoChunks(parts: Iterable<string>): Generator<string> {
-  let piece = ''
+  let chunk = ''
   for (const part of parts) {
-    piece += part
-    if (piece.length < CHUNK_LENGTH) continue
-    yield piece
-    piece = ''
+    chunk += part
+    if (chunk.length < CHUNK_LENGTH) continue
+    yield chunk
+    chunk = ''
   }
-  if (piece !== '') yield piece
+  if (chunk !== '') yield chunk
 }

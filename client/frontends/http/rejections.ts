@@ -48,7 +48,7 @@ export function violationError([first]: readonly FastifySchemaValidationError[],
  * Sends an error response when a client sends invalid HTTP or sends its request too slowly. Writes directly to the
  * socket, because Fastify has no request object in these cases.
  */
-export function refuseConnection(error: Error & { readonly code?: string }, socket: Socket): void {
+export function rejectConnection(error: Error & { readonly code?: string }, socket: Socket): void {
   const problem = problemOfConnection(error)
   if (error.code === 'ECONNRESET' || !socket.writable || socket.bytesWritten > 0) {
     socket.destroy()

@@ -5,7 +5,7 @@ import { FrameQueue } from '../shared/frames.ts'
 import { LIMITS } from '../shared/limits.ts'
 
 /** The status with which the server ends a call. */
-export interface Refusal {
+export interface Rejection {
   readonly code: status
   readonly details: string
   /** Trailing metadata. It is sent only if the call is served by grpc-js. */
@@ -23,7 +23,7 @@ export interface StreamCall {
   /** `end` means that the client will send no more requests. `cancelled` and `error` mean that it has disconnected. */
   on(event: 'end' | 'cancelled' | 'error', listener: () => void): unknown
   /** Ends the call with a status. */
-  emit(event: 'error', refusal: Refusal): unknown
+  emit(event: 'error', rejection: Rejection): unknown
   /** Tells the client that the server has accepted the call. */
   sendMetadata(metadata: Metadata): unknown
   write(frame: Buffer, written: () => void): unknown
@@ -34,7 +34,7 @@ export interface StreamCall {
 }
 
 /** The receiving half of the stream, which reads the requests. */
-export interface AnswerStreamOwner {
+export interface ResponseStreamOwner {
   /** Encodes a frame with one response. `result` is the encoded result, if it is already available. */
   encode(number: number, response: Response, result?: Uint8Array): Uint8Array
   /** Called when the client has read some of its responses. */
@@ -49,16 +49,16 @@ export interface AnswerStreamOwner {
  * The half of a client stream that sends responses. Responses are sent in the order in which they become ready.
  * Responses that become ready together share a frame.
  */
-export class AnswerStream {
+export class ResponseStream {
   readonly #call: StreamCall
-  readonly #owner: AnswerStreamOwner
+  readonly #owner: ResponseStreamOwner
   readonly #queue: FrameQueue
   #inFlight = 0
   #isFlushScheduled = false
   #isClosing = false
   #isOver = false
 
-  constructor(call: StreamCall, frameBytesMax: number, owner: AnswerStreamOwner) {
+  constructor(call: StreamCall, frameBytesMax: number, owner: ResponseStreamOwner) {
     this.#call = call
     this.#owner = owner
     this.#queue = new FrameQueue(frameBytesMax, (frame, written) => {
@@ -96,10 +96,10 @@ export class AnswerStream {
   /** Registers a pending request, and returns a callback that must be called exactly once with the response. */
   expect(number: number): Respond {
     this.#inFlight += 1
-    let isAnswered = false
+    let hasResponse = false
     return (response, result) => {
-      if (isAnswered) throw new Error(`Request ${number} of a stream was answered twice.`)
-      isAnswered = true
+      if (hasResponse) throw new Error(`Request ${number} of a stream was answered twice.`)
+      hasResponse = true
       this.#inFlight -= 1
       this.send(number, response, result)
     }
@@ -130,7 +130,7 @@ export class AnswerStream {
   }
 
   /**
-   * Ends the stream if `close` has been called and no requests or responses remain. The `AnswerStreamOwner` must call
+   * Ends the stream if `close` has been called and no requests or responses remain. The `ResponseStreamOwner` must call
    * this method after reading the last request.
    */
   endIfDone(): void {
@@ -140,7 +140,7 @@ export class AnswerStream {
   }
 
   /** Closes the call immediately with a status. Responses to pending requests are dropped. */
-  refuse(code: status, details: string): void {
+  reject(code: status, details: string): void {
     this.#end()
     // In grpc-js, emitting `error` ends a server's stream with a status.
     this.#call.emit('error', { code, details })
