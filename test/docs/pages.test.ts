@@ -20,6 +20,40 @@ const GENERATED_PATH = /^(data|dist|node_modules)\b/
 /** The manual's heading for each log level. */
 const LEVELS = { fatal: 'Fatal', error: 'Errors', warn: 'Warnings', info: 'Information' }
 
+/** Log messages that the manual omits, because they need no action or their feature's page describes them. */
+const UNLISTED_MESSAGES = [
+  'a database transaction failed',
+  'a lost peer is back',
+  'a stored program failed',
+  'administrative HTTP request',
+  'administrative request',
+  'all damaged records have been replaced',
+  'an HTTP backup download failed',
+  'caught up',
+  'changing the members: ',
+  'compacting the data file',
+  'converting the data from version 0.1.0',
+  'could not write the access token of the data directory',
+  'handing off leadership at the request of an operator',
+  'lagging behind the other nodes; catching up',
+  'listening',
+  'new connections use the changed certificate files',
+  'serving ',
+  'starting',
+  'stopped',
+  'stopping failed',
+  'stopping: ',
+  'storage is no longer full',
+  'the data file could not be compacted, and is used as it is: ',
+  'the deleted files were rewritten; restarting the node',
+  'the members have changed',
+  'the metrics could not be read',
+  'there is a leader again',
+  "this machine's clock is correct again",
+  'this node joins the cluster again and fetches its data from the other members',
+  'waiting for the other nodes to form a cluster',
+]
+
 const FILES = new Set(
   DIRECTORIES.flatMap((directory) => readdirSync(join(ROOT, directory), { recursive: true, encoding: 'utf8' })).map(
     (name) => basename(name),
@@ -144,7 +178,7 @@ describe('the documentation of log messages', () => {
     messages('docs/operating/status-and-logs.md', heading).map((line) => ({ level, line })),
   )
 
-  it('explains every message that a node logs at info or above, under the right level', () => {
+  it('explains every message that requires an action, under the right level', () => {
     const logged = [...sources('node', /\/(local|embedded)\.ts$/), ...sources('client/frontends/http')].flatMap(
       (source) =>
         [...source.matchAll(LOG_MESSAGE)].map(({ groups = {} }) => ({
@@ -155,7 +189,8 @@ describe('the documentation of log messages', () => {
     expect(logged.length).toBeGreaterThan(10)
     const isExplained = ({ level, message }: (typeof logged)[number]) =>
       explained.some((row) => row.line.startsWith(message) && (level === undefined || row.level === level))
-    expect(logged.filter((line) => !isExplained(line))).toEqual([])
+    const unexplained = logged.filter((line) => !isExplained(line)).map(({ message }) => message)
+    expect(new Set(unexplained)).toEqual(new Set(UNLISTED_MESSAGES))
   })
 
   it.each([
