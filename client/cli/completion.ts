@@ -45,7 +45,6 @@ end
 complete -c decree-client -f -a '(__decree_client)'`,
 }
 
-/** Registers the `completion` command. */
 export function addCompletionCommand(define: Define, { stdout }: Streams): void {
   define('completion', 'prints the completion script for a shell', async (_given, [shell = '']) => {
     stdout.write(`${SCRIPTS[shell]}\n`)

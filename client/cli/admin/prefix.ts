@@ -18,7 +18,6 @@ import { checkArgument } from '../text-input.ts'
 import { UsageError } from '../usage.ts'
 import { withStoredData } from './stored-data.ts'
 
-/** The options of `restore`. */
 export interface RestoreCommandOptions extends SharedOptions, RecoveryPoint {
   readonly before?: number
   readonly directory?: string

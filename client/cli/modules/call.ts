@@ -25,7 +25,6 @@ interface Argument {
 
 type Arguments = ReadonlyMap<string, Argument>
 
-/** Registers the `call` command. */
 export function addCallCommand(define: Define, streams: Streams): void {
   const description = 'calls a stored program'
   define('call <program> [name=value...]', description, async (given, [name = '', ...words]) => {

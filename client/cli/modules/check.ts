@@ -8,7 +8,6 @@ interface CheckOptions extends SharedOptions {
   readonly out?: readonly string[]
 }
 
-/** Registers the `check` command. */
 export function addCheckCommand(define: Define, streams: Streams): void {
   const description =
     'checks modules and programs without a cluster, and verifies that their generated files are up to date'

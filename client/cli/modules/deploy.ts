@@ -16,7 +16,6 @@ interface ModuleCommandOptions extends SharedOptions {
   readonly yes?: boolean
 }
 
-/** Registers the `deploy` command. */
 export function addDeployCommand(define: Define, streams: Streams): void {
   const description = 'stores a module in the cluster and prints its hash (-: standard input)'
   define<ModuleCommandOptions>('deploy <file>', description, async (given, [file = '']) => {

@@ -10,7 +10,6 @@ import { generate, type OutputOptions, originOf, outputPath } from './generated-
 
 type TypesOptions = SharedOptions & OutputOptions
 
-/** Registers the `types` command. */
 export function addTypesCommand(define: Define, streams: Streams): void {
   const description = 'writes FILE.ts, with a typed function for each exported program of the module in FILE'
   define<TypesOptions>('types <files...>', description, (options, files) => writeTypes(files, options, streams))

@@ -19,7 +19,6 @@ interface ValueEditorProps {
 
 const searching: Extension = [search({ top: true }), keymap.of(searchKeymap)]
 
-/** An editor for a value. */
 export function ValueEditor({ text, format, isReadOnly, fault, hintId, onChange }: ValueEditorProps) {
   const isWrong = fault !== null
   const features = useMemo(

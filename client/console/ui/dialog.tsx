@@ -57,7 +57,6 @@ interface FormDialogProps extends DialogProps {
   readonly onClose: () => void
 }
 
-/** A form in a dialog. */
 export function FormDialog({ title, form, submit, disabled = false, onSubmit, onClose, children }: FormDialogProps) {
   const { isBusy, problem, act, end } = form
   const cancel = () => {
