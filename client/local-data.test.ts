@@ -34,7 +34,7 @@ test('an openLocal directory can be backed up and restored into another director
   expect(await runClient(['restore', file, '--directory', second])).toMatchObject({ status: 0 })
   await runClient(['backup', file, '--directory', second])
   const rejected = await runClient(['restore', file, '--directory', second])
-  expect(rejected).toMatchObject({ status: 1, stderr: expect.stringMatching(/^error: The cluster has entries\./) })
+  expect(rejected).toMatchObject({ status: 1, stderr: expect.stringMatching(/^error: the cluster has entries\./) })
 })
 
 test('backup rejects a directory that has no data or contains unrelated files', async () => {

@@ -91,7 +91,7 @@ describe('a server started from code', () => {
     expect(said).toMatchObject({ status: 0 })
     expect(await first.ended).toMatchObject({
       reason: 'removed',
-      message: expect.stringMatching(/^This node was removed .* start it with join\.$/),
+      message: expect.stringMatching(/^this node was removed .* start it with join\.$/),
     })
     expect(await db.get('k')).toBe('v')
     // Check that the removed server has released its port.
@@ -134,7 +134,7 @@ describe('a server started from code', () => {
     const other = createServer().listen(Number(port), host)
     await once(other, 'listening')
     const options = { myIp: address, nodeIps: address, dataDir: temporaryDirectory() }
-    const what = `Another process is using ${address}; stop it, or choose another address or port with myIp or listen.`
+    const what = `another process is using ${address}; stop it, or choose another address or port with myIp or listen.`
     await expect(start(options)).rejects.toMatchObject({ code: 'invalid_argument', message: what })
     other.close()
     await once(other, 'close')
@@ -173,7 +173,7 @@ describe('a server started from code', () => {
     const put = db.put('k', 'v', { timeoutMs: 1_000 }).catch(() => undefined)
     await waitFor('the failure', () => said.length > 0)
     await server.stop()
-    const message = 'A write to the bucket failed: the quota is used up.'
+    const message = 'a write to the bucket failed: the quota is used up.'
     expect(await server.ended).toMatchObject({ reason: 'failed', message })
     await put
   })
@@ -196,7 +196,7 @@ describe('a server started from code', () => {
     [
       'cannot be opened',
       new TypeError('fetch failed'),
-      { code: 'invalid_argument', message: 'The data in the bucket cannot be used: fetch failed.' },
+      { code: 'invalid_argument', message: 'the data in the bucket cannot be used: fetch failed.' },
     ],
     [
       'is damaged',

@@ -225,5 +225,5 @@ export function nodeAddress(text: string): string {
   if (typeof text !== 'string') throw invalid(`a node address must be a string, not ${describeArgument(text)}`)
   const [address = '', ...more] = parseAddresses([text])
   if (more.length === 0) return address
-  throw invalid(`Expected a single node address, not ${JSON.stringify(text)}.`)
+  throw invalid(`expected a single node address, not ${JSON.stringify(text)}.`)
 }

@@ -47,6 +47,6 @@ export async function handOff(
     leader = response.leader
     if (leader === to) return { from, leader }
   }
-  const why = 'Leadership keeps moving to other members. Try again.'
+  const why = 'leadership keeps moving to other members. Try again.'
   return { from, leader, error: new DecreeError('unreachable', why, { outcome: 'unknown' }) }
 }

@@ -61,7 +61,7 @@ export function routeToLeader(
   servers: readonly ServerStatus[],
 ): { readonly address: string; readonly leader: StatusResponse } | { readonly why: string } {
   const { leader, standstill, summary } = assessHealth(servers)
-  if (standstill === 'no-leader') return { why: `There is no leader: ${summary}.` }
+  if (standstill === 'no-leader') return { why: `there is no leader: ${summary}.` }
   if (standstill !== null) return { why: sentence(summary) }
   for (const server of servers) {
     // The leader may have been reached at a different address from the one it reports.

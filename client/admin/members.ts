@@ -108,7 +108,7 @@ export async function changeMembers(
       if (affectsTarget(leader.change, target)) seenVersion = leader.membersVersion
       else if (!matchesTarget(leader, target)) {
         if (seenVersion > 0 && leader.membersVersion > seenVersion) {
-          throw new AdminRejection('The change was cancelled by another command.')
+          throw new AdminRejection('the change was cancelled by another command.')
         }
         if (seenVersion === 0 && performance.now() - askedAtMs > RESEND_DELAY_MS) {
           await ask(address)

@@ -11,7 +11,7 @@ import { PLAIN_CREDENTIALS } from '../../proto/transport/channel.ts'
 import { hashOfSecret } from '../../proto/util/secret.ts'
 import { addToken } from './tokens.ts'
 
-const NO_TOKEN = { code: status.UNAUTHENTICATED, details: 'This cluster can only be used with an access token.' }
+const NO_TOKEN = { code: status.UNAUTHENTICATED, details: 'this cluster can only be used with an access token.' }
 
 it("returns the first token's secret even if the connection breaks after the cluster has added the token", async () => {
   let added: Buffer | undefined

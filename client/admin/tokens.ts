@@ -74,7 +74,7 @@ export function additionOf({ name, expires = null, ...rights }: NewToken) {
 export function updateOf({ tokens }: TokensResponse, name: string, rights: TokenRights) {
   checkObject(rights, 'the rights')
   const expected = tokens.find((token) => token.name === name)
-  if (expected === undefined) throw invalid(`There is no token ${JSON.stringify(name)}.`)
+  if (expected === undefined) throw invalid(`there is no token ${JSON.stringify(name)}.`)
   return { token: { ...expected, ...encodeRights(rights) }, expected }
 }
 

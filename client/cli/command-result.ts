@@ -104,5 +104,5 @@ export async function confirm(
   const [response] = (await Promise.race([once(lines, 'line'), once(lines, 'close')])) as [string?]
   lines.close()
   if (/^\s*y(es)?\s*$/i.test(response ?? '')) return true
-  throw new DecreeError('cancelled', 'Nothing was changed.')
+  throw new DecreeError('cancelled', 'nothing was changed.')
 }

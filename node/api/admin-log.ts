@@ -60,4 +60,4 @@ export function describeAdminCall(
   }
 }
 
-export const DISCONNECTED = 'The client disconnected.'
+export const DISCONNECTED = 'the client disconnected.'

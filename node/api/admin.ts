@@ -107,9 +107,9 @@ function reply<T>(response: Promise<T>, send: sendUnaryData<T>): void {
 }
 
 function decodeMemberRequest({ add, replaces, remove }: ChangeMembersRequest): MemberRequest {
-  if (add === undefined && remove === '') throw new Error('The request specifies no member to add or remove.')
+  if (add === undefined && remove === '') throw new Error('the request specifies no member to add or remove.')
   if (add === undefined) return { type: 'remove', address: remove }
-  if (add.address === '') throw new Error('The new member has no address.')
+  if (add.address === '') throw new Error('the new member has no address.')
   const member = { id: decodeNodeId(add.id, 'id of the new member'), address: add.address }
   return { type: 'add', member, replaces: replaces === '' ? null : replaces }
 }
@@ -118,10 +118,10 @@ function decodeMemberRequest({ add, replaces, remove }: ChangeMembersRequest): M
  * Validates and decodes a request to add a token. Throws an Error with a one-sentence message if the token is invalid.
  */
 export function decodeTokenRequest({ token, hash }: AddTokenRequest): TokenRequest {
-  if (token === undefined || hash.length !== HASH_BYTES) throw new Error('The request contains no token or token hash.')
+  if (token === undefined || hash.length !== HASH_BYTES) throw new Error('the request contains no token or token hash.')
   const { name, expiresMs } = token
   if (!TOKEN_NAME_PATTERN.test(name)) {
-    throw new Error('The name of a token must consist of 1 to 64 letters, digits and characters of ".@:+-_".')
+    throw new Error('the name of a token must consist of 1 to 64 letters, digits and characters of ".@:+-_".')
   }
   const identity = { name, hash: Buffer.from(hash).toString('base64url') }
   return { type: 'add', token: { ...identity, ...decodeRights(token), expiresMs: expiresMs === 0 ? null : expiresMs } }
@@ -129,26 +129,26 @@ export function decodeTokenRequest({ token, hash }: AddTokenRequest): TokenReque
 
 /** Like `decodeTokenRequest`, for a change of rights. */
 export function decodeTokenUpdate({ token, expected }: UpdateTokenRequest): TokenRequest {
-  if (token === undefined || expected === undefined) throw new Error('The request needs the new and the old rights.')
+  if (token === undefined || expected === undefined) throw new Error('the request needs the new and the old rights.')
   return { type: 'update', name: token.name, rights: decodeRights(token), expected: decodeRights(expected) }
 }
 
 function decodeRights({ read, write, call, admin }: AccessToken): Rights {
   for (const prefixes of [read, write]) {
     if (prefixes.length > PREFIXES_MAX)
-      throw new Error(`A token can have at most ${PREFIXES_MAX} prefixes of each kind.`)
+      throw new Error(`a token can have at most ${PREFIXES_MAX} prefixes of each kind.`)
     for (const prefix of prefixes) checkPrefix(prefix)
   }
-  if (call.length > GRANTS_MAX) throw new Error(`A token can have at most ${GRANTS_MAX} call grants.`)
+  if (call.length > GRANTS_MAX) throw new Error(`a token can have at most ${GRANTS_MAX} call grants.`)
   if (!call.every(isGrant))
-    throw new Error('A call grant has the form MODULE.PROGRAM or MODULE.*, such as bank.transfer.')
+    throw new Error('a call grant has the form MODULE.PROGRAM or MODULE.*, such as bank.transfer.')
   return { read, write, call, isAdmin: admin }
 }
 
 function checkPrefix(prefix: string): void {
-  if (prefix.includes('\0')) throw new Error('A prefix must not contain U+0000.')
+  if (prefix.includes('\0')) throw new Error('a prefix must not contain U+0000.')
   if (Buffer.byteLength(prefix) > limits.keyBytesMax) {
-    throw new Error(`A prefix must not exceed ${limits.keyBytesMax} bytes.`)
+    throw new Error(`a prefix must not exceed ${limits.keyBytesMax} bytes.`)
   }
 }
 
@@ -204,5 +204,5 @@ export async function modulesResponse(leader: string, response: Response): Promi
 function errorFields(response: Response): { readonly why: string; readonly temporary: boolean } {
   if (response.type === 'committed') return { why: '', temporary: false }
   if (response.type === 'failed') return { why: response.message, temporary: response.code === 'overloaded' }
-  return { why: 'This node is not the leader.', temporary: true }
+  return { why: 'this node is not the leader.', temporary: true }
 }

@@ -51,7 +51,7 @@ function membersOf(within: ReturnType<typeof REGISTRY.get>): readonly { readonly
  */
 function describe(file: DescFile | undefined): ReflectionResponse {
   if (file === undefined) {
-    return { $case: 'errorResponse', value: { errorCode: status.NOT_FOUND, errorMessage: 'Not found.' } }
+    return { $case: 'errorResponse', value: { errorCode: status.NOT_FOUND, errorMessage: 'not found.' } }
   }
   const files = new Set([file])
   for (const { dependencies } of files) for (const needed of dependencies) files.add(needed)

@@ -116,16 +116,16 @@ export class FrameReader {
    */
   request(head: RequestHead): Request {
     const session = this.#session
-    if (head.kind === undefined) throw protocolViolation(`Request ${head.number} has an unknown type.`)
+    if (head.kind === undefined) throw protocolViolation(`request ${head.number} has an unknown type.`)
     this.#reader.pos = head.start
     const { kind, claim, managesLeases } = readBody(head.kind, this.#reader, head.end)
     if (kind.type !== 'open') {
       // Looking up the outcome of an earlier request requires a session. Writes also require a session, but they are
       // checked later, after the program is compiled.
       if (session === 0 && kind.type === 'outcome') {
-        throw protocolViolation(`Request ${head.number} has no session; open one first.`)
+        throw protocolViolation(`request ${head.number} has no session; open one first.`)
       }
-      if (head.number === 0) throw protocolViolation('A request has no number; requests are numbered from 1.')
+      if (head.number === 0) throw protocolViolation('a request has no number; requests are numbered from 1.')
     }
     const deadlineMs = this.#nowMs + timeoutMs(head.timeoutMs)
     const caller = managesLeases ? managingLeases(this.#caller) : this.#caller

@@ -280,36 +280,36 @@ class GuardedCall extends ServerInterceptingCall implements TrackedCall {
 /** A damaged node may be unable to read the tokens. UNAVAILABLE makes the client try another node. */
 function unknownToken({ isDamaged }: Gatekeeper): Rejection {
   return isDamaged === true
-    ? { ...UNVERIFIABLE_TOKEN, details: 'This node has damaged data, and does not know the access token.' }
+    ? { ...UNVERIFIABLE_TOKEN, details: 'this node has damaged data, and does not know the access token.' }
     : INVALID_TOKEN
 }
 
 const NO_NODE: Rejection = {
   code: status.UNAVAILABLE,
-  details: 'This node cannot open its data, and is waiting to be rebuilt.',
+  details: 'this node cannot open its data, and is waiting to be rebuilt.',
 }
 const NO_TOKEN: Rejection = {
   code: status.UNAUTHENTICATED,
-  details: 'This cluster can only be used with an access token.',
+  details: 'this cluster can only be used with an access token.',
 }
 const INVALID_TOKEN: Rejection = {
   code: status.UNAUTHENTICATED,
-  details: 'The access token is not valid: it was revoked, has expired, or never existed.',
+  details: 'the access token is not valid: it was revoked, has expired, or never existed.',
 }
 /** The error that closes a stream after the caller's rights change. UNAVAILABLE makes the client retry the call. */
 const RIGHTS_CHANGED: Rejection = {
   code: status.UNAVAILABLE,
-  details: 'The rights of the access token have changed.',
+  details: 'the rights of the access token have changed.',
 }
 /**
  * The error for an unknown token when this node cannot reach a leader. UNAVAILABLE makes the client try another node.
  */
 const UNVERIFIABLE_TOKEN: Rejection = {
   code: status.UNAVAILABLE,
-  details: 'This node cannot reach a leader, and does not know the access token.',
+  details: 'this node cannot reach a leader, and does not know the access token.',
   metadata: Metadata.fromHttp2Headers({ [SUBJECT_TRAILER]: TOKEN_SUBJECT }),
 }
 const NOT_ADMIN: Rejection = {
   code: status.PERMISSION_DENIED,
-  details: 'The access token does not allow administration.',
+  details: 'the access token does not allow administration.',
 }

@@ -45,7 +45,7 @@ test('health checks report the status that the node sets, and watchers are notif
   })
   expect(await rejected).toMatchObject({
     code: status.INVALID_ARGUMENT,
-    details: expect.stringMatching(/^The request cannot be decoded: /),
+    details: expect.stringMatching(/^the request cannot be decoded: /),
   })
   client.close()
   server.forceShutdown()

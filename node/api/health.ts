@@ -24,7 +24,7 @@ export function serveHealth(server: Server): { setServing(serving: boolean): voi
   const check: handleUnaryCall<Buffer, HealthCheckResponse> = ({ request }, send) => {
     decode(read(request), send, ({ service }) => {
       if (SERVICES.includes(service)) send(null, { status: health })
-      else send({ code: status.NOT_FOUND, details: `There is no service ${service}.` })
+      else send({ code: status.NOT_FOUND, details: `there is no service ${service}.` })
     })
   }
   const list: handleUnaryCall<Buffer, HealthListResponse> = (_, send) => {

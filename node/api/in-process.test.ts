@@ -61,7 +61,7 @@ describe('an in-process call', () => {
     await until(() => expect(client.end).toBeDefined())
     expect(client.end).toEqual({
       code: status.INVALID_ARGUMENT,
-      details: 'The first frame of a session has no hello.',
+      details: 'the first frame of a session has no hello.',
     })
     await call.over
   })

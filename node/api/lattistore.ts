@@ -78,7 +78,7 @@ function toResult(response: Response): Result {
     case 'redirect':
       return redirectToResult(response)
     case 'opened':
-      throw new Error('A request that does not open a session received a session as its response.')
+      throw new Error('a request that does not open a session received a session as its response.')
     default:
       return response satisfies never
   }

@@ -31,7 +31,7 @@ export function submitOnce(
     if (response !== null) respond(response, encoded)
   }
   const timer = setTimeout(() => {
-    settle(failed('timeout', `The request was not answered within ${waitMs} ms.`, 'unknown'))
+    settle(failed('timeout', `the request was not answered within ${waitMs} ms.`, 'unknown'))
   }, waitMs)
   call.on('cancelled', () => settle(null))
   const deadlineMs = handler.nowMs() + waitMs

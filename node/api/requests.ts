@@ -59,7 +59,7 @@ export function readBody(kind: WireKind, reader: WireReader, end: number): Reque
     return READERS[kind](reader, end)
   } catch (error) {
     if (error instanceof BadRequest) throw error
-    throw protocolViolation(`The ${kind === 'program' ? kind : 'request'} cannot be decoded: ${reasonOf(error)}.`)
+    throw protocolViolation(`the ${kind === 'program' ? kind : 'request'} cannot be decoded: ${reasonOf(error)}.`)
   }
 }
 
@@ -70,7 +70,7 @@ export function timeoutMs(allowedMs: number | bigint): number {
 }
 
 /** The response to requests that arrive while the node is shutting down. */
-export const STOPPING: Failure = failed('closed', 'This node is stopping.')
+export const STOPPING: Failure = failed('closed', 'this node is stopping.')
 
 function readIdempotent(reader: WireReader, end: number): RequestBody {
   const claim = { id: '', fingerprint: '' }
@@ -83,10 +83,10 @@ function readIdempotent(reader: WireReader, end: number): RequestBody {
     return true
   })
   if (programAt === null || claim.id === '' || claim.fingerprint === '')
-    throw protocolViolation('The request needs a program, an id and a fingerprint.')
+    throw protocolViolation('the request needs a program, an id and a fingerprint.')
   if (Buffer.byteLength(claim.id + claim.fingerprint) >= LIMITS.requestIdBytesMax)
     throw protocolViolation(
-      `The id and the fingerprint must be shorter than ${LIMITS.requestIdBytesMax} bytes together.`,
+      `the id and the fingerprint must be shorter than ${LIMITS.requestIdBytesMax} bytes together.`,
     )
   reader.pos = programAt
   return { kind: readProgram(reader, reader.partEnd(end)).kind, claim }
@@ -106,7 +106,7 @@ function readProgram(reader: WireReader, end: number): RequestBody {
       count += 1
       // A program cannot use more parameters than there are tokens in its source text.
       if (count > limits.programTokensMax)
-        throw protocolViolation('A request has more parameters than any program can use.')
+        throw protocolViolation('a request has more parameters than any program can use.')
       readParameter(reader, reader.partEnd(end), values, parameters)
       continue
     }
@@ -119,7 +119,7 @@ function readProgram(reader: WireReader, end: number): RequestBody {
   reader.expectEnd(end)
   const text = textAt === null ? '' : stringAt(reader, textAt)
   if (query === null) return { kind: kindOfText(text, parameters, omitsReads), managesLeases }
-  if (text !== '') throw protocolViolation('A program with a query must have an empty text.')
+  if (text !== '') throw protocolViolation('a program with a query must have an empty text.')
   return { kind: { type: 'rows', query: { ...readQuery(query), needsHistory: true } } }
 }
 
@@ -129,7 +129,7 @@ function readQuery(bytes: Uint8Array): RowsQuery {
   if (query === null || query.ranges.length > queryRangesMax) {
     throw new BadRequest(
       'limit_exceeded',
-      `A query can have up to ${queryRangesMax} ranges and ${queryBytesMax} bytes.`,
+      `a query can have up to ${queryRangesMax} ranges and ${queryBytesMax} bytes.`,
     )
   }
   let lastEnd = ''
@@ -137,7 +137,7 @@ function readQuery(bytes: Uint8Array): RowsQuery {
     const [start, end] = [maxKey(prefix, from), endOfScan(prefix, to)]
     if (compareKeys(start, end) >= 0) continue
     if (compareKeys(start, lastEnd) < 0)
-      throw protocolViolation('The ranges of a query must be in key order, and must not overlap.')
+      throw protocolViolation('the ranges of a query must be in key order, and must not overlap.')
     lastEnd = end
   }
   return query
@@ -153,14 +153,14 @@ function readParameter(reader: WireReader, end: number, values: ValueReader, par
   }
   reader.expectEnd(end)
   const name = nameAt === null ? '' : stringAt(reader, nameAt)
-  if (parameters.has(name)) throw protocolViolation(`The parameter ${quoted(name)} is given twice.`)
-  if (valueAt === null) throw protocolViolation(`The parameter ${quoted(name)} has no value.`)
+  if (parameters.has(name)) throw protocolViolation(`the parameter ${quoted(name)} is given twice.`)
+  if (valueAt === null) throw protocolViolation(`the parameter ${quoted(name)} has no value.`)
   reader.pos = valueAt
   try {
     parameters.set(name, readUntrusted(reader, reader.partEnd(end), values))
   } catch (error) {
     if (error instanceof BeyondLimit) throw limitViolation(error, name)
-    throw protocolViolation(`The parameter ${quoted(name)} cannot be read: ${reasonOf(error)}.`)
+    throw protocolViolation(`the parameter ${quoted(name)} cannot be read: ${reasonOf(error)}.`)
   }
   reader.pos = end
 }

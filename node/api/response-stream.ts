@@ -98,7 +98,7 @@ export class ResponseStream {
     this.#inFlight += 1
     let hasResponse = false
     return (response, result) => {
-      if (hasResponse) throw new Error(`Request ${number} of a stream was answered twice.`)
+      if (hasResponse) throw new Error(`request ${number} of a stream was answered twice.`)
       hasResponse = true
       this.#inFlight -= 1
       this.send(number, response, result)

@@ -24,7 +24,7 @@ export function encodeResponse(response: Response): Uint8Array {
     return encodeFullResult(response)
   } catch (error) {
     const outcome = response.type === 'aborted' ? 'none' : 'unknown'
-    return encodeFullResult(failed('limit_exceeded', `The result cannot be sent: ${reasonOf(error)}.`, outcome))
+    return encodeFullResult(failed('limit_exceeded', `the result cannot be sent: ${reasonOf(error)}.`, outcome))
   }
 }
 

@@ -270,7 +270,7 @@ describe('a session', () => {
     await until(() => expect(stream.end).not.toBeNull())
     expect(stream.end).toEqual({
       code: status.INVALID_ARGUMENT,
-      details: 'The first frame of a session has no hello.',
+      details: 'the first frame of a session has no hello.',
     })
     expect(handler.asked).toEqual([])
   })
@@ -281,7 +281,7 @@ describe('a session', () => {
     await until(() => expect(stream.end).not.toBeNull())
     expect(stream.end).toEqual({
       code: status.FAILED_PRECONDITION,
-      details: 'This node speaks version 1 of the client protocol, not 2.',
+      details: 'this node speaks version 1 of the client protocol, not 2.',
     })
   })
 
@@ -294,7 +294,7 @@ describe('a session', () => {
     call.write(Buffer.from('not a frame at all'))
     expect(await ended).toMatchObject({
       code: status.INVALID_ARGUMENT,
-      details: expect.stringMatching(/^A frame cannot be decoded: /),
+      details: expect.stringMatching(/^a frame cannot be decoded: /),
     })
     raw.close()
     handler.respond = () => COMMITTED
@@ -339,8 +339,8 @@ describe('a session', () => {
         'committed',
         expect.stringMatching(/^5 protocol_error: The program cannot be decoded: /),
         expect.stringMatching(/^6 protocol_error: The program cannot be decoded: /),
-        '7 protocol_error: The parameter "p" cannot be read: a value without a kind.',
-        '8 protocol_error: A request has more parameters than any program can use.',
+        '7 protocol_error: the parameter "p" cannot be read: a value without a kind.',
+        '8 protocol_error: a request has more parameters than any program can use.',
         'committed',
         '10 limit_exceeded: the parameter $p with 100001 elements or more exceeds elementsMax, which is 100000',
       ])
@@ -352,7 +352,7 @@ describe('a session', () => {
       const stream = openRaw(address)
       stream.call.write(rawFrame(rawRequest(1, rawProgram(RAW_NULL)), Buffer.of(TAG.requestNumber, 255)))
       await until(() => expect(stream.end()).toMatchObject({ code: status.INVALID_ARGUMENT }))
-      expect(stream.end()?.details).toMatch(/^A frame cannot be decoded: /)
+      expect(stream.end()?.details).toMatch(/^a frame cannot be decoded: /)
       stream.close()
     })
   })
@@ -364,7 +364,7 @@ describe('a session', () => {
     await until(() =>
       expect(stream.end()).toEqual({
         code: status.INVALID_ARGUMENT,
-        details: 'A frame cannot be decoded: it has more than 100000 requests.',
+        details: 'a frame cannot be decoded: it has more than 100000 requests.',
       }),
     )
     expect(handler.asked).toEqual([])

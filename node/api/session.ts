@@ -166,11 +166,11 @@ export class SessionStream implements ResponseStreamOwner {
 
   #greet({ protocolVersion }: FrameReader): boolean {
     if (protocolVersion === null) {
-      this.#responses.reject(status.INVALID_ARGUMENT, 'The first frame of a session has no hello.')
+      this.#responses.reject(status.INVALID_ARGUMENT, 'the first frame of a session has no hello.')
       return false
     }
     if (protocolVersion !== CLIENT_PROTOCOL_VERSION) {
-      const spoken = `This node speaks version ${CLIENT_PROTOCOL_VERSION} of the client protocol`
+      const spoken = `this node speaks version ${CLIENT_PROTOCOL_VERSION} of the client protocol`
       this.#responses.reject(status.FAILED_PRECONDITION, `${spoken}, not ${protocolVersion}.`)
       return false
     }
@@ -197,7 +197,7 @@ export class SessionStream implements ResponseStreamOwner {
       return false
     }
     if (this.#responses.inFlight >= LIMITS.clientRequestsMax) {
-      const rejection = failed('overloaded', `More than ${LIMITS.clientRequestsMax} requests are in progress.`)
+      const rejection = failed('overloaded', `more than ${LIMITS.clientRequestsMax} requests are in progress.`)
       this.#responses.send(number, { ...rejection, retryAfterMs: RETRY_AFTER_MS })
       return false
     }
@@ -215,5 +215,5 @@ export class SessionStream implements ResponseStreamOwner {
 }
 
 function describeDecodeError(error: unknown): string {
-  return `A frame cannot be decoded: ${reasonOf(error)}.`
+  return `a frame cannot be decoded: ${reasonOf(error)}.`
 }

@@ -119,7 +119,7 @@ describe('Execute', () => {
     })
     expect(await executeRaw(Buffer.of(10, 5, 1))).toMatchObject({
       code: status.INVALID_ARGUMENT,
-      details: expect.stringMatching(/^The request cannot be decoded: /),
+      details: expect.stringMatching(/^the request cannot be decoded: /),
     })
     expect(handler.asked).toHaveLength(1)
   })

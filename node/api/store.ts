@@ -87,9 +87,9 @@ function readExecute(reader: WireReader, end: number) {
   const id = idAt === null ? '' : stringAt(reader, idAt)
   try {
     if (Buffer.byteLength(id) > LIMITS.requestIdBytesMax) {
-      throw protocolViolation(`The request's id is longer than ${LIMITS.requestIdBytesMax} bytes.`)
+      throw protocolViolation(`the request's id is longer than ${LIMITS.requestIdBytesMax} bytes.`)
     }
-    if (programAt === null) throw protocolViolation('The request has no program.')
+    if (programAt === null) throw protocolViolation('the request has no program.')
     reader.pos = programAt
     const { kind } = readBody('program', reader, reader.partEnd(end))
     return { session: sessionName('execute', id === '' ? randomUUID() : id), kind, timeoutMs }

@@ -23,7 +23,7 @@ export function serveStreams(handler: ApiHandler, intake = new Intake()) {
     accept: (method: ThreadCall['method'], call: StreamCall): void => {
       if (method === 'watch') return watches.accept(call)
       if (handler.stopping) {
-        call.emit('error', { code: status.UNAVAILABLE, details: 'This node is stopping.' })
+        call.emit('error', { code: status.UNAVAILABLE, details: 'this node is stopping.' })
         return
       }
       const session = new SessionStream(call, handler, intake, () => sessions.delete(session))

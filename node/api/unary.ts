@@ -40,7 +40,7 @@ export function decode<M>(read: () => M, reject: (rejection: Rejection) => void,
   try {
     message = read()
   } catch (error) {
-    return reject({ code: status.INVALID_ARGUMENT, details: `The request cannot be decoded: ${reasonOf(error)}.` })
+    return reject({ code: status.INVALID_ARGUMENT, details: `the request cannot be decoded: ${reasonOf(error)}.` })
   }
   act(message)
 }

@@ -70,21 +70,21 @@ test('a request with many watches is processed over several event loop turns', a
 })
 
 test.each([
-  ['a duplicate watch id', { begin: [begin(1, 'a'), begin(1, 'b')], end: [] }, 'The call already has a watch 1.'],
+  ['a duplicate watch id', { begin: [begin(1, 'a'), begin(1, 'b')], end: [] }, 'the call already has a watch 1.'],
   [
     'a prefix that no key can have',
     { begin: [begin(1, 'a\0')], end: [] },
-    'The prefix of a watch must not contain U+0000.',
+    'the prefix of a watch must not contain U+0000.',
   ],
   [
     'a prefix longer than any key',
     { begin: [begin(1, 'x'.repeat(2_000))], end: [] },
-    expect.stringMatching(/^The prefix of a watch must not exceed \d+ bytes; this one has 2000\.$/),
+    expect.stringMatching(/^the prefix of a watch must not exceed \d+ bytes; this one has 2000\.$/),
   ],
   [
     'a request with too many watches',
     { begin: Array.from({ length: LIMITS.callWatchesMax + 1 }, (_, id) => begin(id, '')), end: [] },
-    `The request cannot be decoded: it starts more than ${LIMITS.callWatchesMax} watches.`,
+    `the request cannot be decoded: it starts more than ${LIMITS.callWatchesMax} watches.`,
   ],
 ])('%s is rejected', async (_, request, details) => {
   const client = open()
@@ -100,7 +100,7 @@ test('a malformed request is rejected', async () => {
   await until(() =>
     expect(client.end).toMatchObject({
       code: status.INVALID_ARGUMENT,
-      details: expect.stringMatching(/^The request cannot be decoded: /),
+      details: expect.stringMatching(/^the request cannot be decoded: /),
     }),
   )
 })
@@ -110,7 +110,7 @@ test('a stopping server fails watch calls with UNAVAILABLE', async () => {
   client.call.send({ begin: [begin(1, '')], end: [] })
   await until(() => expect(client.responses).toHaveLength(1))
   calls.close()
-  const stopping = { code: status.UNAVAILABLE, details: 'This node is stopping.' }
+  const stopping = { code: status.UNAVAILABLE, details: 'this node is stopping.' }
   await until(() => expect(client.end).toEqual(stopping))
   const late = open()
   await until(() => expect(late.end).toEqual(stopping))

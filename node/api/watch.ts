@@ -39,7 +39,7 @@ export class WatchCalls {
     const reject = (code: status, details: string): void => {
       call.emit('error', { code, details })
     }
-    if (this.#watches === null) return reject(status.UNIMPLEMENTED, 'This server does not serve watches.')
+    if (this.#watches === null) return reject(status.UNIMPLEMENTED, 'this server does not serve watches.')
     if (this.#isClosed) return reject(status.UNAVAILABLE, STOPPING)
     const watches = this.#watches
     let isGreeted = false
@@ -130,7 +130,7 @@ export class WatchCalls {
   }
 }
 
-const STOPPING = 'This node is stopping.'
+const STOPPING = 'this node is stopping.'
 
 /** Starts or cancels watches, as the `WatchRequest` specifies. */
 function* processRequest(
@@ -162,7 +162,7 @@ function* processRequest(
     }
     reader.expectEnd(message.length)
   } catch (error) {
-    return `The request cannot be decoded: ${reasonOf(error)}.`
+    return `the request cannot be decoded: ${reasonOf(error)}.`
   }
   for (const id of ends) {
     stream.remove(id)
@@ -172,10 +172,10 @@ function* processRequest(
     // The client's last known revision may belong to a different cluster, e.g. one that used to run at this address. In
     // that case, restart the watch from 0, because revisions are not comparable across clusters.
     const after = known !== null && cluster !== watches.cluster ? 0 : known
-    const problem = stream.has(id) ? `The call already has a watch ${id}.` : validatePrefix(prefix)
+    const problem = stream.has(id) ? `the call already has a watch ${id}.` : validatePrefix(prefix)
     if (problem !== null) return problem
     if (stream.size >= LIMITS.callWatchesMax)
-      return `A call can have up to ${LIMITS.callWatchesMax} watches; open another one.`
+      return `a call can have up to ${LIMITS.callWatchesMax} watches; open another one.`
     if (prefix === ALL_ENTRIES && !watches.servesBackups)
       stream.deny(id, 'continuous backups are not available on PostgreSQL')
     else if (mayWatch(prefix)) watches.begin(stream, id, prefix, after, { exact: exact && after === known, previous })
@@ -201,7 +201,7 @@ function readBegin(reader: WireReader, end: number): WatchBegin {
   return begin
 }
 
-const PREFIX = 'The prefix of a watch'
+const PREFIX = 'the prefix of a watch'
 
 function validatePrefix(prefix: string): string | null {
   const bytes = Buffer.byteLength(prefix)

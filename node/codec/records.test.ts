@@ -40,7 +40,7 @@ test('an accepted decree round-trips through its two records', () => {
 
 test('NO_BALLOT is valid, but a missing or incomplete ballot is an error', () => {
   expect(decodeBallot(NO_BALLOT)).toBe(NO_BALLOT)
-  expect(() => decodeBallot(undefined)).toThrow(new ProtocolError('The ballot is missing.'))
+  expect(() => decodeBallot(undefined)).toThrow(new ProtocolError('the ballot is missing.'))
   expect(() => decodeBallot({ counter: 0, node: A })).toThrow(ProtocolError)
   expect(() => decodeBallot({ counter: 1, node: '' })).toThrow(ProtocolError)
 })

@@ -32,16 +32,16 @@ const CHANGE_FORMAT = 2
 
 /** Decodes a ballot, or throws if the field is missing. `what` names the field in error messages. */
 export function decodeBallot(record: RecordBallot | undefined, what = 'ballot'): Ballot {
-  if (record === undefined) throw new ProtocolError(`The ${what} is missing.`)
+  if (record === undefined) throw new ProtocolError(`the ${what} is missing.`)
   if (record.counter === 0 && record.node === '') return NO_BALLOT
-  if (record.counter === 0) throw new ProtocolError(`The ${what} of node ${record.node} has no counter.`)
+  if (record.counter === 0) throw new ProtocolError(`the ${what} of node ${record.node} has no counter.`)
   return { counter: record.counter, node: decodeNodeId(record.node, `node of the ${what}`) }
 }
 
 /** Checks that `id` is 16 lower-case hexadecimal digits, so that text order equals numeric order. */
 export function decodeNodeId(id: string, what = 'node id'): string {
   if (!NODE_ID.test(id)) {
-    throw new ProtocolError(`The ${what} is ${JSON.stringify(id.slice(0, 40))}, not 16 lower-case hexadecimal digits.`)
+    throw new ProtocolError(`the ${what} is ${JSON.stringify(id.slice(0, 40))}, not 16 lower-case hexadecimal digits.`)
   }
   return id
 }
@@ -57,16 +57,16 @@ export function encodeConfig({ members, change, removed = [], ...config }: Confi
 }
 
 export function decodeConfig(record: RecordConfig | undefined, what = 'configuration'): Config {
-  if (record === undefined) throw new ProtocolError(`The ${what} is missing.`)
-  if (record.cluster === '') throw new ProtocolError(`The ${what} has no cluster id.`)
-  if (record.version === 0) throw new ProtocolError(`The ${what} has no version.`)
-  if (record.members.length === 0) throw new ProtocolError(`The ${what} has no members.`)
+  if (record === undefined) throw new ProtocolError(`the ${what} is missing.`)
+  if (record.cluster === '') throw new ProtocolError(`the ${what} has no cluster id.`)
+  if (record.version === 0) throw new ProtocolError(`the ${what} has no version.`)
+  if (record.members.length === 0) throw new ProtocolError(`the ${what} has no members.`)
   const members = record.members.map((member) => decodeMember(member, what))
   // Reject duplicate members, because their votes would be counted twice.
   for (const [index, member] of members.entries()) {
     const before = members[index - 1]
     if (before !== undefined && before.id >= member.id) {
-      throw new ProtocolError(`The ${what} lists ${member.id} after ${before.id}; members must be sorted and unique.`)
+      throw new ProtocolError(`the ${what} lists ${member.id} after ${before.id}; members must be sorted and unique.`)
     }
   }
   const { cluster, version, change } = record
@@ -81,7 +81,7 @@ export function decodeConfig(record: RecordConfig | undefined, what = 'configura
 }
 
 function decodeChange({ add, remove, timeMs }: RecordChange, what: string): MemberChange {
-  if (add === undefined && remove === '') throw new ProtocolError(`The change in the ${what} is empty.`)
+  if (add === undefined && remove === '') throw new ProtocolError(`the change in the ${what} is empty.`)
   return {
     add: add === undefined ? null : decodeMember(add, what),
     remove: remove === '' ? null : decodeNodeId(remove, 'id of the leaving member'),
@@ -90,7 +90,7 @@ function decodeChange({ add, remove, timeMs }: RecordChange, what: string): Memb
 }
 
 function decodeMember(record: { readonly id: string; readonly address: string }, what = 'configuration'): Member {
-  if (record.address === '') throw new ProtocolError(`A member in the ${what} has no address.`)
+  if (record.address === '') throw new ProtocolError(`a member in the ${what} has no address.`)
   return { id: decodeNodeId(record.id, `id of a member in the ${what}`), address: record.address }
 }
 
@@ -105,11 +105,11 @@ export function encodeDecree(decree: Decree): RecordDecree {
 }
 
 export function decodeDecree(record: RecordDecree | undefined, what = 'decree'): Decree {
-  if (record === undefined) throw new ProtocolError(`The ${what} is missing.`)
+  if (record === undefined) throw new ProtocolError(`the ${what} is missing.`)
   const { header, body } = record
-  if (header === undefined) throw new ProtocolError(`The ${what} has no header.`)
+  if (header === undefined) throw new ProtocolError(`the ${what} has no header.`)
   if (header.format !== DECREE_FORMAT && header.format !== CHANGE_FORMAT) {
-    throw new ProtocolError(`The ${what} has format ${header.format}; this node reads formats up to ${CHANGE_FORMAT}.`)
+    throw new ProtocolError(`the ${what} has format ${header.format}; this node reads formats up to ${CHANGE_FORMAT}.`)
   }
   const config = decodeConfigCached(header.config, `configuration of the ${what}`)
   const { collectable, count } = header
@@ -143,7 +143,7 @@ function readConfig(bytes: Buffer, what: string): RecordConfig {
   try {
     return RecordConfig.decode(bytes)
   } catch (error) {
-    throw new ProtocolError(`The ${what} cannot be read: ${reasonOf(error)}.`)
+    throw new ProtocolError(`the ${what} cannot be read: ${reasonOf(error)}.`)
   }
 }
 
@@ -165,7 +165,7 @@ export function decodeAccepted(record: Pick<RecordAccepted, 'ballot' | 'slot' | 
 
 /** Returns `slot`, or throws if it is 0. Slots are numbered from 1, so 0 means that the field was missing. */
 export function decodeSlot(slot: number, what = 'slot'): number {
-  if (slot === 0) throw new ProtocolError(`The ${what} is missing.`)
+  if (slot === 0) throw new ProtocolError(`the ${what} is missing.`)
   return slot
 }
 

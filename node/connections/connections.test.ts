@@ -134,7 +134,7 @@ describe("a node's server", () => {
     }
     expect(await callDirectly(StoreService.session.path, GREETING)).toEqual({
       code: status.UNAVAILABLE,
-      details: 'It serves 4 connections, the maximum that its limit on open files allows.',
+      details: 'it serves 4 connections, the maximum that its limit on open files allows.',
     })
     const hello = { protocolVersion: 1, address: '127.0.0.9:1', liveness: true }
     const frame = PeerFrame.encode({ hello, messages: [] }).finish()
@@ -150,7 +150,7 @@ describe("a node's server", () => {
     })
     expect(await callDirectly(ForwardService.pass.path, Buffer.alloc(0))).toEqual({
       code: status.UNKNOWN,
-      details: 'The call could not be served: a defect',
+      details: 'the call could not be served: a defect',
     })
     expect(await callDirectly(StoreService.session.path, GREETING)).toHaveProperty('connection')
   })
@@ -185,7 +185,7 @@ describe("a node's server", () => {
     const others = await openClients(CLIENTS_MAX)
     const rejected = (await execute(newClient())) as ServiceError
     expect(rejected.code).toBe(status.UNAVAILABLE)
-    expect(rejected.details).toBe('It serves 4 connections, the maximum that its limit on open files allows.')
+    expect(rejected.details).toBe('it serves 4 connections, the maximum that its limit on open files allows.')
     expect(full).toBe(1)
     expect(countClients()).toBe(CLIENTS_MAX)
     others[0]?.close()

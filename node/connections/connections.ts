@@ -111,7 +111,7 @@ interface IncomingCall {
 function route(call: IncomingCall, tcpSocket: Socket, { admission, tasks, clientsMax, secured }: Limits): void {
   if (PEER_METHODS.has(call.path)) {
     if (secured?.hasCertificateOrIsPlaintext(tcpSocket) === false) {
-      return call.reject({ code: status.UNAUTHENTICATED, details: 'Nodes need a certificate.' })
+      return call.reject({ code: status.UNAUTHENTICATED, details: 'nodes need a certificate.' })
     }
     call.onAccepted(() => {
       if (secured?.mayBeNode(tcpSocket) !== false) admission.markAsPeer(tcpSocket)
@@ -119,7 +119,7 @@ function route(call: IncomingCall, tcpSocket: Socket, { admission, tasks, client
     return call.serve()
   }
   if (admission.isRejected(tcpSocket) && CLIENT_METHODS.has(call.path)) {
-    const details = `It serves ${clientsMax} connections, the maximum that its limit on open files allows.`
+    const details = `it serves ${clientsMax} connections, the maximum that its limit on open files allows.`
     return call.reject({ code: status.UNAVAILABLE, details })
   }
   tasks.run(call.serve)
@@ -181,7 +181,7 @@ function routingInterceptor(tcpSockets: ReadonlyMap<string, Socket>, limits: Lim
     const arrived = (serve: () => void): void => {
       const tcpSocket = tcpSockets.get(connectionKey(call.getConnectionInfo()))
       if (tcpSocket === undefined)
-        return call.sendStatus({ code: status.UNAVAILABLE, details: 'The connection is closed.' })
+        return call.sendStatus({ code: status.UNAVAILABLE, details: 'the connection is closed.' })
       const arrival: IncomingCall = {
         path,
         serve: () => isCancelled || serve(),

@@ -105,7 +105,7 @@ export class NodeServer extends Server {
   serve(call: DirectCall): void {
     const handler = this.#handlers.get(call.path)
     if (handler === undefined) {
-      return call.reject({ code: status.UNIMPLEMENTED, details: 'This connection does not serve the method.' })
+      return call.reject({ code: status.UNIMPLEMENTED, details: 'this connection does not serve the method.' })
     }
     const enter = () => {
       call.resume()
@@ -113,7 +113,7 @@ export class NodeServer extends Server {
         handler(call)
       } catch (error) {
         // Catch handler errors, as grpc-js does, so that one call cannot crash the process.
-        call.reject({ code: status.UNKNOWN, details: `The call could not be served: ${reasonOf(error)}` })
+        call.reject({ code: status.UNKNOWN, details: `the call could not be served: ${reasonOf(error)}` })
       }
     }
     if (this.#guard === undefined) enter()

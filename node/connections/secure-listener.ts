@@ -112,7 +112,7 @@ export class SecureListener {
     const response = {
       'content-type': 'application/grpc+proto',
       'grpc-status': status.UNAUTHENTICATED,
-      'grpc-message': encodeURI(`This node refuses the connection: ${why}.`),
+      'grpc-message': encodeURI(`this node refuses the connection: ${why}.`),
     }
     const session = performServerHandshake(socket).on('error', () => socket.destroy())
     onOpenStream(session, (stream) => stream.respond(response, { endStream: true }))

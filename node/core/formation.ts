@@ -153,11 +153,11 @@ export class Formation {
 
   #notAMemberMessage({ members }: Config): string {
     const addresses = members.map(({ address }) => address).sort()
-    return `There is a cluster of ${addresses.join(', ')}, and this node is not a member. To add it, start it with --join, or run \`decree-client member add ${this.#address}\`.`
+    return `there is a cluster of ${addresses.join(', ')}, and this node is not a member. To add it, start it with --join, or run \`decree-client member add ${this.#address}\`.`
   }
 
   #lostDataMessage({ id }: Member): string {
-    return `This node has no data, but ${this.#address} is already a member of the cluster, as node ${id}. If the data still exists, start the node on it. If it is lost, start the node with --join, or run \`decree-client member replace ${this.#address}\`.`
+    return `this node has no data, but ${this.#address} is already a member of the cluster, as node ${id}. If the data still exists, start the node on it. If it is lost, start the node with --join, or run \`decree-client member replace ${this.#address}\`.`
   }
 }
 

@@ -192,7 +192,7 @@ it('replaces a damaged entry with an identical copy, from another member if the 
   const damaged = await damagedStore('garble')
   const three = cluster([await memoryStore(), damaged, await memoryStore()])
   three.away.add(IDS[2] ?? '')
-  expect(() => damaged.view.get('k7')).toThrow('The record of the entry of "k7"')
+  expect(() => damaged.view.get('k7')).toThrow('the record of the entry of "k7"')
   await three.until(() => damaged.merged.damage.count === 0)
   expect(damaged.view.get('k7')).toEqual({ slot: 1, revision: 1, version: 0, value: 'value 7' })
 })

@@ -402,7 +402,7 @@ export class Engine {
     if (finding === null) return
     const peer = this.#addresses.of(from) ?? from
     if (finding === 'forked') return this.#halt(standing.slot, peer)
-    const message = `The data of this node is damaged or is an older copy: it lacks votes that ${peer} has seen.`
+    const message = `the data of this node is damaged or is an older copy: it lacks votes that ${peer} has seen.`
     throw new StoreError('corrupt', message)
   }
 
@@ -460,7 +460,7 @@ export class Engine {
   changeMembers(request: MemberRequest): MemberResponse {
     this.#wake()
     if (this.#core === null)
-      return { type: 'refused', why: 'This node does not belong to a cluster yet.', isTemporary: true }
+      return { type: 'refused', why: 'this node does not belong to a cluster yet.', isTemporary: true }
     const response = decideMemberChange(this.#core, request, this.#host.wallClockMs())
     if (response.type !== 'accepted' || response.config === null) return response
     this.#options.log.info({ version: response.config.version }, `changing the members: ${changeText(response.config)}`)
@@ -512,7 +512,7 @@ export class Engine {
     this.#core = null
     this.#founding = null
     this.#executor.deposed(null)
-    this.watches.reject('This node is stopping.')
+    this.watches.reject('this node is stopping.')
     this.history?.end()
   }
 

@@ -44,7 +44,7 @@ it('a node logs the peers it is waiting for after ten seconds, and again when th
   wait(99)
   expect(logged).toEqual([])
   wait(200)
-  expect(logged).toEqual([expect.stringMatching(/^There is no cluster yet: this node is waiting for b:1, c:1\./)])
+  expect(logged).toEqual([expect.stringMatching(/^there is no cluster yet: this node is waiting for b:1, c:1\./)])
   receive(null)
   wait(100)
   expect(logged.slice(1)).toEqual([expect.stringMatching(/this node is waiting for c:1\./)])
@@ -58,7 +58,7 @@ it('a joining node warns once that the cluster has not admitted it', () => {
   expect(logged).toEqual([])
   wait(200)
   expect(logged).toEqual([
-    expect.stringMatching(/^The cluster of a:1, b:1, c:1 has not admitted this node yet\. A majority/),
+    expect.stringMatching(/^the cluster of a:1, b:1, c:1 has not admitted this node yet\. A majority/),
   ])
   receive({ ...CONFIG, members: [...members, { id: 'new', address: 'a:1' }] })
   expect(logged.slice(1)).toEqual(['formed'])
@@ -70,5 +70,5 @@ it('a node without --join warns immediately that it is not part of the cluster',
   wait(200)
   // The node redirects its clients to `b:1`, the member that sent the configuration.
   expect(contacted).toEqual(['b:1'])
-  expect(logged).toEqual([expect.stringMatching(/^This node has no data, but a:1 is already a member/)])
+  expect(logged).toEqual([expect.stringMatching(/^this node has no data, but a:1 is already a member/)])
 })

@@ -23,7 +23,7 @@ type FoundingOptions = Pick<
  * because that would hide the loss from clients.
  */
 const ALL_DATA_LOST_MESSAGE =
-  'The data of this node was damaged, and no other node has any. Restore a backup into a new cluster, with empty data directories.'
+  'the data of this node was damaged, and no other node has any. Restore a backup into a new cluster, with empty data directories.'
 
 /** If the node has not joined a cluster after this many announcements (10 s), it logs what it is waiting for. */
 const ANNOUNCEMENTS_BEFORE_WARNING = 100
@@ -139,10 +139,10 @@ export class Founding {
 }
 
 function notFormed(awaited: readonly string[]): string {
-  return `There is no cluster yet: this node is waiting for ${awaited.join(', ')}. A new cluster forms once all its nodes can reach each other. They must be reachable even before they report that they are ready.`
+  return `there is no cluster yet: this node is waiting for ${awaited.join(', ')}. A new cluster forms once all its nodes can reach each other. They must be reachable even before they report that they are ready.`
 }
 
 function notAdmitted({ members }: Config): string {
   const addresses = members.map(({ address }) => address).sort()
-  return `The cluster of ${addresses.join(', ')} has not admitted this node yet. A majority of these members must be running with their data, and no other membership change may be in progress.`
+  return `the cluster of ${addresses.join(', ')} has not admitted this node yet. A majority of these members must be running with their data, and no other membership change may be in progress.`
 }

@@ -20,7 +20,7 @@ export type MemberResponse =
 /** Decides whether to accept a membership change. Only the leader can accept one. */
 export function decideMemberChange(core: Core, request: MemberRequest, nowMs: number): MemberResponse {
   const { phase } = core.state
-  if (phase.type !== 'leading' || phase.stage !== 'established') return reject('This node is not the leader yet.', true)
+  if (phase.type !== 'leading' || phase.stage !== 'established') return reject('this node is not the leader yet.', true)
   const config = withoutUnsafeRemoval(core, phase.ruling)
   const outdated = config.members.filter(({ id }) => phase.followers.get(id)?.configVersion === 0)
   const old = outdated.filter(({ id }) => (phase.followers.get(id)?.round ?? 0) > 0)
@@ -28,7 +28,7 @@ export function decideMemberChange(core: Core, request: MemberRequest, nowMs: nu
     const [names, runs] = [formatAddresses(old), old.length === 1 ? 'runs version 0.1.0' : 'run version 0.1.0']
     return reject(`${names} ${runs} of Decree, which cannot change members. Upgrade all nodes first.`)
   }
-  if (phase.requested !== null) return reject('Another change is about to begin.', true)
+  if (phase.requested !== null) return reject('another change is about to begin.', true)
   return request.type === 'add' ? decideAdd(config, request, nowMs) : decideRemove(core, config, request.address, nowMs)
 }
 
@@ -89,7 +89,7 @@ function decideRemove(core: Core, config: Config, address: string, nowMs: number
   if (!core.reachesMajorityOf(rest)) {
     const down = rest.members.filter((member) => !core.reachesMajorityOf({ ...rest, members: [member] }))
     const [are, them] = down.length === 1 ? ['is', 'it'] : ['are', 'them']
-    const why = `Without ${address}, the cluster would have no majority, because ${formatAddresses(down)} ${are} down.`
+    const why = `without ${address}, the cluster would have no majority, because ${formatAddresses(down)} ${are} down.`
     return reject(`${why} Start or replace ${them} first.`)
   }
   return { type: 'accepted', config: withChange(config, { add: null, remove: leaving.id, timeMs: nowMs }) }
@@ -110,13 +110,13 @@ export function removalText({ members, removed = [] }: Config, id: NodeId): stri
   const removal = removed.find((each) => each.id === id)
   const when = removal === undefined ? '' : ` at ${new Date(removal.timeMs).toISOString()}`
   const others = formatAddresses(members)
-  return `This node was removed from the cluster of ${others}${when}. To rejoin, delete its data directory and start it with --join.`
+  return `this node was removed from the cluster of ${others}${when}. To rejoin, delete its data directory and start it with --join.`
 }
 
 function inProgress(config: Config): MemberResponse {
   const added = config.change?.add?.address
   const remedy = added === undefined ? '' : `, or cancel it with \`decree-client member remove ${added}\``
-  return reject(`Another change is in progress: ${changeText(config)}. Wait until it is done${remedy}.`)
+  return reject(`another change is in progress: ${changeText(config)}. Wait until it is done${remedy}.`)
 }
 
 function notAMember({ members }: Config, address: string): MemberResponse {

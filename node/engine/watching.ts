@@ -176,12 +176,12 @@ export class ContactMonitor {
     }
     if (tick - this.#lastContactAt > LAG_TICKS_MAX) {
       this.#target = null
-      return 'This node has lost contact with the other nodes.'
+      return 'this node has lost contact with the other nodes.'
     }
     // The node may have missed many slots while it was cut off. Set `at` to the distant past, so that the node counts
     // as lagging until it has caught up.
     this.#target ??= { slot: knownChosen, at: Number.NEGATIVE_INFINITY }
     if (isRevisionKnown && marks.complete >= this.#target.slot) this.#target = { slot: knownChosen, at: tick }
-    return tick - this.#target.at > LAG_TICKS_MAX ? 'This node is catching up with the other nodes.' : null
+    return tick - this.#target.at > LAG_TICKS_MAX ? 'this node is catching up with the other nodes.' : null
   }
 }

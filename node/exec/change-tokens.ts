@@ -53,10 +53,10 @@ export function changeTokens(
   const value = next.encode()
   const bytes = entryBytes(ACCESS_KEY, value) + (addsGrants ? entryBytes(GRANTS_KEY, true) : 0)
   if (bytes > TOKENS_BYTES_MAX)
-    return respondWhenChosen(failed('limit_exceeded', 'There are too many tokens; revoke some first.'))
+    return respondWhenChosen(failed('limit_exceeded', 'there are too many tokens; revoke some first.'))
   const { building } = layers
   if (building.bytes + bytes > context.batchBytesMax) {
-    return respondWhenChosen(overloadedFailure('The tokens do not fit into the next decree', RETRY_DELAY_MS))
+    return respondWhenChosen(overloadedFailure('the tokens do not fit into the next decree', RETRY_DELAY_MS))
   }
   const version = tokens === null || layers.isLost(ACCESS_KEY) ? 0 : (layers.get(ACCESS_KEY)?.version ?? 0) + 1
   building.revision += 1
@@ -83,16 +83,16 @@ function addToken(
   if (existing !== undefined) {
     return failed(
       'invalid_argument',
-      `A token ${JSON.stringify(token.name)} already exists; revoke it, or choose another name.`,
+      `a token ${JSON.stringify(token.name)} already exists; revoke it, or choose another name.`,
     )
   }
   const createdMs = context.timeMs()
   if (!isValid(token, () => createdMs)) {
-    return failed('invalid_argument', 'The token would have expired already. Compare the clocks of the machines.')
+    return failed('invalid_argument', 'the token would have expired already. Compare the clocks of the machines.')
   }
   if (all.length > 0) return [...all, { ...token, createdMs }]
   if (!token.isAdmin || token.expiresMs !== null) {
-    const why = 'Once a token exists, every request needs one'
+    const why = 'once a token exists, every request needs one'
     return failed(
       'invalid_argument',
       `${why}. So the first one must allow administration and never expire: use --admin without --expires.`,
@@ -108,12 +108,12 @@ function replaceToken(
 ): readonly Token[] | Failure {
   const { name } = request
   const token = all.find((each) => each.name === name)
-  if (token === undefined) return failed('invalid_argument', `There is no token ${JSON.stringify(name)}.`)
+  if (token === undefined) return failed('invalid_argument', `there is no token ${JSON.stringify(name)}.`)
   if (request.type === 'update' && haveSameRights(token, request.rights)) return all
   if (request.type === 'update' && !haveSameRights(token, request.expected))
     return failed(
       'invalid_argument',
-      `Another client has changed the rights of ${JSON.stringify(name)} in the meantime.`,
+      `another client has changed the rights of ${JSON.stringify(name)} in the meantime.`,
     )
   const replacement = request.type === 'update' ? [{ ...token, call: [], ...request.rights }] : []
   const left = all.flatMap((each) => (each === token ? replacement : [each]))

@@ -25,7 +25,7 @@ export function dryRunGuard(guard: TokenGuard): TokenGuard {
 }
 
 const NEEDS_READ_ACCESS =
-  'A dry run also needs the right to read the keys that it writes, or all keys for a stored program.'
+  'a dry run also needs the right to read the keys that it writes, or all keys for a stored program.'
 
 const TOO_LARGE = withSubject(
   failed(

@@ -96,8 +96,8 @@ function deploy(
   const rejection =
     checkUnchanged(layers, name, unchangedSince) ??
     checkHash(name, current, expectedHash) ??
-    checkLimit('The size of the compiled module in bytes', whole.byteLength, MODULE_LIMITS.storedBytesMax) ??
-    checkLimit('The number of modules', count, MODULE_LIMITS.modulesMax) ??
+    checkLimit('the size of the compiled module in bytes', whole.byteLength, MODULE_LIMITS.storedBytesMax) ??
+    checkLimit('the number of modules', count, MODULE_LIMITS.modulesMax) ??
     checkFeature(isTyped ? 'types' : 'modules', layers.view, context.memberBelow) ??
     (context.shortage === null ? null : overloadedFailure(context.shortage, SHORTAGE_RETRY_MS))
   return rejection ?? { type: 'change', name, summary: encodeModule(summaryOf(stored)), whole, isTyped }
@@ -132,8 +132,8 @@ function listing({ revision }: Layers, modules: readonly Value[]): Result {
 function checkModule({ name, source, programs }: StoredModule): Failure | null {
   return (
     checkName(name) ??
-    checkLimit('The size of the source in bytes', Buffer.byteLength(source), limits.moduleBytesMax) ??
-    checkLimit('The number of exported programs', programs.length, limits.exportsMax) ??
+    checkLimit('the size of the source in bytes', Buffer.byteLength(source), limits.moduleBytesMax) ??
+    checkLimit('the number of exported programs', programs.length, limits.exportsMax) ??
     (programs.every((program) => isName(program.name)) ? null : INVALID_NAME)
   )
 }
@@ -151,22 +151,22 @@ function checkUnchanged(layers: Layers, name: string, since: number | undefined)
   if (since === undefined || (layers.get(SUMMARY_PREFIX + name)?.revision ?? 0) <= since) return null
   return failed(
     'invalid_argument',
-    `Another request changed the module ${name} in the meantime, and its change stays in effect.`,
+    `another request changed the module ${name} in the meantime, and its change stays in effect.`,
   )
 }
 
 function checkHash(name: string, current: StoredModule | null, expected: string | undefined): Failure | null {
   if (expected === undefined || expected === (current?.hash ?? '')) return null
   const state = current === null ? 'is not deployed' : `has the hash ${current.hash}`
-  return failed('invalid_argument', `The module ${name} ${state}, which is not what the request expected.`)
+  return failed('invalid_argument', `the module ${name} ${state}, which is not what the request expected.`)
 }
 
 /** Retry delay when storage is full. It equals the interval at which free space is measured. */
 const SHORTAGE_RETRY_MS = 1_000
 
-const BATCH_FULL = overloadedFailure('The module does not fit into the next decree', 0)
+const BATCH_FULL = overloadedFailure('the module does not fit into the next decree', 0)
 
 const INVALID_NAME = failed(
   'invalid_argument',
-  `The name of a module or program consists of up to ${limits.nameLengthMax} letters, digits and underscores, and does not start with a digit.`,
+  `the name of a module or program consists of up to ${limits.nameLengthMax} letters, digits and underscores, and does not start with a digit.`,
 )

@@ -360,7 +360,7 @@ describe('a restore', () => {
   it('requires a cluster without modules, but allows existing grants', async () => {
     await grant(['bank.add'])
     await deploy(nested(1))
-    expect(await restore()).toMatchObject({ message: expect.stringContaining('The cluster has modules') })
+    expect(await restore()).toMatchObject({ message: expect.stringContaining('the cluster has modules') })
     await manage({ type: 'remove', name: 'deep' })
     expect(await restore()).toMatchObject(COMMITTED)
     expect(await run('call bank.add', { cents: 1n })).toMatchObject({ value: 8n })

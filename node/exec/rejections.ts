@@ -21,7 +21,7 @@ export function validateRequest(work: Work): Failure | null {
   const failure = kind.type === 'program' && program !== null ? parameterFailure(program, kind.parameters) : null
   const hasSession = session !== '' && !isOfKind('reads', session)
   if (failure !== null || hasSession || kind.type === 'open' || isRead(work)) return failure
-  return failed('protocol_error', `Request ${number} has no session; open one first.`)
+  return failed('protocol_error', `request ${number} has no session; open one first.`)
 }
 
 /** Builds an `overloaded` failure. `waitMs` is the expected time until a retry can succeed, or 0 if unknown. */

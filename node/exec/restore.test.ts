@@ -176,8 +176,8 @@ describe('restoring a backup', () => {
   it('fails if the cluster has entries, even from the same batch', () => {
     const cluster = new LoneCluster().lead()
     cluster.run('l1', 1, 'put z Z')
-    expect(submitChunk(cluster, chunk(0, 4))).toContain('The cluster has entries.')
-    expect(submitChunk(cluster, chunk(0, 4))).toContain('The cluster has entries.')
+    expect(submitChunk(cluster, chunk(0, 4))).toContain('the cluster has entries.')
+    expect(submitChunk(cluster, chunk(0, 4))).toContain('the cluster has entries.')
     run(cluster, 'delete z')
     expect(submitChunk(cluster, chunk(0, 4))).toBe(4)
   })
@@ -200,10 +200,10 @@ describe('restoring a backup', () => {
     const cluster = new LoneCluster().lead()
     submitChunk(cluster, chunk(0, 2))
     expect(submitChunk(cluster, chunk(0, 2, { backup: 'two' }))).toMatch(
-      /^Another backup is being restored: 2 of 4 entries/,
+      /^another backup is being restored: 2 of 4 entries/,
     )
     submitChunk(cluster, chunk(2, 4))
-    expect(submitChunk(cluster, chunk(0, 2, { backup: 'two' }))).toContain('The cluster has entries.')
+    expect(submitChunk(cluster, chunk(0, 2, { backup: 'two' }))).toContain('the cluster has entries.')
   })
 
   it('can be undone and then restarted', () => {

@@ -103,7 +103,7 @@ export function restoreChunk(leaderState: LeaderState, chunk: RestoreChunk, resp
   if (rejection !== null) return respondWhenChosen(rejection)
   const { building } = layers
   if (bytes > limits.batchBytesMax) {
-    return respondWhenChosen(failed('limit_exceeded', `A chunk of ${bytes} bytes does not fit into a decree.`))
+    return respondWhenChosen(failed('limit_exceeded', `a chunk of ${bytes} bytes does not fit into a decree.`))
   }
   if (building.bytes + bytes > limits.batchBytesMax) return respondWhenChosen(BATCH_FULL)
   if (current === null) {
@@ -181,26 +181,26 @@ export function checkNotRestoring({ restore }: Pick<LeaderState, 'restore'>): Fa
 
 function restoreConflict({ restored, entries, undoing }: Restore): Failure {
   const why = undoing
-    ? 'A restore is being undone. Finish that first with `decree-client restore --undo`.'
-    : `Another backup is being restored: ${restored} of ${entries} entries are restored. Repeat the command that started it, or undo it with \`decree-client restore --undo\`.`
+    ? 'a restore is being undone. Finish that first with `decree-client restore --undo`.'
+    : `another backup is being restored: ${restored} of ${entries} entries are restored. Repeat the command that started it, or undo it with \`decree-client restore --undo\`.`
   return failed('invalid_argument', why)
 }
 
 const HAS_ENTRIES = failed(
   'invalid_argument',
-  'The cluster has entries. A backup can only be restored into a cluster without entries, such as a new one. To bring back deleted entries here, specify the prefix of their keys.',
+  'the cluster has entries. A backup can only be restored into a cluster without entries, such as a new one. To bring back deleted entries here, specify the prefix of their keys.',
 )
 const HAS_MODULES = failed(
   'invalid_argument',
-  'The cluster has modules. A backup can only be restored into a cluster without entries and modules, so remove them first.',
+  'the cluster has modules. A backup can only be restored into a cluster without entries and modules, so remove them first.',
 )
 const ALREADY_RESTORED = failed(
   'invalid_argument',
-  'This backup was restored here before, and the cluster has entries. Nothing was changed. To restore it again, use a cluster without entries.',
+  'this backup was restored here before, and the cluster has entries. Nothing was changed. To restore it again, use a cluster without entries.',
 )
-const UNDONE = failed('invalid_argument', 'The restore was undone by another command.')
-const NOTHING_TO_UNDO = failed('invalid_argument', 'No restore is in progress, so there is nothing to undo.')
-const BATCH_FULL = overloadedFailure('This chunk does not fit into the next decree', BATCH_FULL_RETRY_MS)
+const UNDONE = failed('invalid_argument', 'the restore was undone by another command.')
+const NOTHING_TO_UNDO = failed('invalid_argument', 'no restore is in progress, so there is nothing to undo.')
+const BATCH_FULL = overloadedFailure('this chunk does not fit into the next decree', BATCH_FULL_RETRY_MS)
 
 function progressResponse(restored: number, revision: number): Response {
   return { type: 'committed', revision, reads: new Map(), value: BigInt(restored), complete: true }
@@ -256,7 +256,7 @@ function decodeChunk({ entries, from, patch: bytes }: RestoreChunk): Patch | Fai
 }
 
 function invalid(why: string): Failure {
-  return failed('invalid_argument', `These entries cannot be restored: ${why}.`)
+  return failed('invalid_argument', `these entries cannot be restored: ${why}.`)
 }
 
 /**

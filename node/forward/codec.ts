@@ -63,7 +63,7 @@ export function decodeForwarded(
   { session, lane, acked, request, token, node, promised, fromEtcd }: ForwardedRequest,
   nowMs: number,
 ): Request {
-  if (request === undefined) throw new ProtocolError('The forwarded message is not a request.')
+  if (request === undefined) throw new ProtocolError('the forwarded message is not a request.')
   const { kind } = request
   const claim = kind?.$case === 'idempotent' ? kind.value : undefined
   const program = kind?.$case === 'program' ? kind.value : claim?.program
@@ -175,14 +175,14 @@ function decodeKind({ kind }: WireRequest): Request['kind'] {
     case 'outcome':
       return { type: 'outcome', number: kind.value.number }
     default:
-      throw new ProtocolError('The forwarded request has an unknown type.')
+      throw new ProtocolError('the forwarded request has an unknown type.')
   }
 }
 
 function decodeParameters({ parameters }: WireProgram): ReadonlyMap<string, Value> {
   return new Map(
     parameters.map(({ name, value }) => {
-      if (value === undefined) throw new ProtocolError(`The parameter ${JSON.stringify(name)} has no value.`)
+      if (value === undefined) throw new ProtocolError(`the parameter ${JSON.stringify(name)} has no value.`)
       return [name, readUntrusted(new WireReader(value), value.length)]
     }),
   )

@@ -115,7 +115,7 @@ export class Forwarder implements RequestForwarder {
       this.#track(stream.send(passed, this.#node.backing))
     } catch (error) {
       const why = reasonOf(error)
-      return passed.respond(failed('limit_exceeded', `The request cannot be forwarded to the leader: ${why}.`))
+      return passed.respond(failed('limit_exceeded', `the request cannot be forwarded to the leader: ${why}.`))
     }
   }
 
@@ -191,7 +191,7 @@ export class Forwarder implements RequestForwarder {
       for (const pending of [...stream.waiting]) {
         if (pending.hasResponse || pending.request.deadlineMs + DEADLINE_GRACE_MS > nowMs) continue
         pending.hasResponse = true
-        pending.respond(failed('timeout', 'The leader did not answer within the deadline.', 'unknown'))
+        pending.respond(failed('timeout', 'the leader did not answer within the deadline.', 'unknown'))
       }
       if (leader === null || leader.address === address) continue
       // Wait one more check interval before closing the stream to a former leader, because responses may still be in

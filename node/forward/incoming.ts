@@ -33,7 +33,7 @@ export function serveForwarded(
   let isClosed = false
   const pass: handleBidiStreamingCall<Buffer, Buffer> = (call) => {
     if (isClosed || handler.stopping) {
-      call.emit('error', { code: status.UNAVAILABLE, details: 'This node is stopping.' })
+      call.emit('error', { code: status.UNAVAILABLE, details: 'this node is stopping.' })
       return
     }
     const stream: ResponseStream = serveForwardStream(call, handler, addressOfMember, () => streams.delete(stream))
@@ -77,7 +77,7 @@ function serveForwardStream(
     const { id } = wire
     if (responses.isClosing || handler.stopping) return responses.send(id, REDIRECT)
     if (responses.inFlight >= LIMITS.forwardedRequestsMax) {
-      const why = `More than ${LIMITS.forwardedRequestsMax} requests are in progress.`
+      const why = `more than ${LIMITS.forwardedRequestsMax} requests are in progress.`
       return responses.send(id, failed('overloaded', why))
     }
     let request: Request
@@ -96,11 +96,11 @@ function serveForwardStream(
     try {
       frame = ForwardFrame.decode(bytes)
     } catch (error) {
-      return responses.reject(status.INVALID_ARGUMENT, `A frame cannot be decoded: ${reasonOf(error)}.`)
+      return responses.reject(status.INVALID_ARGUMENT, `a frame cannot be decoded: ${reasonOf(error)}.`)
     }
     if (!isGreeted) {
       if (frame.protocolVersion !== FORWARD_PROTOCOL_VERSION) {
-        const spoken = `This node supports version ${FORWARD_PROTOCOL_VERSION} of the forwarding protocol`
+        const spoken = `this node supports version ${FORWARD_PROTOCOL_VERSION} of the forwarding protocol`
         return responses.reject(status.FAILED_PRECONDITION, `${spoken}, not ${frame.protocolVersion}.`)
       }
       isGreeted = true

@@ -152,7 +152,7 @@ export class History {
   }
 
   #failureOf({ deadlineMs }: RowsRead): Failure | null {
-    if (this.#hasEnded) return failed('closed', 'This node is stopping.')
+    if (this.#hasEnded) return failed('closed', 'this node is stopping.')
     return deadlineMs < this.#host.nowMs() ? TIMED_OUT : null
   }
 

@@ -192,7 +192,7 @@ const syncRequest = (cursor: string): WireMessage =>
 describe('decodePeerMessage rejects', () => {
   const cases: readonly (readonly [string, WireMessage, RegExp])[] = [
     ['a message without a body', wire(undefined), /a missing or unknown body\.$/],
-    ['a sender that is not a node id', wire(undefined, { from: 'me' }), /^The sender is "me", not 16 lower-case/],
+    ['a sender that is not a node id', wire(undefined, { from: 'me' }), /^the sender is "me", not 16 lower-case/],
     [
       'a message without a cluster',
       wire({ $case: 'handoff', value: { ballot: good } }, { cluster: '' }),
@@ -201,43 +201,43 @@ describe('decodePeerMessage rejects', () => {
     [
       'a message without a receiver',
       wire({ $case: 'handoff', value: { ballot: good } }, { to: '' }),
-      /^The receiver is ""/,
+      /^the receiver is ""/,
     ],
-    ['a missing ballot', wire({ $case: 'prepare', value: { ballot: undefined } }), /^The ballot is missing\.$/],
+    ['a missing ballot', wire({ $case: 'prepare', value: { ballot: undefined } }), /^the ballot is missing\.$/],
     [
       'a ballot with an upper-case node id',
       wire({ $case: 'prepare', value: { ballot: { counter: 1, node: A.toUpperCase() } } }),
-      /^The node of the ballot is "000000000000000A"/,
+      /^the node of the ballot is "000000000000000A"/,
     ],
-    ['a vote without a slot', wire({ $case: 'voted', value: { ballot: good, slot: 0 } }), /^The slot is missing\.$/],
+    ['a vote without a slot', wire({ $case: 'voted', value: { ballot: good, slot: 0 } }), /^the slot is missing\.$/],
     [
       'an accept without an origin',
       wire({
         $case: 'accept',
         value: { ballot: good, slot: 1, origin: undefined, decree: { header, body }, votesToAll: false },
       }),
-      /^The origin of the accepted decree is missing\.$/,
+      /^the origin of the accepted decree is missing\.$/,
     ],
-    ['a missing decree', wire({ $case: 'chosen', value: { slot: 1, decree: undefined } }), /^The decree is missing\.$/],
+    ['a missing decree', wire({ $case: 'chosen', value: { slot: 1, decree: undefined } }), /^the decree is missing\.$/],
     [
       'a decree without a header',
       wire({ $case: 'chosen', value: { slot: 1, decree: { header: undefined, body } } }),
-      /^The decree has no header\.$/,
+      /^the decree has no header\.$/,
     ],
     [
       'a decree of a newer format',
       wire({ $case: 'chosen', value: { slot: 1, decree: { header: { ...header, format: 3 }, body } } }),
-      /^The decree has format 3; this node reads formats up to 2\.$/,
+      /^the decree has format 3; this node reads formats up to 2\.$/,
     ],
     [
       'a decree without a configuration',
       wire({ $case: 'chosen', value: { slot: 1, decree: { header: { ...header, config: Buffer.alloc(0) }, body } } }),
-      /^The configuration of the decree is missing\.$/,
+      /^the configuration of the decree is missing\.$/,
     ],
     [
       'a decree with a malformed configuration',
       wire({ $case: 'chosen', value: { slot: 1, decree: { header: { ...header, config: Buffer.from([7]) }, body } } }),
-      /^The configuration of the decree cannot be read: /,
+      /^the configuration of the decree cannot be read: /,
     ],
     [
       'a configuration with a duplicate member',
@@ -260,12 +260,12 @@ describe('decodePeerMessage rejects', () => {
     [
       'a snapshot request with an invalid cursor',
       syncRequest('zz'),
-      /^The cursor is "zz", which begins with neither e/,
+      /^the cursor is "zz", which begins with neither e/,
     ],
     [
       'a snapshot request with an oversized cursor',
       syncRequest(`e${'k'.repeat(2_000)}`),
-      /^The cursor has 2001 bytes; no key can be that long\.$/,
+      /^the cursor has 2001 bytes; no key can be that long\.$/,
     ],
     [
       'a snapshot chunk with an invalid cursor',
@@ -273,7 +273,7 @@ describe('decodePeerMessage rejects', () => {
         $case: 'syncChunk',
         value: { nonce: 1, after: 0, cursor: '\u00e9', upTo: 1, floor: 0, chunk: body },
       }),
-      /^The cursor is "\u00e9"/,
+      /^the cursor is "\u00e9"/,
     ],
   ]
   test.each(cases)('%s', (_, message, sentence) => {

@@ -42,12 +42,12 @@ export function encodePeerMessage(message: PeerMessage): WireMessage {
  */
 export function decodePeerMessage(wire: WireMessage): PeerMessage {
   const from = decodeNodeId(wire.from, 'sender')
-  if (wire.body === undefined) throw new ProtocolError(`A message from node ${from} has a missing or unknown body.`)
+  if (wire.body === undefined) throw new ProtocolError(`a message from node ${from} has a missing or unknown body.`)
   if (wire.body.$case === 'form') {
     const to = wire.to === '' ? null : decodeNodeId(wire.to, 'receiver')
     return { type: 'form', form: decodeForm(from, to, wire.body.value) }
   }
-  if (wire.cluster === '') throw new ProtocolError(`A message from node ${from} has no cluster id.`)
+  if (wire.cluster === '') throw new ProtocolError(`a message from node ${from} has no cluster id.`)
   const to = decodeNodeId(wire.to, 'receiver')
   const { cluster, body, standing } = wire
   const message = decodeAddressed(cluster, from, to, body)
@@ -112,7 +112,7 @@ function decodeRoundTrip({ node, ms }: { readonly node: string; readonly ms: num
   readonly node: NodeId
   readonly ms: number
 } {
-  if (!(ms >= 0)) throw new ProtocolError(`A round trip takes ${ms} ms.`)
+  if (!(ms >= 0)) throw new ProtocolError(`a round trip takes ${ms} ms.`)
   return { node: decodeNodeId(node, 'peer'), ms }
 }
 
@@ -129,7 +129,7 @@ function encodeForm(form: FormMessage): WireForm {
 }
 
 function decodeForm(from: string, to: string | null, wire: WireForm): FormMessage {
-  if (wire.address === '') throw new ProtocolError(`The first message of node ${from} has no address.`)
+  if (wire.address === '') throw new ProtocolError(`the first message of node ${from} has no address.`)
   return {
     to,
     from,
@@ -254,10 +254,10 @@ function decodePromised({ promised }: { readonly promised: Ballot | undefined })
  */
 function decodeCursor(cursor: string): string {
   if (!/^([es]|$)/.test(cursor)) {
-    throw new ProtocolError(`The cursor is ${JSON.stringify(cursor.slice(0, 40))}, which begins with neither e nor s.`)
+    throw new ProtocolError(`the cursor is ${JSON.stringify(cursor.slice(0, 40))}, which begins with neither e nor s.`)
   }
   const bytes = Buffer.byteLength(cursor)
-  if (bytes > CURSOR_BYTES_MAX) throw new ProtocolError(`The cursor has ${bytes} bytes; no key can be that long.`)
+  if (bytes > CURSOR_BYTES_MAX) throw new ProtocolError(`the cursor has ${bytes} bytes; no key can be that long.`)
   return cursor
 }
 
@@ -276,6 +276,6 @@ function decodeAcceptedDecree(wire: AcceptedDecree): Accepted {
 }
 
 function decodeCredentials(wire: WireCredentials | undefined): Credentials {
-  if (wire === undefined) throw new ProtocolError('A pre-vote request has no credentials.')
+  if (wire === undefined) throw new ProtocolError('a pre-vote request has no credentials.')
   return { ...wire, acceptedBallot: decodeBallot(wire.acceptedBallot, 'ballot of the credentials') }
 }

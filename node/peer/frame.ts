@@ -20,7 +20,7 @@ export function helloOf(address: string, isLiveness: boolean): PeerHello {
 /** Returns a sentence explaining why the peer's protocol version is incompatible, or null if it is compatible. */
 export function describeVersionMismatch({ protocolVersion }: PeerHello): string | null {
   if (protocolVersion === PEER_PROTOCOL_VERSION) return null
-  return `It speaks version ${protocolVersion} of the peer protocol; this node speaks ${PEER_PROTOCOL_VERSION}.`
+  return `it speaks version ${protocolVersion} of the peer protocol; this node speaks ${PEER_PROTOCOL_VERSION}.`
 }
 
 type Kind = MessageBody['type'] | 'form' | 'ping'
@@ -73,7 +73,7 @@ export function encodeFrame(message: PeerMessage, hello?: PeerHello): Uint8Array
   const frame = encode((writer) => PeerFrame.encode({ hello, messages }, writer))
   if (frame.length > LIMITS.peerMessageBytesMax) {
     const kind = kindOf(message)
-    throw new Error(`A ${kind} message has ${frame.length} bytes; at most ${LIMITS.peerMessageBytesMax} can be sent.`)
+    throw new Error(`a ${kind} message has ${frame.length} bytes; at most ${LIMITS.peerMessageBytesMax} can be sent.`)
   }
   return frame
 }
@@ -88,6 +88,6 @@ export function decodeFrame(frame: Uint8Array): {
     return { hello, messages: messages.map(decodePeerMessage) }
   } catch (error) {
     if (error instanceof ProtocolError) throw error
-    throw new ProtocolError(`A frame cannot be decoded: ${reasonOf(error)}.`)
+    throw new ProtocolError(`a frame cannot be decoded: ${reasonOf(error)}.`)
   }
 }

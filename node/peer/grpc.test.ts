@@ -82,21 +82,21 @@ describe('incoming streams', () => {
   }
 
   const cases: readonly (readonly [string, readonly Buffer[], number, RegExp])[] = [
-    ['that sends no hello', [encode(handoff(1))], status.INVALID_ARGUMENT, /^The first frame has no hello\.$/],
+    ['that sends no hello', [encode(handoff(1))], status.INVALID_ARGUMENT, /^the first frame has no hello\.$/],
     [
       'with another protocol version',
       [hello({ protocolVersion: 2 })],
       status.FAILED_PRECONDITION,
-      /^It speaks version 2 of the peer protocol; this node speaks 1\.$/,
+      /^it speaks version 2 of the peer protocol; this node speaks 1\.$/,
     ],
-    ['without an address', [hello({ address: '' })], status.INVALID_ARGUMENT, /^The hello has no address\.$/],
+    ['without an address', [hello({ address: '' })], status.INVALID_ARGUMENT, /^the hello has no address\.$/],
     [
       'with a forged log line in its address',
       [hello({ address: 'a:1\nFATAL: the data is lost' })],
       status.INVALID_ARGUMENT,
-      /^The hello has no address\.$/,
+      /^the hello has no address\.$/,
     ],
-    ['that sends garbage', [hello(), Buffer.alloc(50, 0xff)], status.INVALID_ARGUMENT, /^A frame cannot be decoded: /],
+    ['that sends garbage', [hello(), Buffer.alloc(50, 0xff)], status.INVALID_ARGUMENT, /^a frame cannot be decoded: /],
     [
       'that sends a message without a ballot',
       [
@@ -109,13 +109,13 @@ describe('incoming streams', () => {
         ),
       ],
       status.INVALID_ARGUMENT,
-      /^The ballot is missing\.$/,
+      /^the ballot is missing\.$/,
     ],
     [
       'that sends an oversized frame',
       [hello(), Buffer.alloc(LIMITS.peerMessageBytesMax + 1)],
       status.RESOURCE_EXHAUSTED,
-      /^A frame has 6291457 bytes; at most 6291456 are read\.$/,
+      /^a frame has 6291457 bytes; at most 6291456 are read\.$/,
     ],
   ]
   test.each(cases)('a peer %s is rejected and reported, and others still work', async (_, frames, code, why) => {
@@ -242,7 +242,7 @@ describe('outgoing streams', () => {
     }
     transport.send(address, handoff(1))
     await until(() => expect(node.unreachable).toEqual([address]))
-    expect(node.misbehaved).toEqual([[address, "It refuses this node's stream: No."]])
+    expect(node.misbehaved).toEqual([[address, "it refuses this node's stream: No."]])
   })
 
   test.each(['unreachable', 'misbehaved'] as const)('the %s handler may close the transport', async (what) => {
@@ -264,7 +264,7 @@ describe('outgoing streams', () => {
     const chunk = new Uint8Array(LIMITS.peerMessageBytesMax)
     const body = { type: 'syncChunk', nonce: 1, after: 0, cursor: '', upTo: 0, floor: 0, chunk } as const
     const message: PeerMessage = { type: 'core', message: { cluster: 'c', from: A, to: B, body } }
-    expect(() => transport.send(address, message)).toThrow(/^A syncChunk message has 6291\d{3} bytes; at most 6291456/)
+    expect(() => transport.send(address, message)).toThrow(/^a syncChunk message has 6291\d{3} bytes; at most 6291456/)
   })
 
   test('if the peer stalls, messages that overflow the buffer are dropped and the rest arrive in order', async () => {

@@ -37,7 +37,7 @@ export function grpcPeers(
     let closing: Promise<unknown> | null = null
     const exchange: handleBidiStreamingCall<Buffer, PeerAck> = (call) => {
       if (closing === null) incoming.accept(call)
-      else call.emit('error', { code: status.UNAVAILABLE, details: 'This node is not accepting peer connections.' })
+      else call.emit('error', { code: status.UNAVAILABLE, details: 'this node is not accepting peer connections.' })
     }
     server.addService(RAW_PEER_SERVICE, { exchange })
     return {
@@ -91,7 +91,7 @@ function linkTo(
       refused: (why) => {
         if (isClosed || isRejected) return
         isRejected = true
-        events.misbehaved(peer, `It refuses this node's stream: ${loggable(why)}`)
+        events.misbehaved(peer, `it refuses this node's stream: ${loggable(why)}`)
       },
     })
   const streams: Readonly<Record<Traffic, OutgoingStream>> = {

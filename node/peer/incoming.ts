@@ -66,15 +66,15 @@ function readStream(call: PeerCall, provesPeers: boolean, events: IncomingEvents
   }
 
   const greet = (hello: PeerHello | undefined): void => {
-    if (hello === undefined) return reject(status.INVALID_ARGUMENT, 'The first frame has no hello.')
+    if (hello === undefined) return reject(status.INVALID_ARGUMENT, 'the first frame has no hello.')
     // The sender is not authenticated yet, so the address is untrusted.
     const address = isAddress(hello.address) ? hello.address : ''
     const mismatch = describeVersionMismatch(hello)
     if (mismatch !== null) return reject(status.FAILED_PRECONDITION, mismatch, address)
-    if (address === '') return reject(status.INVALID_ARGUMENT, 'The hello has no address.')
+    if (address === '') return reject(status.INVALID_ARGUMENT, 'the hello has no address.')
     if (provesPeers && !peerMatchesHost(call, address)) {
       const host = address.replace(/:\d+$/, '')
-      return reject(status.PERMISSION_DENIED, `Its certificate does not name ${host}.`, address)
+      return reject(status.PERMISSION_DENIED, `its certificate does not name ${host}.`, address)
     }
     peer = hello
     events.greeted(address)
@@ -93,7 +93,7 @@ function readStream(call: PeerCall, provesPeers: boolean, events: IncomingEvents
   call.on('data', (frame: Buffer) => {
     if (hasEnded) return
     if (frame.length > LIMITS.peerMessageBytesMax) {
-      const why = `A frame has ${frame.length} bytes; at most ${LIMITS.peerMessageBytesMax} are read.`
+      const why = `a frame has ${frame.length} bytes; at most ${LIMITS.peerMessageBytesMax} are read.`
       return reject(status.RESOURCE_EXHAUSTED, why)
     }
     let decoded: ReturnType<typeof decodeFrame>

@@ -10,7 +10,7 @@ export function createMemoryNetwork(): Network {
   return {
     connect: (address, events) => {
       if (nodes.has(address))
-        throw new Error(`There is already a node at ${address}. Each cluster needs a separate network.`)
+        throw new Error(`there is already a node at ${address}. Each cluster needs a separate network.`)
       /** The messages that await delivery, oldest first. */
       const inFlight: { readonly [T in Traffic]: Message[] } = { liveness: [], bulk: [] }
       /** The last known reachability of each peer. */

@@ -51,7 +51,7 @@ function decodeMessages(bytes: Uint8Array, misbehaved: PeerEvents['misbehaved'])
   let sender = 'a node'
   try {
     const { hello, messages } = decodeFrame(bytes)
-    if (hello === undefined) throw new ProtocolError('A message does not name its sender.')
+    if (hello === undefined) throw new ProtocolError('a message does not name its sender.')
     sender = hello.address
     const mismatch = describeVersionMismatch(hello)
     if (mismatch === null) return messages

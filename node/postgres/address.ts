@@ -14,14 +14,14 @@ export function addressIn(text: string): string {
   if (SEVERAL_HOSTS.test(text)) {
     throw new PostgresRejection(
       'invalid_argument',
-      'The PostgreSQL URL must name one host: a proxy, or an address that follows the primary server.',
+      'the PostgreSQL URL must name one host: a proxy, or an address that follows the primary server.',
     )
   }
   const url = URL.canParse(text) ? new URL(text) : null
   if (url === null || !/^postgres(ql)?:$/.test(url.protocol)) {
     throw new PostgresRejection(
       'invalid_argument',
-      'This is not the address of a PostgreSQL server. It should look like postgres://user:password@host:5432/database.',
+      'this is not the address of a PostgreSQL server. It should look like postgres://user:password@host:5432/database.',
     )
   }
   return `postgres://${url.host || url.searchParams.get('host') || 'localhost'}${url.pathname}`

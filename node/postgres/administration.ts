@@ -37,7 +37,7 @@ export function tokensTask(request: TokenRequest, caller: Caller, respond: Respo
     keys: [],
     change: (leaderState) => changeTokens(leaderState, request, caller, respond, contextOf(leaderState)),
     deadlineMs: performance.now() + TASK_TIMEOUT_MS,
-    failed: (why) => respond(failed('internal', `Database error: ${why}.`, 'unknown')),
+    failed: (why) => respond(failed('internal', `database error: ${why}.`, 'unknown')),
   }
 }
 
@@ -49,7 +49,7 @@ export function modulesTask(request: ModuleRequest, caller: Caller | undefined, 
     change: (leaderState, outdated) =>
       manageModules(leaderState, request, caller, respond, contextOf(leaderState, outdated)),
     deadlineMs: performance.now() + TASK_TIMEOUT_MS,
-    failed: (why) => respond(failed('overloaded', `Database error: ${why}.`, 'unknown')),
+    failed: (why) => respond(failed('overloaded', `database error: ${why}.`, 'unknown')),
   }
 }
 
@@ -70,7 +70,7 @@ export function restoreTask(chunk: RestoreChunk | null, respond: Respond): Task 
       else restoreChunk(leaderState, chunk, respond, contextOf(leaderState, outdated))
     },
     deadlineMs: performance.now() + TASK_TIMEOUT_MS,
-    failed: (why) => respond(failed('overloaded', `Database error: ${why}.`, 'unknown')),
+    failed: (why) => respond(failed('overloaded', `database error: ${why}.`, 'unknown')),
   }
 }
 

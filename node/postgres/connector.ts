@@ -275,7 +275,7 @@ export class Connector {
       }
       // Do not silently recreate tables that have disappeared.
       if (this.#store !== null) {
-        throw new PostgresRejection('closed', `The tables in ${this.address} are gone. Restore them, or reconnect.`)
+        throw new PostgresRejection('closed', `the tables in ${this.address} are gone. Restore them, or reconnect.`)
       }
       try {
         for (const text of statements.create) await connection.run({ text, query_timeout: SCHEMA_CHANGE_MS_MAX })
@@ -292,7 +292,7 @@ export class Connector {
     if (Number(format) <= LATEST.postgres) return storeIdOf(store)
     throw new PostgresRejection(
       'version_mismatch',
-      `The tables in ${this.address} have the format ${format}, and this server supports formats up to ${LATEST.postgres}. Use a newer version.`,
+      `the tables in ${this.address} have the format ${format}, and this server supports formats up to ${LATEST.postgres}. Use a newer version.`,
     )
   }
 

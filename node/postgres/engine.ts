@@ -70,7 +70,7 @@ export interface EngineOptions extends ConnectorOptions {
   readonly batchMax?: number
 }
 
-const NO_MEMBERS = 'This server keeps its data in PostgreSQL and has no members.'
+const NO_MEMBERS = 'this server keeps its data in PostgreSQL and has no members.'
 
 /** How often deadlines are checked, in ms. */
 const TICK_MS = 20

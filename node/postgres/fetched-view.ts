@@ -133,7 +133,7 @@ export class FetchedView implements ReadView {
 
   #throwNotFetched(note: (wanted: FetchSet) => void): never {
     note(this.#wanted)
-    throw new NotFetched('unusable', 'This data has not been fetched yet.')
+    throw new NotFetched('unusable', 'this data has not been fetched yet.')
   }
 
   // --- Methods called by the executor ---

@@ -56,7 +56,7 @@ export function postgresWatches(connector: Connector) {
     streams.clear()
     for (const stream of ended) stream.reject(why)
   }
-  const fail = (): void => reject('The database cannot be reached.')
+  const fail = (): void => reject('the database cannot be reached.')
 
   /** Wakes the watches whose keys have changed. */
   const pollOnce = async (): Promise<void> => {
@@ -118,7 +118,7 @@ export function postgresWatches(connector: Connector) {
       for (const stream of streams) stream.sendHeartbeat()
     },
     stop: async (): Promise<void> => {
-      reject('This server is stopping.')
+      reject('this server is stopping.')
       await reader.close()
     },
   }

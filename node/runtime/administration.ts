@@ -19,7 +19,7 @@ export function createAdminHandler(engine: Engine, store: Store, log: Log): Admi
     transfer: (to) => transfer(engine, to, log),
     changeMembers: (request) => {
       if (engine.core?.role !== 'leader')
-        return { leader: leader(), why: 'This node is not the leader.', temporary: true }
+        return { leader: leader(), why: 'this node is not the leader.', temporary: true }
       const response = engine.changeMembers(request)
       if (response.type !== 'refused') return { leader: leader(), why: '', temporary: false }
       return { leader: leader(), why: response.why, temporary: response.isTemporary }
@@ -62,7 +62,7 @@ export function createAdminHandler(engine: Engine, store: Store, log: Log): Admi
 async function transfer(engine: Engine, to: string, log: Log): Promise<HandOffResponse> {
   const own = engine.leader?.address ?? ''
   const reject = (why: string): HandOffResponse => ({ leader: engine.leader?.address ?? '', why })
-  if (engine.core?.role !== 'leader') return reject('This node is not the leader.')
+  if (engine.core?.role !== 'leader') return reject('this node is not the leader.')
   const members = engine.config?.members ?? []
   const member = members.find(({ address }) => address === to)
   const addresses = members.map(({ address }) => address).sort()
@@ -72,7 +72,7 @@ async function transfer(engine: Engine, to: string, log: Log): Promise<HandOffRe
   if (to === own) return { leader: own, why: '' }
   engine.handOff(member?.id)
   if (!engine.isHandingOver) {
-    const which = to === '' ? 'No other member can take over now: each' : `${to} cannot take over now: it`
+    const which = to === '' ? 'no other member can take over now: each' : `${to} cannot take over now: it`
     return reject(`${which} is unreachable, behind the others, or slow. See \`decree-client status\`.`)
   }
   log.info({ to: to === '' ? undefined : to }, 'handing off leadership at the request of an operator')
@@ -82,5 +82,5 @@ async function transfer(engine: Engine, to: string, log: Log): Promise<HandOffRe
     if (!engine.isHandingOver && leader !== null && leader.address !== own) return { leader: leader.address, why: '' }
     await after(POLL_MS)
   }
-  return reject(`${to === '' ? 'The other member' : to} did not take over in time.`)
+  return reject(`${to === '' ? 'the other member' : to} did not take over in time.`)
 }

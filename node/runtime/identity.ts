@@ -36,7 +36,7 @@ export function checkMembership(
   // - The stored cluster has only one node, so there are no peers to list.
   // - This node's address has changed, so the peers' addresses may have changed too.
   if (!hasCommon && members.length > 1 && self.address === address) {
-    throw new Error(`This data belongs to another cluster: ${mismatch}.`)
+    throw new Error(`this data belongs to another cluster: ${mismatch}.`)
   }
   log.warn({}, `${mismatch}; using the stored members`)
 }

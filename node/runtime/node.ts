@@ -84,7 +84,7 @@ export class Node implements ApiHandler {
     const self = config?.members.find((member) => member.id === id)
     const isTaken = config?.members.some(({ address }) => address === options.address) === true
     if (self !== undefined && self.address !== options.address && (isTaken || options.mayMove !== true)) {
-      throw new Error(`This data belongs to the node at ${self.address}, not to one at ${options.address}.`)
+      throw new Error(`this data belongs to the node at ${self.address}, not to one at ${options.address}.`)
     }
     if (config !== null && self !== undefined) checkMembership(config, self, options)
     return new Node(options, id)

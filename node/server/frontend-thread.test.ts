@@ -50,7 +50,7 @@ describe('FrontendThread', () => {
       node.postMessage({ type: 'call', call: { method: 'session', token: '', port: port2 } }, [port2])\n`
     const { thread, logged } = threadOf(`node.on('message', () => process.exit())${call}${LISTENING}`)
     await thread.open()
-    await until(() => expect(logged).toEqual(['This node is starting.']))
+    await until(() => expect(logged).toEqual(['this node is starting.']))
     await thread.close()
   })
 

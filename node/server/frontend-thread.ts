@@ -48,7 +48,7 @@ const LEADER_REPORT_MS = 100
  * The error returned for calls that arrive while the node is starting. The frontend thread retries such a call on
  * another node, which is safe because the call had no effect.
  */
-const NODE_STARTING = { code: status.UNAVAILABLE, details: 'This node is starting.' } as const
+const NODE_STARTING = { code: status.UNAVAILABLE, details: 'this node is starting.' } as const
 
 /**
  * A worker thread that runs the HTTP or etcd frontend. It acts as an ordinary client of the cluster, subject to the

@@ -31,5 +31,5 @@ it('a server gives up on a host name that never resolves', async () => {
   vi.useFakeTimers({ toFake: ['performance'] })
   const listening = listen(new NodeServer(), 'nobody:1')
   vi.advanceTimersByTime(5_000)
-  await expect(listening).rejects.toThrow('Cannot listen on nobody:1: unknown host.')
+  await expect(listening).rejects.toThrow('cannot listen on nobody:1: unknown host.')
 })

@@ -39,9 +39,9 @@ async function waitForHostName(host: string): Promise<void> {
 function describeListenError(address: string, error: unknown): string {
   const { code } = error as NodeJS.ErrnoException
   if (code === 'EADDRINUSE') {
-    return `Another process is using ${address}; stop it, or choose another address or port with --my-ip or --listen.`
+    return `another process is using ${address}; stop it, or choose another address or port with --my-ip or --listen.`
   }
-  const cannot = `Cannot listen on ${address}`
+  const cannot = `cannot listen on ${address}`
   if (code === 'EADDRNOTAVAIL') return `${cannot}: this machine has no such address; --listen needs a local address.`
   if (code === 'EACCES') return `${cannot}: permission denied; choose a port above 1023.`
   if (code === 'ENOTFOUND' || code === 'EAI_AGAIN') return `${cannot}: unknown host.`

@@ -25,7 +25,7 @@ export function createStorage(backend: Backend): Storage {
   let isInUse = false
   return {
     open: async (failed) => {
-      if (isInUse) throw new StoreError('locked', `Another node in this process is using ${place}.`)
+      if (isInUse) throw new StoreError('locked', `another node in this process is using ${place}.`)
       isInUse = true
       try {
         const { opened, tables, range, records } = await openBackend(backend)
@@ -77,7 +77,7 @@ async function openBackend(backend: Backend) {
     // Rethrow a StoreError unchanged, so that a backend can report a more specific error than `unusable`.
     if (thrown instanceof StoreError) throw thrown
     const reason = reasonOf(thrown).replace(/\.$/, '')
-    throw new StoreError('unusable', `The data in ${place} cannot be used: ${reason}.`, thrown)
+    throw new StoreError('unusable', `the data in ${place} cannot be used: ${reason}.`, thrown)
   }
 }
 
@@ -89,7 +89,7 @@ async function readPairs(place: string, { pairs }: OpenBackend) {
     const table = TABLES[bytes[0] ?? RECORD]
     if (table !== undefined) tables.apply([{ table, key: bytes.subarray(1), value }])
     else if (bytes[0] !== RECORD || bytes.length !== RECORD_KEY_BYTES) {
-      throw new StoreError('unusable', `Found data in ${place} that does not belong to a node, such as the key ${key}.`)
+      throw new StoreError('unusable', `found data in ${place} that does not belong to a node, such as the key ${key}.`)
     } else if (value === null) numbered.delete(Number(bytes.readBigUInt64BE(1)))
     else numbered.set(Number(bytes.readBigUInt64BE(1)), value)
   }
@@ -98,7 +98,7 @@ async function readPairs(place: string, { pairs }: OpenBackend) {
   const [first = 1] = numbers
   const range: LogRange = { first, next: first + numbers.length }
   if (numbers.some((number, index) => number !== first + index)) {
-    throw new StoreError('corrupt', `The data in ${place} is incomplete: records are missing.`)
+    throw new StoreError('corrupt', `the data in ${place} is incomplete: records are missing.`)
   }
   return { tables, range, records: numbers.flatMap((number) => numbered.get(number) ?? []) }
 }

@@ -425,7 +425,7 @@ export function recover(tables: Tables, place: LogPlace): Recovered {
   // A new store saves its log position in the data file before it logs anything. So if we find log records but no
   // position, the data file must have been lost.
   if (reading === null && place.hasRecords()) {
-    throw new StoreError('corrupt', `The write-ahead log in ${tables.place} belongs to a data file that is missing.`)
+    throw new StoreError('corrupt', `the write-ahead log in ${tables.place} belongs to a data file that is missing.`)
   }
   return { overlay, reading, records }
 }

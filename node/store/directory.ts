@@ -45,7 +45,7 @@ export function prepareDirectory(path: string): void {
       ignoring(['ENOENT'], () => accessSync(join(path, name), constants.R_OK | constants.W_OK))
     }
   } catch (thrown) {
-    const message = `The data directory ${path} cannot be used: ${reasonOf(thrown)}${permissionHint(thrown)}.`
+    const message = `the data directory ${path} cannot be used: ${reasonOf(thrown)}${permissionHint(thrown)}.`
     throw new StoreError('unusable', message, thrown)
   }
 }
@@ -161,7 +161,7 @@ export function checkFreeSpace(directory: string): void {
   try {
     writeFileSync(file, Buffer.alloc(SPACE_CHECK_BYTES), { mode: OWNER_ONLY_FILE })
   } catch (thrown) {
-    const message = `The data directory ${directory} has no space for ${SPACE_CHECK_BYTES / 1024} KiB: ${reasonOf(thrown)}.`
+    const message = `the data directory ${directory} has no space for ${SPACE_CHECK_BYTES / 1024} KiB: ${reasonOf(thrown)}.`
     throw new StoreError('unusable', message, thrown)
   } finally {
     rmSync(file, { force: true })

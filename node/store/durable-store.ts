@@ -302,7 +302,7 @@ export class DurableStore {
   async #saveUntilDone(): Promise<void> {
     if (this.#closing !== null || this.#hasFailed) return
     if (await this.#trySave())
-      return this.fail(new RewrittenError(`The deleted files in ${this.#place} were rewritten.`))
+      return this.fail(new RewrittenError(`the deleted files in ${this.#place} were rewritten.`))
     this.#scheduleRetry(() => void this.#saveUntilDone())
   }
 
@@ -401,7 +401,7 @@ export class DurableStore {
         await new Promise<void>((resolve) => this.#loop.soon(resolve))
       }
     } catch (thrown) {
-      throw unreadable(`A record in ${this.#place}`, thrown)
+      throw unreadable(`a record in ${this.#place}`, thrown)
     }
   }
 }
@@ -410,7 +410,7 @@ export class DurableStore {
 function writeError(place: string, thrown: unknown): WriteError {
   if (thrown instanceof WriteError) return thrown
   if (thrown instanceof StoreError) return new WriteError(thrown.message, { cause: thrown })
-  return new WriteError(`A write to ${place} failed: ${reasonOf(thrown)}.`, { cause: thrown })
+  return new WriteError(`a write to ${place} failed: ${reasonOf(thrown)}.`, { cause: thrown })
 }
 
 /** A callback that retries a failed table write. Null for log writes, which are not retried. */

@@ -29,7 +29,7 @@ export class DamagedRowError extends StoreError {
   constructor(place: string, table: Table, key: Uint8Array, isLost = false) {
     const remedy = table === 'entries' ? '; write or delete the key, or restore it from a backup' : ''
     const more = isLost ? `, and no other node has a copy${remedy}` : ''
-    super('corrupt', `The record of ${describeRow(table, Buffer.from(key))} in ${place} is damaged${more}.`)
+    super('corrupt', `the record of ${describeRow(table, Buffer.from(key))} in ${place} is damaged${more}.`)
     this.isLost = isLost
   }
 }

@@ -125,7 +125,7 @@ export async function lockBySocket(
     // If unlocking fails too, report the first failure.
     await unlock().catch(() => undefined)
     if (thrown instanceof StoreError) throw thrown
-    throw new StoreError('unusable', `The data directory ${directory} cannot be locked: ${reasonOf(thrown)}.`, thrown)
+    throw new StoreError('unusable', `the data directory ${directory} cannot be locked: ${reasonOf(thrown)}.`, thrown)
   }
 }
 
@@ -165,20 +165,20 @@ async function lockByFlock(directory: string): Promise<Lock> {
   } catch (thrown) {
     const code = (thrown as NodeJS.ErrnoException).code
     if (code === 'EAGAIN' || code === 'EWOULDBLOCK') throw lockedBy(directory, undefined)
-    throw new StoreError('unusable', `The data directory ${directory} cannot be locked: ${reasonOf(thrown)}.`, thrown)
+    throw new StoreError('unusable', `the data directory ${directory} cannot be locked: ${reasonOf(thrown)}.`, thrown)
   }
 }
 
 function lockedElsewhere(directory: string, name: string): StoreError {
   return new StoreError(
     'locked',
-    `The data directory ${directory} is on a network file system, and may be in use by a node on another machine; if you are sure that node has stopped, delete the file ${name} there.`,
+    `the data directory ${directory} is on a network file system, and may be in use by a node on another machine; if you are sure that node has stopped, delete the file ${name} there.`,
   )
 }
 
 function lockedBy(directory: string, pid: string | undefined): StoreError {
   const holder = pid === undefined ? 'another process' : pid === String(process.pid) ? 'this process' : `process ${pid}`
-  return new StoreError('locked', `The data directory ${directory} is in use by ${holder}; two nodes cannot share one.`)
+  return new StoreError('locked', `the data directory ${directory} is in use by ${holder}; two nodes cannot share one.`)
 }
 
 /** File system types that several machines can use concurrently, as named in Linux's mount list. */

@@ -24,7 +24,7 @@ export function createMemoryDisk(): MemoryDisk {
   let crash: (() => void) | null = null
   return {
     open: async () => {
-      if (crash !== null) throw new StoreError('locked', 'The memory disk is in use by another store.')
+      if (crash !== null) throw new StoreError('locked', 'the memory disk is in use by another store.')
       let isLost = false
       const lost = new Promise<void>((resolve) => {
         crash = () => {

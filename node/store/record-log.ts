@@ -36,7 +36,7 @@ export function recordLog(
     read: (_, { sequence }) => {
       if (first > sequence + 1 || next <= sequence) {
         const has = next > first ? `has the records ${first} to ${next - 1}` : 'has no records'
-        throw new StoreError('corrupt', `The write-ahead log in ${place} ${has}, but the tables end at ${sequence}.`)
+        throw new StoreError('corrupt', `the write-ahead log in ${place} ${has}, but the tables end at ${sequence}.`)
       }
       const records = unread.slice(sequence + 1 - first)
       unread = []

@@ -87,7 +87,7 @@ export class StateOverlay {
     try {
       return new StateOverlay(tables, snapshot, read)
     } catch (thrown) {
-      throw unreadable(`A record in ${tables.place}`, thrown)
+      throw unreadable(`a record in ${tables.place}`, thrown)
     } finally {
       snapshot.release()
     }
@@ -427,10 +427,10 @@ function* chain<T>(...parts: readonly Iterable<T>[]): Iterable<T> {
 /** Decodes the patch or snapshot chunk in a write, if any. Throws a WriteError if decoding fails. */
 function prepare(write: Write | IdentityWrite): PreparedWrite {
   if (write.type === 'merge') {
-    return { write, patch: decodeOrThrow(`The decree of slot ${write.slot}`, () => decodePatch(write.decree.body)) }
+    return { write, patch: decodeOrThrow(`the decree of slot ${write.slot}`, () => decodePatch(write.decree.body)) }
   }
   if (write.type === 'chunk') {
-    return { write, chunk: decodeOrThrow('A chunk of a snapshot', () => decodeChunk(write.chunk)) }
+    return { write, chunk: decodeOrThrow('a chunk of a snapshot', () => decodeChunk(write.chunk)) }
   }
   return { write }
 }

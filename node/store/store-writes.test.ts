@@ -94,7 +94,7 @@ describeStores('a store', (subject) => {
     it('applies nothing if any of its patches cannot be decoded', async () => {
       const broken: Write = { type: 'merge', slot: 2, decree: { ...decree(2), body: result('\u00ff') } }
       await expect(subject.store.write([merge(1, { entries: { a: 'A' } }), broken])).rejects.toThrow(
-        /^The decree of slot 2 cannot be read: .*; a newer node may have written it\.$/,
+        /^the decree of slot 2 cannot be read: .*; a newer node may have written it\.$/,
       )
       expect(subject.store.view.get('a')).toBeUndefined()
       await subject.reopen()
@@ -104,7 +104,7 @@ describeStores('a store', (subject) => {
 
     it('is rejected after an earlier write has failed, and after closing', async () => {
       const broken: Write = { type: 'chunk', after: 0, chunk: result('\u00ff'), sync: null, whole: null }
-      await expect(subject.store.write([broken])).rejects.toThrow(/^A chunk of a snapshot cannot be read: /)
+      await expect(subject.store.write([broken])).rejects.toThrow(/^a chunk of a snapshot cannot be read: /)
       await expect(subject.store.write([merge(1)])).rejects.toThrow()
       await subject.reopen()
       await subject.store.close()

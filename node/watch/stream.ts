@@ -101,7 +101,7 @@ export class WatchStream<W extends StreamedWatch = Watch> {
    */
   deny(id: number, why: string): void {
     if (this.#isClosed) return
-    if (this.#unreadBytes > LIMITS.clientBacklogBytesMax) return this.reject('The client is not reading its responses.')
+    if (this.#unreadBytes > LIMITS.clientBacklogBytesMax) return this.reject('the client is not reading its responses.')
     this.#send([encodeRejection(id, why)])
   }
 
@@ -142,7 +142,7 @@ export class WatchStream<W extends StreamedWatch = Watch> {
 
   /** Makes the client resume its watches on another node. */
   #endAfterDamage(): number {
-    this.reject('A record that a watch needs is damaged on this node.')
+    this.reject('a record that a watch needs is damaged on this node.')
     return READ_UNITS
   }
 

@@ -246,9 +246,9 @@ test('heartbeats report the current revision, unless a watch is behind', async (
 test('a node that loses contact with its peers closes existing calls and rejects new ones', async () => {
   const node = await TestNode.open()
   const client = new TestClient(node).watch('', null)
-  node.watches.tick('This node has lost contact with the other nodes.')
-  expect(client.why).toBe('This node has lost contact with the other nodes.')
-  expect(() => new TestClient(node)).toThrow('This node has lost contact with the other nodes.')
+  node.watches.tick('this node has lost contact with the other nodes.')
+  expect(client.why).toBe('this node has lost contact with the other nodes.')
+  expect(() => new TestClient(node)).toThrow('this node has lost contact with the other nodes.')
   expect(node.watches.size).toBe(0)
 })
 

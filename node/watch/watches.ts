@@ -59,7 +59,7 @@ export class Watches implements WatchService {
   readonly #streams: readonly Set<WatchStream>[] = Array.from({ length: HEARTBEAT_TICKS }, () => new Set())
   #ticks = 0
   /** The reason why this node cannot serve watches, or null if it can. */
-  #unavailableReason: string | null = 'This node has not found a leader yet.'
+  #unavailableReason: string | null = 'this node has not found a leader yet.'
 
   constructor(host: WatchesHost, options: Partial<WatchOptions> = {}) {
     this.#host = host

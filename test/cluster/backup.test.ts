@@ -307,7 +307,7 @@ describe('client restore', () => {
       await makeBackup(other, 10)
       const refused = await client(cluster, 'restore', other)
       expect(refused.stderr).toMatch(
-        new RegExp(`^error: Another backup is being restored: 1000 of ${COUNT} entries are restored. Repeat `),
+        new RegExp(`^error: another backup is being restored: 1000 of ${COUNT} entries are restored. Repeat `),
       )
       expect(await expectSuccess(client(cluster, 'restore', '--undo'))).toBe(
         'the restore was undone, and the cluster has no entries\n',
@@ -334,7 +334,7 @@ describe('client restore', () => {
         // This write would be rejected if a restore had started.
         await db.put('k', 'mine')
         const refused = await client(cluster, 'restore', file)
-        expect(refused).toMatchObject({ status: 1, stderr: expect.stringMatching(/^error: The cluster has entries\./) })
+        expect(refused).toMatchObject({ status: 1, stderr: expect.stringMatching(/^error: the cluster has entries\./) })
         expect((await statusOf(cluster.addresses[0] ?? '', false)).held?.entries).toBe(1)
       },
       1,

@@ -57,7 +57,7 @@ it('a node with damaged data explains how to recover, and rejoins its cluster wi
     const data = cluster.dataDirectory(address)
     const args = ['--my-ip', address, '--node-ips', ...cluster.addresses, '--data-dir', data]
     expect(await fatalErrorOf(args)).toBe(
-      `The data file in ${data} is damaged: its first pages are inconsistent; start the node with --join to fetch its data from the other members.`,
+      `the data file in ${data} is damaged: its first pages are inconsistent; start the node with --join to fetch its data from the other members.`,
     )
     cluster.start(address, { options: ['--join'] })
     await waitFor('the node to be a member again', async () => {

@@ -91,9 +91,9 @@ describe("three nodes configured only with DKV's environment variables", { timeo
   })
 
   it('format errors as grpc-gateway does', async () => {
-    const absent = { status: 404, body: { code: 5, message: 'There is no such key.', details: [] } }
+    const absent = { status: 404, body: { code: 5, message: 'there is no such key.', details: [] } }
     expect(await call('/key/YWJzZW50')).toEqual(absent)
-    const wrong = { status: 400, body: { code: 3, message: 'The key must be base64.', details: [] } }
+    const wrong = { status: 400, body: { code: 3, message: 'the key must be base64.', details: [] } }
     expect(await call('/key/a')).toEqual(wrong)
     expect(await call('', { method: 'POST', body: '{"key":7}' })).toEqual(wrong)
     expect(await call('', { method: 'POST', body: '{}' })).toMatchObject({ status: 400, body: { code: 3 } })

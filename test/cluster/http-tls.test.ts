@@ -69,7 +69,7 @@ describe('HTTP with TLS', () => {
     const { ca } = client
     const without = await get(url, { ca })
     expect(without.status).toBe(403)
-    expect(without.text).toContain('This node refuses the connection: it has no certificate.')
+    expect(without.text).toContain('this node refuses the connection: it has no certificate.')
 
     const others = await TestAuthority.create(directory, 'others')
     const foreign = await get(url, { ...(await others.certify('foreign', { type: 'client', name: 'foreign' })), ca })

@@ -130,7 +130,7 @@ describe('client member', () => {
         const others = [...cluster.addresses, added].filter((address) => address !== leader).sort()
         expect(cluster.output(leader)).toMatch(
           new RegExp(
-            `This node was removed from the cluster of ${others.join(', ')} at \\S+Z. To rejoin, delete its data directory and start it with --join.\\s*$`,
+            `this node was removed from the cluster of ${others.join(', ')} at \\S+Z. To rejoin, delete its data directory and start it with --join.\\s*$`,
           ),
         )
         cluster.loseDisk(leader)
@@ -169,7 +169,7 @@ describe('client member', () => {
         cluster
           .output(lost)
           .includes(
-            `This node has no data, but ${lost} is already a member of the cluster, as node ${id}. If the data still exists, start the node on it. If it is lost, start the node with --join, or run \`decree-client member replace ${lost}\`.`,
+            `this node has no data, but ${lost} is already a member of the cluster, as node ${id}. If the data still exists, start the node on it. If it is lost, start the node with --join, or run \`decree-client member replace ${lost}\`.`,
           ),
       )
       expect((await member(cluster, 'list')).stdout).toMatch(/down: a new, empty node is running at this address/)
@@ -282,7 +282,7 @@ describe('client member', () => {
       })
       expect(await member(cluster, 'add', other)).toMatchObject({
         status: 1,
-        stderr: `error: Another change is in progress: ${added} is being added. Wait until it is done, or cancel it with \`decree-client member remove ${added}\`.\n`,
+        stderr: `error: another change is in progress: ${added} is being added. Wait until it is done, or cancel it with \`decree-client member remove ${added}\`.\n`,
       })
       const { stdout } = await runClient(['--server-ip', cluster.addresses.join(), 'status'])
       expect(stdout).toContain(`\n${added} is being added (unreachable: connection refused)\n`)
@@ -310,7 +310,7 @@ describe('client member', () => {
       })
       const question = `${warning} Remove it? [y/N] `
       const no = await onTerminal(['--server-ip', first, 'member', 'remove', third], '\n')
-      expect(no).toEqual({ status: 1, stdout: '', stderr: `${question}error: Nothing was changed.\n` })
+      expect(no).toEqual({ status: 1, stdout: '', stderr: `${question}error: nothing was changed.\n` })
       const yes = await onTerminal(['--server-ip', first, 'member', 'remove', third], 'y\n')
       expect(yes).toMatchObject({
         status: 0,

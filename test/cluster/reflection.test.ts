@@ -162,7 +162,7 @@ describe.each(['v1', 'v1alpha'])('gRPC server reflection %s', (version) => {
     stream.write(Buffer.from([0xff, 0xff, 0xff]))
     expect(await refused).toMatchObject({
       code: status.INVALID_ARGUMENT,
-      details: expect.stringMatching(/^The request cannot be decoded: .+\.$/),
+      details: expect.stringMatching(/^the request cannot be decoded: .+\.$/),
     })
     raw.close()
     await expect(ask({ fileContainingSymbol: '.'.repeat(100_000) })).rejects.toMatchObject({

@@ -71,7 +71,7 @@ describe('a cluster under load', () => {
       await secured.close()
       const { status, stderr } = await run(CLIENT, ['--server-ip', cluster.addresses[0] ?? '', '-e', 'get "a";'])
       expect(status).toBe(1)
-      expect(stderr).toContain('This node refuses the connection: it does not use TLS.')
+      expect(stderr).toContain('this node refuses the connection: it does not use TLS.')
     })
   }, 120_000)
 

@@ -83,7 +83,7 @@ describe('client import', () => {
       )
       await expectAllOnce(db)
       const again = await run(CLIENT, [...args, '--resume'])
-      expect(again).toMatchObject({ status: 2, stderr: expect.stringMatching(/^There is no import to continue: /) })
+      expect(again).toMatchObject({ status: 2, stderr: expect.stringMatching(/^there is no import to continue: /) })
       expect((await client(cluster, 'export', 'import-progress/')).stdout).toBe('')
     })
   })

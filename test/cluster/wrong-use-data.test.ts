@@ -64,7 +64,7 @@ describe('a data directory', () => {
 
   it('is rejected if it is a file', async () => {
     writeFileSync(data, 'mine')
-    expect(await start(data)).toBe(`The data directory ${data} cannot be used: it is a file.`)
+    expect(await start(data)).toBe(`the data directory ${data} cannot be used: it is a file.`)
     expect(readFileSync(data, 'utf8')).toBe('mine')
   })
 
@@ -72,20 +72,20 @@ describe('a data directory', () => {
     writeFileSync(data, 'mine')
     const below = join(data, 'below')
     expect(await start(below)).toBe(
-      `The data directory ${below} cannot be used: ENOTDIR: not a directory, mkdir '${below}'.`,
+      `the data directory ${below} cannot be used: ENOTDIR: not a directory, mkdir '${below}'.`,
     )
   })
 
   // A directory that no user can create. On systems without /proc, use a path under /dev/null, which is never valid.
   const forbidden = process.platform === 'linux' ? '/proc/decree/data' : `/dev/null/${'x'.repeat(10)}`
   it('is rejected if it cannot be created', async () => {
-    expect(await start(forbidden)).toMatch(new RegExp(`^The data directory ${forbidden} cannot be used: E[A-Z]+: `))
+    expect(await start(forbidden)).toMatch(new RegExp(`^the data directory ${forbidden} cannot be used: E[A-Z]+: `))
   })
 
   it('is rejected if the disk is full', async () => {
     const limited = ['sh', '-c', `ulimit -f 16; exec "$0" "$@"`]
     expect(await start(data, address, [], limited)).toBe(
-      `The data directory ${data} has no space for 256 KiB: EFBIG: file too large, write.`,
+      `the data directory ${data} has no space for 256 KiB: EFBIG: file too large, write.`,
     )
     expect(readdirSync(data).filter((name) => !name.startsWith('held-by-'))).toEqual([])
   })
@@ -95,7 +95,7 @@ describe('a data directory', () => {
     const store = await openLmdbStore(data)
     try {
       const said = await start(data, OURS)
-      expect(said).toBe(`The data directory ${data} is in use by process ${process.pid}; two nodes cannot share one.`)
+      expect(said).toBe(`the data directory ${data} is in use by process ${process.pid}; two nodes cannot share one.`)
       await store.write([{ type: 'promised', ballot: { counter: 7, node: '0123456789abcdef' } }])
     } finally {
       await store.close()
@@ -107,13 +107,13 @@ describe('a data directory', () => {
 
   it('is rejected if it belongs to another node', async () => {
     await fill(OTHER)
-    expect(await start(data, OTHER, [OURS])).toBe(`This data belongs to the node at ${OURS}, not to one at ${OTHER}.`)
+    expect(await start(data, OTHER, [OURS])).toBe(`this data belongs to the node at ${OURS}, not to one at ${OTHER}.`)
   })
 
   it('is rejected if it belongs to another cluster', async () => {
     await fill(OTHER)
     const said = `--node-ips lists ${OURS} ${STRANGER}, but the data belongs to the cluster of ${OURS} ${OTHER}`
-    expect(await start(data, OURS, [STRANGER])).toBe(`This data belongs to another cluster: ${said}.`)
+    expect(await start(data, OURS, [STRANGER])).toBe(`this data belongs to another cluster: ${said}.`)
   })
 
   it('is rejected if a newer release wrote it', async () => {
@@ -133,7 +133,7 @@ describe('a data directory', () => {
     mkdirSync(data)
     writeFileSync(join(data, 'thesis.tex'), 'years of work')
     expect(await start(data)).toBe(
-      `The data directory ${data} contains files that do not belong to Decree (thesis.tex); choose an empty or a new one.`,
+      `the data directory ${data} contains files that do not belong to Decree (thesis.tex); choose an empty or a new one.`,
     )
     expect(readFileSync(join(data, 'thesis.tex'), 'utf8')).toBe('years of work')
     expect(existsSync(file())).toBe(false)
@@ -141,18 +141,18 @@ describe('a data directory', () => {
 
   it("is rejected if the data file's header is corrupt", async () => {
     expect(await refusalOf((bytes) => Buffer.concat([Buffer.alloc(4096), bytes.subarray(4096)]))).toBe(
-      `The data file in ${data} is not a Decree file, or its header is corrupt; ${remedy()}`,
+      `the data file in ${data} is not a Decree file, or its header is corrupt; ${remedy()}`,
     )
   })
 
   it("is rejected if the data file's second page is corrupt", async () => {
     const said = await refusalOf((bytes) => Buffer.from(bytes).fill(0xff, 4096, 8192))
-    expect(said).toBe(`The data file in ${data} is damaged: its first pages are inconsistent; ${remedy()}`)
+    expect(said).toBe(`the data file in ${data} is damaged: its first pages are inconsistent; ${remedy()}`)
   })
 
   it('is rejected if the data file is truncated', async () => {
     expect(await refusalOf((bytes) => bytes.subarray(0, 5_000))).toBe(
-      `The data file in ${data} is truncated: it has only 5000 bytes; ${remedy()}`,
+      `the data file in ${data} is truncated: it has only 5000 bytes; ${remedy()}`,
     )
     rmSync(data, { recursive: true })
     expect(await refusalOf((bytes) => bytes.subarray(0, 8_192))).toMatch(/is truncated: it has only 8192 bytes/)

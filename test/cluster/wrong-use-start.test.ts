@@ -57,7 +57,7 @@ describe('a node that cannot listen on its address', () => {
     await once(other, 'listening')
     try {
       expect(await start(address)).toBe(
-        `Another process is using ${address}; stop it, or choose another address or port with --my-ip or --listen.`,
+        `another process is using ${address}; stop it, or choose another address or port with --my-ip or --listen.`,
       )
     } finally {
       other.close()
@@ -67,12 +67,12 @@ describe('a node that cannot listen on its address', () => {
   it('reports that the address is not local, and suggests a fix', async () => {
     // 192.0.2.1 is reserved for documentation, so it cannot be an address of this machine.
     expect(await start('192.0.2.1')).toBe(
-      'Cannot listen on 192.0.2.1:50051: this machine has no such address; --listen needs a local address.',
+      'cannot listen on 192.0.2.1:50051: this machine has no such address; --listen needs a local address.',
     )
   })
 
   it('reports an unknown host', async () => {
-    expect(await start('no-such-host.invalid')).toBe('Cannot listen on no-such-host.invalid:50051: unknown host.')
+    expect(await start('no-such-host.invalid')).toBe('cannot listen on no-such-host.invalid:50051: unknown host.')
   })
 })
 

@@ -79,19 +79,19 @@ describe('three nodes that receive malformed traffic', () => {
   })
 
   it.each<readonly [string, readonly Buffer[], code: status, RegExp]>([
-    ['garbage', [GARBAGE], status.INVALID_ARGUMENT, /^A frame cannot be decoded: .+\.$/],
-    ['garbage after a hello', [clientFrame({}), GARBAGE], status.INVALID_ARGUMENT, /^A frame cannot be decoded: .+\.$/],
+    ['garbage', [GARBAGE], status.INVALID_ARGUMENT, /^a frame cannot be decoded: .+\.$/],
+    ['garbage after a hello', [clientFrame({}), GARBAGE], status.INVALID_ARGUMENT, /^a frame cannot be decoded: .+\.$/],
     [
       'no hello',
       [clientFrame({ hello: undefined })],
       status.INVALID_ARGUMENT,
-      /^The first frame of a session has no hello\.$/,
+      /^the first frame of a session has no hello\.$/,
     ],
     [
       'an unsupported version',
       [clientFrame({ hello: { protocolVersion: 9 } })],
       status.FAILED_PRECONDITION,
-      /^This node speaks version 1 of the client protocol, not 9\.$/,
+      /^this node speaks version 1 of the client protocol, not 9\.$/,
     ],
     ['an oversized frame', [TOO_LARGE], status.RESOURCE_EXHAUSTED, /larger than max/],
   ])('close a client stream that sends %s, and explain why', async (_, frames, code, details) => {
@@ -133,27 +133,27 @@ describe('three nodes that receive malformed traffic', () => {
       const [answer] = frames.map((frame) => Response.decode(frame).kind)
       expect(answer).toMatchObject({
         $case: 'failed',
-        value: { code: 'protocol_error', message: 'The request has no program.' },
+        value: { code: 'protocol_error', message: 'the request has no program.' },
       })
     }
   })
 
   it.each<readonly [string, readonly Buffer[], code: status, RegExp]>([
-    ['garbage', [GARBAGE], status.INVALID_ARGUMENT, /^A frame cannot be decoded: .+\.$/],
-    ['garbage after a hello', [peerHello(), GARBAGE], status.INVALID_ARGUMENT, /^A frame cannot be decoded: .+\.$/],
-    ['no hello', [peerMessage({ body: handoff })], status.INVALID_ARGUMENT, /^The first frame has no hello\.$/],
-    ['no address', [peerHello(1, '')], status.INVALID_ARGUMENT, /^The hello has no address\.$/],
+    ['garbage', [GARBAGE], status.INVALID_ARGUMENT, /^a frame cannot be decoded: .+\.$/],
+    ['garbage after a hello', [peerHello(), GARBAGE], status.INVALID_ARGUMENT, /^a frame cannot be decoded: .+\.$/],
+    ['no hello', [peerMessage({ body: handoff })], status.INVALID_ARGUMENT, /^the first frame has no hello\.$/],
+    ['no address', [peerHello(1, '')], status.INVALID_ARGUMENT, /^the hello has no address\.$/],
     [
       'an unsupported version',
       [peerHello(9)],
       status.FAILED_PRECONDITION,
-      /^It speaks version 9 of the peer protocol; this node speaks 1\.$/,
+      /^it speaks version 9 of the peer protocol; this node speaks 1\.$/,
     ],
     [
       'an unknown message',
       [peerHello(), peerMessage({})],
       status.INVALID_ARGUMENT,
-      /^A message from node 00000000000000aa has a missing or unknown body\.$/,
+      /^a message from node 00000000000000aa has a missing or unknown body\.$/,
     ],
     [
       'an invalid sender id',
@@ -171,7 +171,7 @@ describe('three nodes that receive malformed traffic', () => {
       'an oversized frame',
       [peerHello(), Buffer.alloc(LIMITS.peerMessageBytesMax + 1)],
       status.RESOURCE_EXHAUSTED,
-      /^A frame has 6291457 bytes; at most 6291456 are read\.$/,
+      /^a frame has 6291457 bytes; at most 6291456 are read\.$/,
     ],
   ])('close a peer stream that sends %s, explain why, and log it once', async (_, frames, code, details) => {
     const send = () => each((address) => stream(address, exchange, frames))

@@ -73,7 +73,7 @@ it('can repeat a copy after a lease is renewed, but not after a lease is added',
   etcd.leases.set(1n, 60n)
   expect(await copy()).toMatchObject({ status: 0 })
   etcd.leases.set(2n, 60n)
-  expect(await copyError()).toContain('The cluster has entries')
+  expect(await copyError()).toContain('the cluster has entries')
 })
 
 it('reports how many entries were written to etcd during the copy', async () => {

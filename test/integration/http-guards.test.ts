@@ -52,7 +52,7 @@ describe('web pages', () => {
       expect(preflight.headers).not.toHaveProperty('access-control-allow-origin')
     }
     const { detail } = (await ask({ origin: 'https://evil.example' })).json() as { readonly detail: string }
-    expect(detail).toBe('Pages from https://evil.example may not use this node; --http-origin allows an origin.')
+    expect(detail).toBe('pages from https://evil.example may not use this node; --http-origin allows an origin.')
   })
 
   it('may link to the node from another site, but not embed its responses', async () => {
@@ -113,15 +113,15 @@ const HEAD = 'Host: 127.0.0.1\r\nContent-Type: application/json\r\n'
 
 describe('connections', () => {
   it('are closed if a request arrives too slowly', async () => {
-    const late = expect.stringMatching(/^HTTP\/1\.1 408 Request Timeout\r\n.*"The request took too long to arrive\."/s)
+    const late = expect.stringMatching(/^HTTP\/1\.1 408 Request Timeout\r\n.*"the request took too long to arrive\."/s)
     expect(await send(`PUT /v1/kv/a HTTP/1.1\r\n${HEAD}`)).toEqual(late)
     expect(await send(`PUT /v1/kv/a HTTP/1.1\r\n${HEAD}Content-Length: 9\r\n\r\n1`)).toEqual(late)
   })
 
   it('receive an explanation if a request is malformed or too large', async () => {
-    expect(await send('nonsense\r\n\r\n')).toContain('This is not a valid HTTP request.')
+    expect(await send('nonsense\r\n\r\n')).toContain('this is not a valid HTTP request.')
     expect(await send(`GET /v1/kv/a HTTP/1.1\r\n${HEAD}X: ${'x'.repeat(20_000)}\r\n\r\n`)).toMatch(
-      /^HTTP\/1\.1 431 .*"The headers are too large\."/s,
+      /^HTTP\/1\.1 431 .*"the headers are too large\."/s,
     )
     expect(await send(`GET /v1/kv/${'a'.repeat(20_000)} HTTP/1.1\r\n${HEAD}\r\n`)).toMatch(/^HTTP\/1\.1 431 /)
   })

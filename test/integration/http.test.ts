@@ -71,7 +71,7 @@ describe('keys over HTTP', () => {
     const deleted = { revision: revision + 2, existed: true }
     expect(JSON.parse((await ask('DELETE', '/v1/kv/a')).text)).toEqual(deleted)
     expect(JSON.parse((await ask('DELETE', '/v1/kv/a')).text)).toEqual({ ...deleted, existed: false })
-    expect(await problem(ask('GET', '/v1/kv/a'))).toEqual([404, 'not_found', 'There is no key "a".'])
+    expect(await problem(ask('GET', '/v1/kv/a'))).toEqual([404, 'not_found', 'there is no key "a".'])
   })
 
   it('preserve the type and full precision of their values', async () => {
@@ -288,14 +288,14 @@ describe('keys over HTTP', () => {
       expect(read.headers.etag).toBe(created.headers.etag)
       expect(await ask('HEAD', url)).toMatchObject({ status: 200, headers: { etag: created.headers.etag } })
       expect(await ask('DELETE', url)).toMatchObject({ status: 200 })
-      expect(await problem(ask('GET', url))).toEqual([404, 'not_found', `There is no key ${JSON.stringify(key)}.`])
+      expect(await problem(ask('GET', url))).toEqual([404, 'not_found', `there is no key ${JSON.stringify(key)}.`])
     }
     const refused = async (answer: ReturnType<typeof ask>) => (await problem(answer))[2]
     expect(await refused(ask('GET', '/v1/kv?key='))).toContain('must not be empty')
     expect(await refused(ask('GET', '/v1/kv?key=a&key=b'))).toBe('key must be a string.')
     expect(await refused(ask('GET', '/v1/kv?key=a&prefix=a'))).toContain('key reads a single key, but prefix')
-    expect(await refused(ask('DELETE', '/v1/kv'))).toBe('The parameter key is missing.')
-    expect(await refused(put('/v1/kv', '1'))).toBe('The parameter key is missing.')
+    expect(await refused(ask('DELETE', '/v1/kv'))).toBe('the parameter key is missing.')
+    expect(await refused(put('/v1/kv', '1'))).toBe('the parameter key is missing.')
   })
 
   it('return the same headers for HEAD as for GET, but no body', async () => {
@@ -344,13 +344,13 @@ describe('preconditions', () => {
         expect(await problem(given(method, 'a', tag))).toEqual([
           412,
           'precondition_failed',
-          `The key is at revision ${etag.slice(1, -1)}; nothing was changed.`,
+          `the key is at revision ${etag.slice(1, -1)}; nothing was changed.`,
         ])
       for (const tag of ['*', '"0"', etag])
         expect(await problem(given(method, 'absent', tag))).toEqual([
           412,
           'precondition_failed',
-          'The key does not exist; nothing was changed.',
+          'the key does not exist; nothing was changed.',
         ])
       expect(await problem(given(method, 'a', etag.slice(1, -1)))).toEqual([
         400,
@@ -590,9 +590,9 @@ describe('errors for requests that contain no program', () => {
 describe('query parameters', () => {
   it('are rejected if unknown, with a hint about the valid ones', async () => {
     const refused = async (answer: ReturnType<typeof ask>) => (await problem(answer))[2]
-    expect(await refused(put('/v1/kv/a?ttl=300', '1'))).toBe('This request has no parameter "ttl"; did you mean ttlMs?')
+    expect(await refused(put('/v1/kv/a?ttl=300', '1'))).toBe('this request has no parameter "ttl"; did you mean ttlMs?')
     expect(await refused(put('/v1/kv/a/b?expires=60', '1'))).toBe(
-      'This request has no parameter "expires". It accepts timeoutMs, ttlMs, owner, and raw.',
+      'this request has no parameter "expires". It accepts timeoutMs, ttlMs, owner, and raw.',
     )
     expect((await ask('GET', '/v1/kv/a')).status).toBe(404)
     expect(await refused(ask('GET', '/v1/kv?prefx=user/'))).toContain('did you mean prefix?')
@@ -634,17 +634,17 @@ describe('query parameters', () => {
 
 describe('request bodies', () => {
   it('must be valid JSON with a JSON content type', async () => {
-    const wanted = 'The body must be JSON, with the header Content-Type: application/json.'
+    const wanted = 'the body must be JSON, with the header Content-Type: application/json.'
     for (const headers of [{ 'content-type': 'text/plain' }, { 'content-type': 'nonsense' }])
       expect(await problem(run('return 1;', '{}', headers))).toEqual([415, 'invalid_argument', wanted])
     expect(await problem(put('/v1/kv/a', '1', { 'content-type': 'json' }))).toEqual([415, 'invalid_argument', wanted])
     expect((await put('/v1/kv/a', '1', { 'content-type': 'application/json; charset=utf-8' })).status).toBe(201)
     const refused = async (json: string) => (await problem(put('/v1/kv/a', json)))[2]
-    expect(await refused('{')).toContain('The body is not valid JSON')
+    expect(await refused('{')).toContain('the body is not valid JSON')
     expect(await refused('{"a": 1, "a": 2}')).toContain('twice')
     expect(await refused('null')).toContain('To delete the key, use DELETE')
-    expect(await refused('')).toContain('The body is missing')
-    expect((await problem(ask('PUT', '/v1/kv/a')))[2]).toContain('The body is missing')
+    expect(await refused('')).toContain('the body is missing')
+    expect((await problem(ask('PUT', '/v1/kv/a')))[2]).toContain('the body is missing')
   })
 
   it('must be UTF-8', async () => {
@@ -654,16 +654,16 @@ describe('request bodies', () => {
       headers: { 'content-type': 'application/json' },
       payload: Buffer.from([0x22, 0xff, 0x22]),
     })
-    expect(response.json()).toMatchObject({ status: 400, detail: 'The body is not valid UTF-8.' })
+    expect(response.json()).toMatchObject({ status: 400, detail: 'the body is not valid UTF-8.' })
   })
 
   it('must match the schema of /v1/run', async () => {
     const refused = async (json: string) => (await problem(ask('POST', '/v1/run', { json })))[2]
-    expect(await refused('{}')).toBe("The body must have required property 'program'.")
+    expect(await refused('{}')).toBe("the body must have required property 'program'.")
     expect(await refused('{"program": 1}')).toBe('program must be a string.')
     expect(await refused('{"program": "", "params": {}}')).toContain('"params"')
-    expect(await refused('[]')).toBe('The body must be an object.')
-    expect(await refused('')).toContain('The body must be an object.')
+    expect(await refused('[]')).toBe('the body must be an object.')
+    expect(await refused('')).toContain('the body must be an object.')
   })
 
   it('are limited in size, element count and nesting depth', async () => {
@@ -671,7 +671,7 @@ describe('request bodies', () => {
     expect(await refused(`[${'1,'.repeat(1_000_000)}1]`)).toEqual([
       413,
       'limit_exceeded',
-      'The body has more than 1000000 elements.',
+      'the body has more than 1000000 elements.',
     ])
     expect(await refused('['.repeat(1_000_000))).toEqual([
       413,
@@ -687,7 +687,7 @@ describe('request bodies', () => {
     expect(await problem(put('/v1/kv/a', `"${'a'.repeat(11_000_000)}"`))).toEqual([
       413,
       'limit_exceeded',
-      'The body is larger than 10 MiB.',
+      'the body is larger than 10 MiB.',
     ])
     expect(await problem(put('/v1/kv/a', `"${'a'.repeat(2_200_000)}"`))).toEqual([
       413,
@@ -702,7 +702,7 @@ describe('unknown paths and methods', () => {
     expect(await problem(ask('GET', '/v1/keys?x=1'))).toEqual([
       404,
       'invalid_argument',
-      'There is no GET /v1/keys; see /v1/openapi.json.',
+      'there is no GET /v1/keys; see /v1/openapi.json.',
     ])
     const { status, headers, text } = await ask('POST', '/v1/kv/a', { json: '1' })
     expect([status, headers.allow]).toEqual([405, 'GET, HEAD, PUT, DELETE'])

@@ -123,7 +123,7 @@ describe('a node with TLS', () => {
     for (const [why, credentials] of cases) {
       const client = open(credentials)
       for (const path of METHODS) {
-        const details = `This node refuses the connection: ${why}.`
+        const details = `this node refuses the connection: ${why}.`
         expect([path, await call(client, path)]).toMatchObject([path, { code: status.UNAUTHENTICATED, details }])
       }
       expect(refused.splice(0)).toEqual([why])
@@ -139,7 +139,7 @@ describe('a node with TLS', () => {
     const ofNodes = METHODS.filter((path) => /\.(Peer|Forward)\//.test(path))
     expect(ofNodes).toHaveLength(2)
     for (const path of ofNodes) {
-      const details = 'Nodes need a certificate.'
+      const details = 'nodes need a certificate.'
       expect([path, await call(client, path)]).toMatchObject([path, { code: status.UNAUTHENTICATED, details }])
     }
     const stranger = await others.certify('stranger', ALICE)
@@ -232,7 +232,7 @@ describe('a node with TLS', () => {
     }
     const refusal = (host: string) => ({
       code: status.PERMISSION_DENIED,
-      details: `Its certificate does not name ${host}.`,
+      details: `its certificate does not name ${host}.`,
     })
     expect(await greet(node, '127.0.0.1:9')).toMatchObject({ code: status.OK })
     expect(await greet(node, '127.0.0.2:9')).toMatchObject(refusal('127.0.0.2'))
@@ -261,7 +261,7 @@ describe('a node with TLS', () => {
     await expect(connect({ servers: address, tls: { ca: ours.ca } })).rejects.toMatchObject({
       code: 'not_allowed',
       outcome: 'none',
-      message: `${address}: This node refuses the connection: it has no certificate.`,
+      message: `${address}: this node refuses the connection: it has no certificate.`,
     })
     const pem = { ca: readFileSync(alice.ca), cert: readFileSync(alice.cert, 'utf8'), key: readFileSync(alice.key) }
     for (const tls of [alice, pem]) await (await connect({ servers: address, tls })).close()

@@ -220,7 +220,7 @@ describe(`the package installed from ${IS_SHORT ? 'this build' : 'an unbuilt clo
     const server = join(installed, 'dist/node/main.js')
     const { status, stdout } = spawnSync(process.execPath, [server, ...options], { cwd: project, encoding: 'utf8' })
     expect(status).toBe(1)
-    expect(stdout).toContain('A store in Redis needs the package @redis/client: npm install @redis/client.')
+    expect(stdout).toContain('a store in Redis needs the package @redis/client: npm install @redis/client.')
   })
 
   it('reports which package to install for a PostgreSQL store', async () => {

@@ -61,7 +61,7 @@ describe('the CommonJS build in a Jest-like sandbox', () => {
     expect(error).toBeInstanceOf(library.DecreeError)
     expect(error).toHaveProperty(
       'message',
-      expect.stringMatching(/^The data directory \/proc\/decree cannot be used: E\w+:/),
+      expect.stringMatching(/^the data directory \/proc\/decree cannot be used: E\w+:/),
     )
   })
 })

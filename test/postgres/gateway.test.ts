@@ -59,7 +59,7 @@ test('a server on PostgreSQL serves HTTP, metrics and access tokens, and has no 
   const command = async (line: string) => (await runClient(['--server-ip', address, ...line.split(' ')])).stdout
   await command('put guest ann --ttl 1h')
   expect([await command('get guest'), await command('scan g')]).toEqual(['ann', 'greeting\thello\nguest\tann\n'])
-  expect(client(address, 'handoff').said).toContain('This server keeps its data in PostgreSQL and has no members.')
+  expect(client(address, 'handoff').said).toContain('this server keeps its data in PostgreSQL and has no members.')
   expect(client(address, 'backup', join(directory, 'backup')).status).toBe(0)
   const { said } = client(address, 'token', 'add', 'ops', '--admin')
   const [token = ''] = /decree_\S+/.exec(said) ?? []

@@ -60,7 +60,7 @@ describe('connectPostgres', () => {
     for (const url of ['postgres://a:1,b:2/db', 'postgres://u:p@a,b/db', 'postgres://a/db?host=a,b']) {
       expect(await connectError(url, patient)).toMatchObject({
         code: 'invalid_argument',
-        message: 'The PostgreSQL URL must name one host: a proxy, or an address that follows the primary server.',
+        message: 'the PostgreSQL URL must name one host: a proxy, or an address that follows the primary server.',
       })
     }
     // A comma in the password or in `options` must not be mistaken for a separator between hosts.

@@ -108,7 +108,7 @@ it(
         await redis?.command('FLUSHALL')
         await waitFor('the node to exit', () => nodes.pid(victim) === undefined)
         expect(nodes.output(victim)).toContain(
-          `The data of this node was deleted from Redis at ${redis?.host}:${redis?.port}; start the node with --join to fetch its data from the other members.`,
+          `the data of this node was deleted from Redis at ${redis?.host}:${redis?.port}; start the node with --join to fetch its data from the other members.`,
         )
         nodes.start(victim)
         await waitFor('the recovery instructions', () =>
@@ -124,7 +124,7 @@ it(
         await redis?.command('DEL', 'decree:entries')
         const args = ['--my-ip', victim, '--node-ips', ...nodes.addresses, '--store', redis?.url ?? '']
         expect(await fatalErrorOf(args)).toMatch(
-          /^The data in Redis at \S+ is incomplete: .*; start the node with --join to fetch/,
+          /^the data in Redis at \S+ is incomplete: .*; start the node with --join to fetch/,
         )
         nodes.start(victim, { options: ['--join'] })
         await waitForRejoin(victim)

@@ -118,7 +118,7 @@ describe('lost data', () => {
     const store = await openRedisStore(server.url, { checkMs: 20 })
     await put(store, 1)
     await server.command('FLUSHALL')
-    expect(await rejectionMessage(put(store, 2))).toBe(`The data of this node was deleted from ${place}.`)
+    expect(await rejectionMessage(put(store, 2))).toBe(`the data of this node was deleted from ${place}.`)
     await store.close()
     expect(await revisionIn(server.url)).toBe(0)
   })
@@ -149,7 +149,7 @@ describe('lost data', () => {
     await put(store, 1)
     await server.command('HSET', 'decree:head', 'owner', 'another')
     expect(await rejectionMessage(put(store, 2))).toBe(
-      `Another node has taken over ${place}; each node needs a dedicated Redis.`,
+      `another node has taken over ${place}; each node needs a dedicated Redis.`,
     )
     await store.close()
   })
@@ -160,7 +160,7 @@ describe('lost data', () => {
     const before = String(await server.command('HGET', 'decree:head', 'position'))
     await put(store, 2)
     await server.command('HSET', 'decree:head', 'position', before)
-    const sentence = `The data in ${place} cannot be used: Redis reverted to older data while a node was using it.`
+    const sentence = `the data in ${place} cannot be used: Redis reverted to older data while a node was using it.`
     expect(await rejectionMessage(put(store, 3))).toBe(sentence)
     await store.close()
     expect(await rejectionMessage(openRedisStore(server.url))).toBe(sentence)
@@ -191,7 +191,7 @@ describe('a promoted replica', () => {
   }
 
   const sentence = () =>
-    `The data in Redis at ${replica.host}:${replica.port} cannot be used: It comes from a replica, which may lack writes that were confirmed.`
+    `the data in Redis at ${replica.host}:${replica.port} cannot be used: it comes from a replica, which may lack writes that were confirmed.`
 
   it('is rejected immediately, even if it was connected too briefly to be marked as a copy', async () => {
     const store = await openRedisStore(server.url, { checkMs: 1_000_000 })
@@ -243,7 +243,7 @@ describe('a promoted replica', () => {
       String(await server.command('INFO', 'replication')).includes('master_link_status:up'),
     )
     await server.command('REPLICAOF', 'NO', 'ONE')
-    const older = `The data in ${place} cannot be used: Redis reverted to older data while a node was using it.`
+    const older = `the data in ${place} cannot be used: Redis reverted to older data while a node was using it.`
     expect(await rejectionMessage(put(store, 3))).toBe(older)
     await store.close()
     expect(await rejectionMessage(openRedisStore(server.url))).toBe(older)
@@ -257,7 +257,7 @@ describe('a promoted replica', () => {
     await replica.command('REPLICAOF', 'NO', 'ONE')
     relay.switchTo(replica)
     expect(await rejectionMessage(put(store, 2))).toBe(
-      `The data in Redis at ${relay.url.slice('redis://'.length)} cannot be used: It comes from a replica, which may lack writes that were confirmed.`,
+      `the data in Redis at ${relay.url.slice('redis://'.length)} cannot be used: it comes from a replica, which may lack writes that were confirmed.`,
     )
     await store.close()
     await relay.close()

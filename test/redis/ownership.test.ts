@@ -50,7 +50,7 @@ async function claimsOwnershipBeforeExit({ end, isHeld }: Awaited<ReturnType<typ
     wasHeld ||= isHeld()
     await new Promise(setImmediate)
   }
-  expect(String(await ending)).toContain('Another node has taken over')
+  expect(String(await ending)).toContain('another node has taken over')
   return wasHeld
 }
 
@@ -118,7 +118,7 @@ it('a node that reconnects during a takeover loses ownership before its successo
   }
   await takeOver({ ...connection, call }, instance)
   expect(node.isHeld()).toBe(false)
-  expect(String(await node.end)).toContain('Another node has taken over')
+  expect(String(await node.end)).toContain('another node has taken over')
   connection.close()
 })
 

@@ -129,7 +129,7 @@ describe('a Redis that is unsuitable for this node', () => {
     await store.write([merge(2, { entries: { a: null } })])
     await store.close()
     await markRedisDataDamaged(url, 'It is damaged.')
-    expect(await tryOpen(url)).toBe(`The data in ${place} cannot be used: It is damaged.`)
+    expect(await tryOpen(url)).toBe(`the data in ${place} cannot be used: It is damaged.`)
     await replaceRedisData(url)
     expect(await tryOpen(url)).toBe('')
   })
@@ -185,7 +185,7 @@ describe('a Redis that is unsuitable for this node', () => {
     await store.write([merge(2, { entries: { a: 'y' } })])
     await store.close()
     expect(await server.command(...command)).toBeTruthy()
-    expect(await tryOpen(server.url)).toMatch(/^The data in Redis at \S+ is incomplete: /)
+    expect(await tryOpen(server.url)).toMatch(/^the data in Redis at \S+ is incomplete: /)
   })
 })
 

@@ -74,6 +74,6 @@ function isDone(response: Response): boolean {
   if (response.type === 'committed') return true
   if (response.type !== 'failed' || response.code === 'overloaded') return false
   // A retried revocation fails this way if an earlier attempt has already removed the token.
-  if (response.message.startsWith('There is no token')) return true
+  if (response.message.startsWith('there is no token')) return true
   throw new Failure('access', `the operator's request was rejected: ${response.message}`)
 }

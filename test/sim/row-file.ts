@@ -52,7 +52,7 @@ export class SimRowFile {
       snapshot: () => this.#snapshot(),
       commit: (changes, done) => {
         if (!this.#isBroken) return write(() => this.#apply(changes), done)
-        const reject = () => done(new StoreError('corrupt', `The data file in ${place} is damaged.`))
+        const reject = () => done(new StoreError('corrupt', `the data file in ${place} is damaged.`))
         write(() => undefined, reject)
       },
       mend: (manifest, unwritten, done) =>

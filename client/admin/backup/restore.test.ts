@@ -7,7 +7,7 @@ import { restoreBackup, retryRestoreRequest } from './restore.ts'
 
 /** Restoring this many entries takes more than one request. */
 const MANY = 1_500
-const NO_TOKEN = 'a:1: This cluster can only be used with an access token.'
+const NO_TOKEN = 'a:1: this cluster can only be used with an access token.'
 const HINT = /^.* If no token was required before, the backup has probably been restored, .* to make sure\.$/
 
 const rejection = (message: string, outcome: Outcome) => new DecreeError('not_allowed', message, { outcome })

@@ -121,7 +121,7 @@ async function backup(
   progress: Progress,
 ): Promise<CommandResult> {
   if (file === '-' && stdout.isTTY === true) {
-    throw new UsageError('A backup is binary; specify a file or redirect standard output.')
+    throw new UsageError('a backup is binary; specify a file or redirect standard output.')
   }
   const { directory, survivors, skipDamaged } = given
   // If the reader closes the pipe early, this process exits immediately. Set a failing exit status in advance, so that

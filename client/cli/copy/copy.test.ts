@@ -68,7 +68,7 @@ describe('client copy', () => {
     }
     const rejected = await runClient(['copy', from, to])
     expect(rejected).toMatchObject({ status: 1, stdout: '' })
-    expect(rejected.stderr).toMatch(/^error: The cluster has entries\./)
+    expect(rejected.stderr).toMatch(/^error: the cluster has entries\./)
   })
 
   it('resumes or undoes an interrupted copy', async () => {

@@ -106,7 +106,7 @@ async function beginProgress(
   const isInterrupted = (await db.get(key, { timeoutMs })) !== null
   if (resume && !isInterrupted) {
     const causes = 'the previous import completed, wrote nothing, or used different files or options'
-    throw new UsageError(`There is no import to continue: ${causes}. Without --resume, everything is imported.`)
+    throw new UsageError(`there is no import to continue: ${causes}. Without --resume, everything is imported.`)
   }
   if (resume || !isInterrupted) return
   notify('An earlier import of the same files was interrupted. Starting over; --resume would continue it.')

@@ -144,7 +144,7 @@ export async function createApp(
     const { headers } = request
     // Reject partial uploads, because the fragment would overwrite the whole value (RFC 9110, section 14.5).
     if (request.method === 'PUT' && headers['content-range'] !== undefined) {
-      throw invalid('The Content-Range header is not supported. Send the whole value in one request.')
+      throw invalid('the Content-Range header is not supported. Send the whole value in one request.')
     }
     const hasBody = headers['content-length'] !== undefined || headers['transfer-encoding'] !== undefined
     if (hasBody) sessions.admit(tokenOf(request), done)
@@ -207,14 +207,14 @@ function sendProblem(reply: FastifyReply, problem: Problem): FastifyReply {
 
 function notFound({ url, method }: FastifyRequest): HttpError {
   const path = url.replace(/\?.*/, '')
-  return new HttpError('invalid_argument', 404, `There is no ${method} ${path}; see /v1/openapi.json.`)
+  return new HttpError('invalid_argument', 404, `there is no ${method} ${path}; see /v1/openapi.json.`)
 }
 
 function unknownEncoding(encoding: string): HttpError {
   return new HttpError(
     'invalid_argument',
     415,
-    `The body has the encoding ${encoding}; gzip, br and deflate are supported.`,
+    `the body has the encoding ${encoding}; gzip, br and deflate are supported.`,
   )
 }
 

@@ -15,7 +15,7 @@ export function tokenOf({ headers: { authorization } }: { readonly headers: Inco
   if (authorization === undefined) return ''
   const token = /^Bearer +([\x21-\x7e]+)$/i.exec(authorization)?.[1]
   if (token !== undefined) return token
-  throw new HttpError('not_allowed', 401, 'The Authorization header must be "Bearer" followed by an access token.')
+  throw new HttpError('not_allowed', 401, 'the Authorization header must be "Bearer" followed by an access token.')
 }
 
 /** The parts of an HTTP request that are needed to call the node: its headers and its timeout. */
@@ -33,7 +33,7 @@ function idempotencyKeyOf({ headers }: TimedRequest): string | undefined {
   if (typeof header !== 'string') return undefined
   const key = header.trim().replace(/^"(.*)"$/, '$1')
   if (key !== '') return key
-  throw invalid('The Idempotency-Key header must not be empty.')
+  throw invalid('the Idempotency-Key header must not be empty.')
 }
 
 /** The program that implements an HTTP request. */

@@ -51,7 +51,7 @@ export function setUpTls(app: FastifyInstance, settings: TlsSettings, log: Servi
     const why = rejections.get(raw.socket)
     if (why === undefined) return
     const remedy = 'Use a certificate from an authority that the node accepts; see docs/operating/tls.md'
-    throw new HttpError('not_allowed', 403, `This node refuses the connection: ${why}. ${remedy}.`)
+    throw new HttpError('not_allowed', 403, `this node refuses the connection: ${why}. ${remedy}.`)
   })
   renewIdentity(server, settings, log, reject, dismiss)
 }

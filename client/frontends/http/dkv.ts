@@ -57,7 +57,7 @@ function addRoutes(app: Api, sessions: SessionPool): void {
     const program = { text: 'get $key;', parameters: { key: keyOfBytes(key) }, reads: true }
     const response = await runCall(sessions, request, reply, program)
     const value = response.value.reads[0]?.value
-    if (value === undefined) throw new HttpError('not_found', 404, 'There is no such key.')
+    if (value === undefined) throw new HttpError('not_found', 404, 'there is no such key.')
     const body = { key: key.toString('base64'), value: bytesOf(value).toString('base64') }
     return reply.type('application/json').send(JSON.stringify(body))
   }
@@ -85,7 +85,7 @@ function bytesIn(field: string, base64: unknown): Buffer {
   const [text, digits = '', padding = ''] = /^([\w+/-]*)(={0,2})$/.exec(String(base64)) ?? []
   const isWhole = padding === '' ? digits.length % 4 !== 1 : (digits.length + padding.length) % 4 === 0
   if (text === base64 && isWhole) return Buffer.from(digits, 'base64')
-  throw invalid(`The ${field} must be base64.`)
+  throw invalid(`the ${field} must be base64.`)
 }
 
 /** Converts a stored value to bytes. Strings written through other APIs become UTF-8, and other types become JSON. */

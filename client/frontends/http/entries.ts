@@ -130,7 +130,7 @@ export async function readEntry(
   const { value, version, revision } = await findEntry(sessions, key, request, reply)
   const quoted = JSON.stringify(key)
   if (value === undefined || version === undefined || revision === undefined) {
-    throw new HttpError('not_found', 404, `There is no key ${quoted}.`)
+    throw new HttpError('not_found', 404, `there is no key ${quoted}.`)
   }
   const isRaw = request.query.raw !== undefined
   // A browser may cache a `?raw` response, but must revalidate it each time.
@@ -187,8 +187,8 @@ async function writeEntry(
   const isEmptyFile = request.query.raw !== undefined && request.headers['content-length'] === '0'
   const { body: value = isEmptyFile ? '' : undefined } = request
   const ttl = ttlFor(request.query)
-  if (value === undefined) throw invalid('The body is missing. It must be the value, as JSON.')
-  if (value === null) throw invalid('The value must not be null. To delete the key, use DELETE.')
+  if (value === undefined) throw invalid('the body is missing. It must be the value, as JSON.')
+  if (value === null) throw invalid('the value must not be null. To delete the key, use DELETE.')
   const response = await (ttl === undefined
     ? runWrite(sessions, request, reply, 'put', { key, value })
     : requireTtlSupport(runWrite(sessions, request, reply, 'put with ttl', { key, value, ttl })))
@@ -328,6 +328,6 @@ function decodeWriteResult(response: ProgramResult): { readonly revision: number
 }
 
 function preconditionFailed(revision: number, effect: string): HttpError {
-  const state = revision === 0 ? 'The key does not exist' : `The key is at revision ${revision}`
+  const state = revision === 0 ? 'the key does not exist' : `the key is at revision ${revision}`
   return new HttpError('precondition_failed', 412, `${state}; ${effect}.`, { revision })
 }

@@ -47,20 +47,20 @@ export function parseBody(body: Uint8Array, valueDepth = Number.POSITIVE_INFINIT
   } catch (error) {
     checkShape(body)
     if (!(error instanceof SyntaxError)) throw error
-    throw invalid(`The body is not valid JSON: ${error.message}${advice}.`)
+    throw invalid(`the body is not valid JSON: ${error.message}${advice}.`)
   }
 }
 
 function checkShape(body: Uint8Array): void {
   const problem = shapeProblem(body)
-  if (problem !== undefined) throw new HttpError('limit_exceeded', 413, `The body ${problem}.`)
+  if (problem !== undefined) throw new HttpError('limit_exceeded', 413, `the body ${problem}.`)
 }
 
 export function decodeText(body: Uint8Array): string {
   try {
     return UTF8.decode(body)
   } catch {
-    throw invalid('The body is not valid UTF-8.')
+    throw invalid('the body is not valid UTF-8.')
   }
 }
 

@@ -45,7 +45,7 @@ export function addModuleRoutes(app: Api, sessions: SessionPool): void {
   app.get('/v1/modules/:name', { schema: reading }, async (request) => {
     const { timeoutMs } = request.query
     const module = await modulesOf(await sessions.accessOf(tokenOf(request))).get(request.params.name, { timeoutMs })
-    if (module === null) throw new HttpError('not_found', 404, 'The module is not deployed.')
+    if (module === null) throw new HttpError('not_found', 404, 'the module is not deployed.')
     return module
   })
 }

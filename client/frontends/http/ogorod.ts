@@ -64,7 +64,7 @@ export function addOgorodRoutes(app: Api, sessions: SessionPool): void {
     async (request, reply) => {
       const response = await run(request, reply, READ, {})
       const version = versionIn(response)
-      if (version === null) throw new HttpError('not_found', 404, 'There is no such key.')
+      if (version === null) throw new HttpError('not_found', 404, 'there is no such key.')
       return reply.type('application/json').send(entryJson(version, valueIn(response)))
     },
   )
@@ -99,7 +99,7 @@ export function addOgorodRoutes(app: Api, sessions: SessionPool): void {
       if (response.$case === 'committed') {
         return reply.type('application/json').send(entryJson(version, encodeValue(value, 'the value')))
       }
-      const state = version === null ? 'The key does not exist' : `The key has the version ${version}`
+      const state = version === null ? 'the key does not exist' : `the key has the version ${version}`
       const { problem } = new HttpError('precondition_failed', 409, `${state}; nothing was changed.`)
       const present = entryJson(version, valueIn(response))
       return reply
@@ -127,6 +127,6 @@ function valueIn({ value: { reads } }: ProgramResult): WireValue {
 }
 
 function storable(value: Parsed | undefined): Parsed {
-  if (value === undefined || value === null) throw invalid('The value is missing. It can be any JSON but null.')
+  if (value === undefined || value === null) throw invalid('the value is missing. It can be any JSON but null.')
   return value
 }

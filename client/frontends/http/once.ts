@@ -37,7 +37,7 @@ function explain(error: DecreeError, { text }: Program): Error {
   const { code, subject, message } = error
   if (code === 'invalid_argument' && subject === REQUEST_ID_SUBJECT) {
     const detail =
-      'Another request has used this Idempotency-Key within the last ten minutes. Each request needs a new one.'
+      'another request has used this Idempotency-Key within the last ten minutes. Each request needs a new one.'
     return new HttpError('key_reused', 422, detail)
   }
   if (code === 'timeout') {

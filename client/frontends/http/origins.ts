@@ -38,7 +38,7 @@ export function guardOrigins(app: FastifyInstance, { address, servers, origins }
     const { host = '', origin } = request.headers
     if (!isOwnHost(host)) {
       const remedy = `add --http-origin ${request.protocol}://${host} if this name belongs to the node`
-      throw new HttpError('not_allowed', 421, `This node is not known as ${host}; ${remedy}.`)
+      throw new HttpError('not_allowed', 421, `this node is not known as ${host}; ${remedy}.`)
     }
     // The console's assets are not secret, so serve them to any origin. If the operator sets up a proxy but forgets
     // `--http-origin`, the console can still load and explain the mistake.
@@ -49,7 +49,7 @@ export function guardOrigins(app: FastifyInstance, { address, servers, origins }
       throw new HttpError(
         'not_allowed',
         403,
-        `Pages from ${from} may not use this node; --http-origin allows an origin.`,
+        `pages from ${from} may not use this node; --http-origin allows an origin.`,
       )
     }
     done()

@@ -31,7 +31,7 @@ export function preconditionOf(headers: Readonly<Record<string, unknown>>): { re
     if (header === undefined) return null
     const tags = parseTags(String(header))
     if (tags !== undefined) return tags
-    const detail = `The header ${name} must be * or an ETag in double quotes, such as "17", not ${String(header)}.`
+    const detail = `the header ${name} must be * or an ETag in double quotes, such as "17", not ${String(header)}.`
     throw invalid(detail)
   }
   return { match: named('if-match'), none: named('if-none-match') }

@@ -15,7 +15,7 @@ export function checkQueries(app: FastifyInstance): void {
     // Reject invalid percent escapes. The query parser would keep them as literal text, so the request would refer to
     // the wrong key.
     if (!isDecodable(request.url.slice(at))) {
-      throw invalid('The query is not valid: a % must begin an escape such as %20, and the escapes must be UTF-8.')
+      throw invalid('the query is not valid: a % must begin an escape such as %20, and the escapes must be UTF-8.')
     }
     const schema = request.routeOptions.schema?.querystring as { readonly properties: object } | undefined
     const known = Object.keys(schema?.properties ?? {})
@@ -26,7 +26,7 @@ export function checkQueries(app: FastifyInstance): void {
 }
 
 function describeUnknownParameter(name: string, known: readonly string[]): string {
-  const fault = `This request has no parameter ${JSON.stringify(name)}`
+  const fault = `this request has no parameter ${JSON.stringify(name)}`
   if (known.length === 0) return `${fault}. It takes no parameters.`
   const meant = nearestName(name, known)
   return meant === undefined ? `${fault}. It accepts ${listText(known)}.` : `${fault}; did you mean ${meant}?`

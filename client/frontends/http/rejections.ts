@@ -3,16 +3,16 @@ import type { FastifySchemaValidationError } from 'fastify'
 import { LIMITS } from './limits.ts'
 import { HttpError, type Problem } from './problem.ts'
 
-export const JSON_REQUIRED_MESSAGE = 'The body must be JSON, with the header Content-Type: application/json.'
+export const JSON_REQUIRED_MESSAGE = 'the body must be JSON, with the header Content-Type: application/json.'
 const MiB = 1024 * 1024
 
 /** Messages for Fastify errors, by error code. */
 const MESSAGES: Readonly<Record<string, string>> = {
   FST_ERR_CTP_INVALID_MEDIA_TYPE: JSON_REQUIRED_MESSAGE,
-  FST_ERR_CTP_BODY_TOO_LARGE: `The body is larger than ${LIMITS.bodyBytesMax / MiB} MiB.`,
-  FST_CP_ERR_INVALID_CONTENT: 'The compression of the body does not match the Content-Encoding header.',
-  FST_ERR_CTP_INVALID_CONTENT_LENGTH: 'The size of the body does not match the Content-Length header.',
-  FST_ERR_BAD_URL: 'The path is not valid: a % must begin an escape such as %20, and the escapes must be UTF-8.',
+  FST_ERR_CTP_BODY_TOO_LARGE: `the body is larger than ${LIMITS.bodyBytesMax / MiB} MiB.`,
+  FST_CP_ERR_INVALID_CONTENT: 'the compression of the body does not match the Content-Encoding header.',
+  FST_ERR_CTP_INVALID_CONTENT_LENGTH: 'the size of the body does not match the Content-Length header.',
+  FST_ERR_BAD_URL: 'the path is not valid: a % must begin an escape such as %20, and the escapes must be UTF-8.',
 }
 
 /**
@@ -35,11 +35,11 @@ export function violationError([first]: readonly FastifySchemaValidationError[],
   const { keyword = '', instancePath = '', params = {}, message = 'is not valid' } = first ?? {}
   const name = instancePath.slice(1).replaceAll('/', '.')
   if (keyword === 'additionalProperties') {
-    return new Error(`The body has an unknown field ${JSON.stringify(params.additionalProperty)}.`)
+    return new Error(`the body has an unknown field ${JSON.stringify(params.additionalProperty)}.`)
   }
   if (keyword === 'required' && part === 'querystring')
-    return new Error(`The parameter ${params.missingProperty} is missing.`)
-  const subject = name === '' ? `The ${part}` : part === 'headers' ? `The header ${name}` : name
+    return new Error(`the parameter ${params.missingProperty} is missing.`)
+  const subject = name === '' ? `the ${part}` : part === 'headers' ? `the header ${name}` : name
   const rule = message.replace(/^must be (?=[io]|array)/, 'must be an ').replace(/^must be (?=[snb])/, 'must be a ')
   return new Error(`${subject} ${rule}.`)
 }
@@ -62,10 +62,10 @@ export function rejectConnection(error: Error & { readonly code?: string }, sock
 function problemOfConnection({ code }: { readonly code?: string }): Problem {
   switch (code) {
     case 'ERR_HTTP_REQUEST_TIMEOUT':
-      return new HttpError('timeout', 408, 'The request took too long to arrive.').problem
+      return new HttpError('timeout', 408, 'the request took too long to arrive.').problem
     case 'HPE_HEADER_OVERFLOW':
-      return new HttpError('limit_exceeded', 431, 'The headers are too large.').problem
+      return new HttpError('limit_exceeded', 431, 'the headers are too large.').problem
     default:
-      return new HttpError('invalid_argument', 400, 'This is not a valid HTTP request.').problem
+      return new HttpError('invalid_argument', 400, 'this is not a valid HTTP request.').problem
   }
 }

@@ -65,7 +65,7 @@ export function loadManifest(place: string, rowsOf: (table: FileTable) => Iterab
     }
   }
   if (!isNew && manifest.summary !== (summary ?? listed.summary)) {
-    throw new StoreError('corrupt', `The data file in ${place} is damaged: its rows contradict its manifest.`)
+    throw new StoreError('corrupt', `the data file in ${place} is damaged: its rows contradict its manifest.`)
   }
   if (state !== null) changes.push(sealedRow('state', STATE_KEY, state))
   return { manifest, changes, isNew }

@@ -155,7 +155,7 @@ export class CheckedTables implements Tables, Integrity {
   #findAgain(table: Table, item: Item): Uint8Array | null {
     const { key, checksum } = item
     if (checksumIn(this.#manifest.of(table), key) !== checksum) {
-      throw new StoreError('corrupt', `A snapshot of ${this.place} is damaged; try again.`)
+      throw new StoreError('corrupt', `a snapshot of ${this.place} is damaged; try again.`)
     }
     const value = matching(table, item, this.#file.get(table, key))
     if (value !== null) return value

@@ -101,8 +101,8 @@ describe('a data directory in an older format', () => {
 
   it('is rejected if there is not enough disk space for the copy', () => {
     const tables = { place: directory, bytes: () => ({ used: 2 ** 60, reusable: 0 }) }
-    expect(() => checkSpaceForCopy(tables, 'Converting the data')).toThrow(
-      /^Converting the data in \S+ needs \d+ MiB of free space, but only \d+ MiB are available; free up space there\.$/,
+    expect(() => checkSpaceForCopy(tables, 'converting the data')).toThrow(
+      /^converting the data in \S+ needs \d+ MiB of free space, but only \d+ MiB are available; free up space there\.$/,
     )
     expect(() => checkSpaceForCopy({ ...tables, bytes: () => ({ used: 1, reusable: 0 }) }, 'It')).not.toThrow()
   })

@@ -18,12 +18,12 @@ describe('damaged data', () => {
   afterEach(() => rmSync(directory, { recursive: true }))
 
   it('prevents later starts once a running node has detected it', async () => {
-    markDamaged(directory, 'The record of the entry of "a" is damaged.')
+    markDamaged(directory, 'the record of the entry of "a" is damaged.')
     for (let attempt = 0; attempt < 2; attempt += 1) {
       const opening = openLmdbStore(directory)
       await expect(opening).rejects.toMatchObject({
         code: 'corrupt',
-        message: 'The record of the entry of "a" is damaged.',
+        message: 'the record of the entry of "a" is damaged.',
       })
     }
   })

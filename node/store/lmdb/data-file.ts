@@ -49,7 +49,7 @@ function manifestOf(directory: string, pages: PageFile): LoadedManifest {
   try {
     return loadManifest(directory, (table) => pages.rows(table))
   } catch (thrown) {
-    throw unreadable(`A record in ${directory}`, thrown)
+    throw unreadable(`a record in ${directory}`, thrown)
   }
 }
 
@@ -79,7 +79,7 @@ async function mendAtStartup(directory: string, { onRewrite }: Partial<DataFileE
     } catch (thrown) {
       if (thrown instanceof StoreError && thrown.code === 'newer_format') throw thrown
       const more = thrown instanceof StoreError && thrown.code === 'corrupt' ? '' : ` ${reasonOf(thrown)}`
-      throw new StoreError('corrupt', `The data file in ${directory} ${fault}.${more}`, thrown)
+      throw new StoreError('corrupt', `the data file in ${directory} ${fault}.${more}`, thrown)
     }
   } finally {
     closeSync(descriptor)
@@ -105,7 +105,7 @@ async function rewrite(
   manifest: Manifest,
   unwritten: readonly FileChange[],
 ): Promise<void> {
-  checkSpaceForCopy({ place: directory, bytes: () => ({ used: pages.usedBytes, reusable: 0 }) }, 'Rewriting the data')
+  checkSpaceForCopy({ place: directory, bytes: () => ({ used: pages.usedBytes, reusable: 0 }) }, 'rewriting the data')
   const fill = async (copy: LmdbTables): Promise<void> => {
     const rows: FileChange[] = []
     let count = 0

@@ -201,7 +201,7 @@ describe('a store whose files are deleted while it is open', () => {
     await vi.waitFor(() => expect(onDeleted).toHaveBeenLastCalledWith(expect.any(StoreError)), 20_000)
     await other.close()
     await store.close()
-    expect(onDeleted.mock.lastCall?.[0]).toMatchObject({ message: expect.stringContaining('Another data.mdb is in') })
+    expect(onDeleted.mock.lastCall?.[0]).toMatchObject({ message: expect.stringContaining('another data.mdb is in') })
     expect(await hashOf(await openLmdbStore(directory))).not.toBe(hash)
   })
 

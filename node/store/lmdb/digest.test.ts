@@ -46,7 +46,7 @@ describe('the digest that 0.2.0 leaves at shutdown', () => {
     for (let attempt = 0; attempt < 2; attempt += 1) {
       await expect(openLmdbStore(directory)).rejects.toMatchObject({
         code: 'corrupt',
-        message: `The data file in ${directory} is damaged: it has changed since the node was stopped.`,
+        message: `the data file in ${directory} is damaged: it has changed since the node was stopped.`,
       })
     }
   })

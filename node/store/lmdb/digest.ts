@@ -33,7 +33,7 @@ export async function checkDigest(directory: string): Promise<void> {
   const digest = readFileSync(file)
   const data = join(directory, DATA_FILE)
   if (isIntact(digest) && existsSync(data) && !(await isDigestOf(data, digest))) {
-    const message = `The data file in ${directory} is damaged: it has changed since the node was stopped.`
+    const message = `the data file in ${directory} is damaged: it has changed since the node was stopped.`
     throw new StoreError('corrupt', message)
   }
   rmSync(file)

@@ -41,7 +41,7 @@ export async function openLmdbTables(
 /** Recreates a data file that was deleted while open, by writing a snapshot of the tables to the original path. */
 export async function rewriteTables(tables: LmdbTables, snapshot: LmdbSnapshot): Promise<void> {
   const { place } = tables
-  checkSpaceForCopy(tables, 'Rewriting the data')
+  checkSpaceForCopy(tables, 'rewriting the data')
   await copySnapshot(place, snapshot, null)
   installCopy(place)
 }
@@ -63,12 +63,12 @@ async function compact(tables: LmdbTables, onCompaction: OnCompaction): Promise<
 
 /** Copies the tables, converting them to the current format. Throws a StoreError `unusable` on failure. */
 async function convertTables(tables: LmdbTables, convert: Convert): Promise<void> {
-  checkSpaceForCopy(tables, 'Converting the data from version 0.1.0')
+  checkSpaceForCopy(tables, 'converting the data from version 0.1.0')
   try {
     await copyTables(tables, convert)
   } catch (thrown) {
     removeCopy(tables.place)
-    const message = `The data in ${tables.place} cannot be converted from version 0.1.0: ${reasonOf(thrown)}.`
+    const message = `the data in ${tables.place} cannot be converted from version 0.1.0: ${reasonOf(thrown)}.`
     throw new StoreError('unusable', message, thrown)
   }
 }
@@ -113,7 +113,7 @@ export async function openTables(directory: string, noSync = false): Promise<Lmd
     return new LmdbTables(directory, root, tables as Record<FileTable, StoredRows>)
   } catch (thrown) {
     await root.close()
-    throw unreadable(`The data file in ${directory}`, thrown)
+    throw unreadable(`the data file in ${directory}`, thrown)
   }
 }
 
@@ -152,7 +152,7 @@ function openRoot(openLmdb: typeof open, directory: string, noSync: boolean): Ro
     })
   } catch (thrown) {
     const isCorrupt = /MDB_(INVALID|CORRUPTED|VERSION_MISMATCH|PAGE_NOTFOUND)/.test(reasonOf(thrown))
-    const message = `The data file in ${directory} cannot be opened: ${reasonOf(thrown)}.`
+    const message = `the data file in ${directory} cannot be opened: ${reasonOf(thrown)}.`
     throw new StoreError(isCorrupt ? 'corrupt' : 'unusable', message, thrown)
   }
 }
@@ -171,12 +171,12 @@ function checkTableNames(root: Root, directory: string): void {
   if (lost.length === REQUIRED_TABLES.length) {
     throw new StoreError(
       'unusable',
-      `The data file in ${directory} is not Decree's: it holds ${names.slice(0, 3).join(', ')}.`,
+      `the data file in ${directory} is not Decree's: it holds ${names.slice(0, 3).join(', ')}.`,
     )
   }
   // Tolerate missing tables if nothing has been stored yet. The node may have crashed while first creating them.
   const isNew = !lost.includes('state') && root.openDB('state', BINARY).getCount() === 0
   if (lost.length > 0 && !isNew) {
-    throw new StoreError('corrupt', `The data file in ${directory} is damaged: it lacks the table ${lost[0]}.`)
+    throw new StoreError('corrupt', `the data file in ${directory} is damaged: it lacks the table ${lost[0]}.`)
   }
 }

@@ -14,10 +14,10 @@ export function throwIfUnopenable(directory: string): void {
     fault = inspect(join(directory, 'data.mdb'), checkMetaPages)
     inspect(join(directory, 'lock.mdb'), () => null)
   } catch (thrown) {
-    const message = `The data file in ${directory} cannot be opened: ${reasonOf(thrown)}.`
+    const message = `the data file in ${directory} cannot be opened: ${reasonOf(thrown)}.`
     throw new StoreError('unusable', message, thrown)
   }
-  if (fault !== null) throw new StoreError('corrupt', `The data file in ${directory} ${fault}.`)
+  if (fault !== null) throw new StoreError('corrupt', `the data file in ${directory} ${fault}.`)
 }
 
 /**

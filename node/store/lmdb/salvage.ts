@@ -226,7 +226,7 @@ export class Salvage {
       }
       yield* new SegmentLogPlace(files, EVENT_LOOP.soon).read(storeId, position).records()
     } catch (thrown) {
-      const error = unreadable('The write-ahead log', thrown)
+      const error = unreadable('the write-ahead log', thrown)
       if (error.code === 'newer_format') throw error
       this.warnings.add(`${error.message} ${OUTDATED}`)
     }

@@ -207,7 +207,7 @@ describe('a data directory', () => {
     await entries.put(Buffer.from('c'), Buffer.from([1, 2, 3]))
     await root.close()
     const store = await openLmdbStore(directory)
-    const message = `The record of the entry of "a" in ${directory} is damaged.`
+    const message = `the record of the entry of "a" in ${directory} is damaged.`
     expect(() => store.view.get('a')).toThrow(message)
     expect(() => [...store.view.scan('', '')]).toThrow(message)
     expect(store.view.get('b')).toBeUndefined()

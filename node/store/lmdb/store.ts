@@ -126,7 +126,7 @@ function createOpenStorage(
       isSaving = false
     }
     if (!isSaving && hasData(path) && !isDataFileInPlace()) {
-      const message = `Another ${DATA_FILE} is in ${path} now; move it away so that the node can save its own data there.`
+      const message = `another ${DATA_FILE} is in ${path} now; move it away so that the node can save its own data there.`
       throw new StoreError('unusable', message)
     }
     isSaving = true
@@ -175,7 +175,7 @@ function createOpenStorage(
       } finally {
         snapshot.release()
       }
-      if (!lock.isHeld()) throw new StoreError('unusable', `The files in ${path} were deleted again.`)
+      if (!lock.isHeld()) throw new StoreError('unusable', `the files in ${path} were deleted again.`)
     },
     isSlow: () => files.isSlow,
     measure: () => {
@@ -203,7 +203,7 @@ function hasData(path: string): boolean {
  */
 function filesMovedError(path: string): StoreError {
   const undo = `to undo that, move them back and delete the file ${DAMAGE_MARKER_FILE}`
-  return new StoreError('corrupt', `The files of the node were moved out of ${path} while it ran (${undo}).`)
+  return new StoreError('corrupt', `the files of the node were moved out of ${path} while it ran (${undo}).`)
 }
 
 function isDataFile(name: string): boolean {
@@ -232,7 +232,7 @@ function checkDirectoryContents(path: string): void {
   if (names.some(isSegmentFile)) {
     throw new StoreError(
       'corrupt',
-      `The data directory ${path} contains a write-ahead log, but ${DATA_FILE} is missing.`,
+      `the data directory ${path} contains a write-ahead log, but ${DATA_FILE} is missing.`,
     )
   }
   const foreign = names.filter((name) => !IGNORED_FILES.has(name) && !isLockFile(name) && !isSpareFile(name))
@@ -240,6 +240,6 @@ function checkDirectoryContents(path: string): void {
   const some = foreign.slice(0, 3).join(', ')
   throw new StoreError(
     'unusable',
-    `The data directory ${path} contains files that do not belong to Decree (${some}); choose an empty or a new one.`,
+    `the data directory ${path} contains files that do not belong to Decree (${some}); choose an empty or a new one.`,
   )
 }

@@ -108,7 +108,7 @@ export class LmdbTables {
       const cause = await causeOf(thrown)
       this.hasFailed ||= isDamage(cause)
       if (isDamage(cause))
-        throw new StoreError('corrupt', `The data file in ${this.place} is damaged: ${reasonOf(cause)}.`, cause)
+        throw new StoreError('corrupt', `the data file in ${this.place} is damaged: ${reasonOf(cause)}.`, cause)
       throw new Error(`${reasonOf(cause)}${diskFullHint(this.place)}`, { cause })
     }
   }
@@ -121,7 +121,7 @@ export class LmdbTables {
         reader !== undefined && this.#readers.has(reader) ? this.get(table, key, reader) : undefined,
       rows: (table, after) => {
         if (reader === undefined || !this.#readers.has(reader))
-          throw new StoreError('corrupt', `The data file in ${this.place} is damaged.`)
+          throw new StoreError('corrupt', `the data file in ${this.place} is damaged.`)
         return this.#tables[table].getRange(rangeAfter(after, reader.transaction))
       },
       release: () => {

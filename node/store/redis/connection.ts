@@ -159,7 +159,7 @@ async function load(): Promise<Library> {
     const { createClient: create, RESP_TYPES, ErrorReply } = await import('@redis/client')
     return { create, bytes: { [RESP_TYPES.BLOB_STRING]: Buffer }, ErrorReply }
   } catch (thrown) {
-    const message = 'A store in Redis needs the package @redis/client: npm install @redis/client.'
+    const message = 'a store in Redis needs the package @redis/client: npm install @redis/client.'
     throw new StoreError('unusable', message, thrown)
   }
 }

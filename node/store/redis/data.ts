@@ -64,7 +64,7 @@ function throwIfIncomplete(place: string, what: string, count: number, expected:
   if (count === expected) return
   throw new StoreError(
     'corrupt',
-    `The data in ${place} is incomplete: there are ${count} ${what} instead of ${expected}.`,
+    `the data in ${place} is incomplete: there are ${count} ${what} instead of ${expected}.`,
   )
 }
 

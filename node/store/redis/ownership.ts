@@ -20,7 +20,7 @@ const DISCONNECT_WAIT_MS_MAX = 1_000
  * takeover at its next periodic check and shuts down.
  */
 const TAKEOVER_WAIT_MS_MAX = 5_000
-const REPLICA_MESSAGE = 'It comes from a replica, which may lack writes that were confirmed.'
+const REPLICA_MESSAGE = 'it comes from a replica, which may lack writes that were confirmed.'
 const STALE_SNAPSHOT_MESSAGE =
   'Redis was started without its append-only file, and may lack writes that were confirmed.'
 
@@ -121,7 +121,7 @@ async function throwIfNotEmpty(connection: Connection, instance: Instance): Prom
   const own = Number(await connection.call('EXISTS', ...KEYS))
   const count = keyCount(instance)
   const replaced = Number(await connection.call('EXISTS', REPLACED))
-  if (own > replaced) throw new StoreError('corrupt', `The data in ${place} is incomplete: ${HEAD} is missing.`)
+  if (own > replaced) throw new StoreError('corrupt', `the data in ${place} is incomplete: ${HEAD} is missing.`)
   if (count === own) return
   const what = `${place} holds other data, ${count - own} keys`
   throw new StoreError('unusable', `${what}; each node needs an empty, dedicated Redis, not just a database number.`)
@@ -143,9 +143,9 @@ async function throwIfUnusable(connection: Connection, head: Head, { place, info
     throw new StoreError('newer_format', `${place} was written by a newer release, in format ${format}; ${known}.`)
   }
   const damage = head.get('damage')
-  if (damage !== undefined) throw new StoreError('corrupt', `The data in ${place} cannot be used: ${damage}`)
+  if (damage !== undefined) throw new StoreError('corrupt', `the data in ${place} cannot be used: ${damage}`)
   const wasPromoted = !/^0*$/.test(info.get('master_replid2') ?? '') && info.get('master_replid') !== head.get('replid')
   if (!head.has('copy') && !wasPromoted) return
   await connection.call('EVAL', MARK_DAMAGED, '0', REPLICA_MESSAGE)
-  throw new StoreError('corrupt', `The data in ${place} cannot be used: ${REPLICA_MESSAGE}`)
+  throw new StoreError('corrupt', `the data in ${place} cannot be used: ${REPLICA_MESSAGE}`)
 }

@@ -197,11 +197,11 @@ export function redisWriter(options: WriterOptions) {
 function toWriteFailure(place: string, response: string): StoreError {
   switch (response) {
     case 'gone':
-      return new StoreError('corrupt', `The data of this node was deleted from ${place}.`)
+      return new StoreError('corrupt', `the data of this node was deleted from ${place}.`)
     case 'taken':
-      return new StoreError('locked', `Another node has taken over ${place}; each node needs a dedicated Redis.`)
+      return new StoreError('locked', `another node has taken over ${place}; each node needs a dedicated Redis.`)
     default:
-      return new StoreError('corrupt', `The data in ${place} cannot be used: ${response}`)
+      return new StoreError('corrupt', `the data in ${place} cannot be used: ${response}`)
   }
 }
 

@@ -250,7 +250,7 @@ describe('a damaged log', () => {
       return texts(damaged)
     } catch (thrown) {
       expect(thrown).toBeInstanceOf(StoreError)
-      expect((thrown as StoreError).message).toMatch(/^The write-ahead log in the test [^\n]+\.$/)
+      expect((thrown as StoreError).message).toMatch(/^the write-ahead log in the test [^\n]+\.$/)
       return null
     }
   }

@@ -234,7 +234,7 @@ export class SegmentReading implements LogReading {
       const formats = `in format ${head.format}; this node reads formats up to ${LOG_FORMAT}`
       throw new StoreError(
         'newer_format',
-        `The write-ahead log in ${files.place} was written by a newer release, ${formats}.`,
+        `the write-ahead log in ${files.place} was written by a newer release, ${formats}.`,
       )
     }
     if (Buffer.compare(head.storeId, storeId) !== 0) this.#throwCorrupt(`holds a segment of another store, ${segment}`)
@@ -244,7 +244,7 @@ export class SegmentReading implements LogReading {
   }
 
   #throwCorrupt(how: string): never {
-    throw new StoreError('corrupt', `The write-ahead log in ${this.#context.files.place} ${how}.`)
+    throw new StoreError('corrupt', `the write-ahead log in ${this.#context.files.place} ${how}.`)
   }
 }
 
