@@ -7,14 +7,20 @@ import { withCluster } from '../support/cluster.ts'
 import { CLIENT, killAndWait } from '../support/commands.ts'
 import { Random } from '../support/random.ts'
 import { rounds } from '../support/rounds.ts'
-import { leaderOf } from '../support/status.ts'
+import { leaderOf, statusOf } from '../support/status.ts'
 import { waitFor } from '../support/wait.ts'
 
 const KEYS = rounds(1_000_000, 15_000)
 const KILLS = rounds(20, 2)
+const LAG_SLOTS_MAX = 8
 const PATIENT = { timeoutMs: 60_000 }
 const TIMEOUT_MS = rounds(1_200_000, 120_000)
 const keyOf = (n: number): string => `sub/${1_000_000 + n}`
+
+async function areCaughtUp(addresses: readonly string[]): Promise<boolean> {
+  const all = await Promise.allSettled(addresses.map((address) => statusOf(address, false)))
+  return all.every((one) => one.status === 'fulfilled' && one.value.applied - one.value.complete <= LAG_SLOTS_MAX)
+}
 
 it(
   'a migration changes each key once while applications write, two copies run, and copies and nodes are killed',
@@ -51,8 +57,11 @@ it(
           expect(await migrated()).toBeLessThan(KEYS)
           const leader = await leaderOf(cluster.addresses)
           copies[0]?.kill('SIGCONT')
-          await cluster.kill(leader)
-          cluster.start(leader)
+          // A restarted node counts as failed until it has caught up, and the cluster tolerates only one failure.
+          if (kill === 0 || (await areCaughtUp(cluster.addresses))) {
+            await cluster.kill(leader)
+            cluster.start(leader)
+          }
           copies.push(start())
         }
         await waitFor('both copies', () => copies.every(({ exitCode }) => exitCode !== null), TIMEOUT_MS)
