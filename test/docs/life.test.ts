@@ -88,7 +88,8 @@ async function runShell(command: string): Promise<string> {
   return stdout.trim()
 }
 
-it.each(IS_SHORT ? RELEASED.filter((version) => version !== '78228cdf') : RELEASED)(
+// Short runs leave the later releases to test/cluster/upgrade.test.ts.
+it.each(IS_SHORT ? (['0.1.0', '0.2.0-dev'] as const) : RELEASED)(
   'a cluster on release %s keeps serving during a rolling upgrade',
   async (version) => {
     const command = documentedCommand('docs/start.md', 'npm run server -- --my-ip 127.0.0.2')

@@ -1,5 +1,5 @@
-import { readFileSync, symlinkSync, writeFileSync } from 'node:fs'
-import { join } from 'node:path'
+import { mkdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs'
+import { dirname, join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { brotliDecompressSync } from 'node:zlib'
 
@@ -8,12 +8,29 @@ const ROOT = fileURLToPath(new URL('../..', import.meta.url))
 /** The released versions from which upgrades are supported. */
 export const RELEASED = ['0.1.0', '0.2.0-dev', '78228cdf', '0.2.0'] as const
 
+type Release = (typeof RELEASED)[number]
+
+/** Where the releases that have an etcd port look for the script of its thread. */
+const ETCD_THREADS: Partial<Record<Release, string>> = {
+  '78228cdf': 'client/etcd/thread.js',
+  '0.2.0': 'client/frontends/etcd/thread.js',
+}
+
 /** Unpacks a released version of the server (see pack.mjs) into an empty directory. Returns the script to run. */
-export function unpackServer(version: (typeof RELEASED)[number], directory: string): string {
-  const script = join(directory, 'server.mjs')
-  writeFileSync(script, brotliDecompressSync(readFileSync(new URL(`${version}.mjs.br`, import.meta.url))))
-  // The server looks for `node_modules` and `proto` in the script's directory and its ancestors, so create symlinks
-  // next to the script.
+export function unpackServer(version: Release, directory: string): string {
+  const script = join(directory, 'node/server/server.mjs')
+  unpack(version, script)
+  const thread = ETCD_THREADS[version]
+  if (thread !== undefined) {
+    unpack(`${version}-etcd`, join(directory, thread))
+    writeFileSync(join(directory, 'client/package.json'), '{ "type": "module" }')
+  }
+  // The server looks for `node_modules` and `proto` in the ancestors of the script's directory.
   for (const name of ['node_modules', 'proto']) symlinkSync(join(ROOT, name), join(directory, name))
   return script
+}
+
+function unpack(name: string, path: string): void {
+  mkdirSync(dirname(path), { recursive: true })
+  writeFileSync(path, brotliDecompressSync(readFileSync(new URL(`${name}.mjs.br`, import.meta.url))))
 }

@@ -32,6 +32,8 @@ export interface StartOptions {
   readonly options?: readonly string[]
   /** The address of the node whose data directory should be used. By default, each node uses its own directory. */
   readonly dataOf?: string
+  /** The server script to run. Defaults to the current build. */
+  readonly server?: string
 }
 
 /** Manages the processes of a system under test. Each process has an address and a temporary directory. */
@@ -159,12 +161,15 @@ export class ProcessCluster extends Processes {
     return cluster
   }
 
-  start(address: string, { nodeIps = this.addresses, options: more = [], dataOf = address }: StartOptions = {}): void {
+  start(
+    address: string,
+    { nodeIps = this.addresses, options: more = [], dataOf = address, server = SERVER }: StartOptions = {},
+  ): void {
     const { prefix, options, store } = this.#launch(address)
     const members = store?.startsWith('postgres:') ? [] : ['--node-ips', ...nodeIps]
     const data = store === undefined ? ['--data-dir', this.dataDirectory(dataOf)] : ['--store', store]
     const own = ['--my-ip', address, ...members, ...data, '--exit-with-stdin']
-    this.run(address, [...prefix, process.execPath, SERVER, ...own, ...options, ...more])
+    this.run(address, [...prefix, process.execPath, server, ...own, ...options, ...more])
   }
 
   /** Deletes the data directory of a stopped node. */

@@ -1,0 +1,225 @@
+import { expect, it } from 'vitest'
+import { administer } from '../../client/admin.ts'
+import { connect, type Database } from '../../client/index.ts'
+import { freeAddresses } from '../../proto/testing/addresses.ts'
+import { hostOf } from '../../proto/transport/address.ts'
+import { unpackServer } from '../released/released.ts'
+import { ProcessCluster } from '../support/cluster.ts'
+import { leaderOf } from '../support/status.ts'
+import { waitFor } from '../support/wait.ts'
+
+const LONG_TIMEOUT = { timeoutMs: 30_000 }
+/** A TTL that outlasts the test. */
+const TTL_MS = 600_000
+
+type Admin = ReturnType<typeof administer>
+
+/** A feature whose state was created by the old release. */
+interface Feature {
+  /** Checks the state and uses the feature. Called at every stage of the upgrade. */
+  use(): Promise<void>
+  /** Checks that the upgraded cluster can also remove or replace the state. */
+  finish(): Promise<void>
+}
+
+const etcdAddressOf = (node: string) => `${hostOf(node)}:2379`
+
+async function evaluate(db: Database, text: string, parameters = {}): Promise<unknown> {
+  return (await db.run(text, parameters, LONG_TIMEOUT)).value
+}
+
+async function restrictedToken(admin: Admin, servers: readonly string[]): Promise<Feature> {
+  const { secret: token } = await admin.tokens.add({ name: 'reader', read: ['public/'] })
+  const runAsReader = async (text: string) => {
+    await using db = await connect({ servers, token, ...LONG_TIMEOUT })
+    return await evaluate(db, text)
+  }
+  return {
+    async use() {
+      expect(await runAsReader('return exists "public/k";')).toBe(false)
+      for (const text of ['get "private/k";', 'put "public/k" 1;'])
+        await expect(runAsReader(text)).rejects.toMatchObject({ code: 'not_allowed' })
+    },
+    async finish() {
+      await admin.tokens.revoke('reader')
+      await expect(runAsReader('get "public/k";')).rejects.toMatchObject({ code: 'not_allowed' })
+    },
+  }
+}
+
+async function expiringKey(db: Database): Promise<Feature> {
+  const expiresMs = await evaluate(db, `put "app/lasting" 1 ttl ${TTL_MS}; return expires "app/lasting";`)
+  expect(expiresMs).toBeGreaterThan(Date.now())
+  const expire = async (key: string) => {
+    await evaluate(db, 'put $key 1 ttl 20ms;', { key })
+    await waitFor(`${key} to expire`, async () => !(await db.has(key)))
+  }
+  return {
+    async use() {
+      await expire('app/brief')
+      expect(await evaluate(db, 'return expires "app/lasting";')).toBe(expiresMs)
+    },
+    finish: () => expire('app/lasting'),
+  }
+}
+
+async function owner(db: Database): Promise<Feature> {
+  await evaluate(db, `put "app/owner" 1 ttl ${TTL_MS};`)
+  const countOwned = () => evaluate(db, 'return len(scan "app/owned/");')
+  let owned = 0
+  return {
+    async use() {
+      expect(await db.touch('app/owner', TTL_MS, LONG_TIMEOUT)).toBe(true)
+      await evaluate(db, 'put $key 1 ttl "app/owner";', { key: `app/owned/${owned++}` })
+      expect(await countOwned()).toBe(owned)
+    },
+    async finish() {
+      await db.touch('app/owner', 1, LONG_TIMEOUT)
+      await waitFor('the keys to expire with their owner', async () => (await countOwned()) === 0)
+    },
+  }
+}
+
+/** Uses every node's etcd port, because each release translates etcd requests into different programs. */
+async function etcdLease(db: Database, nodes: readonly string[], token: string): Promise<Feature> {
+  const post = async (node: string, path: string, request: object) => {
+    const response = await fetch(`http://${etcdAddressOf(node)}/v3/${path}`, {
+      method: 'POST',
+      headers: { authorization: token, connection: 'close' },
+      body: JSON.stringify(request),
+    })
+    const body = await response.text()
+    expect(response.status, `${path} on ${node}: ${body}`).toBe(200)
+    return JSON.parse(body)
+  }
+  const TTL = String(TTL_MS / 1_000)
+  const { ID } = await post(nodes[0]!, 'lease/grant', { TTL })
+  const keys = new Set<string>()
+  const countLeased = () => evaluate(db, 'return len(scan "app/leased/");')
+  return {
+    async use() {
+      for (const node of nodes) {
+        const key = btoa(`app/leased/${keys.size}`)
+        keys.add(key)
+        await post(node, 'kv/put', { key, lease: ID })
+        const { kvs } = await post(node, 'kv/range', { key: btoa('app/leased/'), range_end: btoa('app/leased0') })
+        expect(kvs).toMatchObject(Array(keys.size).fill({ lease: ID }))
+        expect(await post(node, 'lease/keepalive', { ID })).toMatchObject({ result: { ID, TTL } })
+        expect(new Set((await post(node, 'lease/timetolive', { ID, keys: true })).keys)).toEqual(keys)
+      }
+    },
+    async finish() {
+      expect(await countLeased()).toBe(keys.size)
+      await post(nodes[0]!, 'lease/revoke', { ID })
+      expect(await countLeased()).toBe(0)
+    },
+  }
+}
+
+async function storedModule(admin: Admin, servers: readonly string[]): Promise<Feature> {
+  const counter = (step: number) =>
+    `module counter; export program next(): int { put "n" (get "n" ?? 0) + ${step}; return get "n"; }`
+  const { hash } = await admin.modules.deploy(counter(1))
+  const { secret: token } = await admin.tokens.add({ name: 'caller', call: ['counter.next'] })
+  const next = async () => {
+    await using db = await connect({ servers, token, ...LONG_TIMEOUT })
+    return (await db.call('counter.next', {}, LONG_TIMEOUT)).value
+  }
+  let calls = 0
+  return {
+    async use() {
+      expect(await next()).toBe(++calls)
+    },
+    async finish() {
+      await admin.modules.deploy(counter(100), { ifHash: hash })
+      expect(await next()).toBe(calls + 100)
+    },
+  }
+}
+
+/** Writes new keys during and after `step`, and waits until the watch has reported them. */
+type WhileWriting = (step: Promise<unknown>) => Promise<void>
+
+/** Keeps one watch open while `act` runs, and checks that it reports each written key exactly once. */
+async function withWatch(db: Database, act: (whileWriting: WhileWriting) => Promise<void>) {
+  const { revision } = await db.put('app/count', 0, LONG_TIMEOUT)
+  const append = 'n = get "app/count"; put "app/count" n + 1; put ("app/log/" + str(n)) n; return n;'
+  let [written, reported] = [0, 0]
+  const whileWriting: WhileWriting = async (step) => {
+    let end = Number.POSITIVE_INFINITY
+    const write = async () => {
+      for (; written < end; written += 1) expect(await evaluate(db, append)).toBe(written)
+    }
+    await Promise.all([write(), step.finally(() => (end = written + 5))])
+    await waitFor('the watch to report all writes', () => reported === written)
+  }
+  const watch = async () => {
+    for await (const { changes } of db.watch('app/log/', { after: revision })) {
+      // A merged batch is not ordered by revision.
+      for (const { key, value } of changes.toSorted((a, b) => Number(a.revision - b.revision))) {
+        expect(value).toBe(reported)
+        if (key === 'app/log/last') return
+        reported += 1
+      }
+    }
+  }
+  await Promise.all([watch(), act(whileWriting).then(() => db.put('app/log/last', written, LONG_TIMEOUT))])
+}
+
+it.each(['78228cdf', '0.2.0'] as const)(
+  'the features of release %s keep working during a rolling upgrade',
+  async (version) => {
+    const servers = await freeAddresses(3)
+    await using cluster = new ProcessCluster(servers, (node) => ({
+      prefix: [],
+      options: ['--rotate', 'off', '--suspect', '1s', '--etcd', etcdAddressOf(node)],
+    }))
+    const start = async (node: string, options = {}) => {
+      const { length } = cluster.output(node)
+      cluster.start(node, options)
+      const isServing = () => cluster.output(node).includes(`http://${etcdAddressOf(node)}`, length)
+      await Promise.race([cluster.died, waitFor(`the etcd port of ${node}`, isServing)])
+    }
+    const server = unpackServer(version, cluster.directory)
+    await Promise.all(servers.map((node) => start(node, { server })))
+    await leaderOf(servers)
+
+    const { secret } = await administer(servers).tokens.add({ name: 'ops', admin: true })
+    const admin = administer({ servers, token: secret })
+    // While 78228cdf leads, a token needs access to the keys that store leases.
+    const prefixes = version === '78228cdf' ? ['app/', 'etcd/lease/'] : ['app/']
+    const { secret: token } = await admin.tokens.add({ name: 'app', read: prefixes, write: prefixes })
+    await using db = await connect({ servers, token, ...LONG_TIMEOUT })
+    const features = [
+      await restrictedToken(admin, servers),
+      await expiringKey(db),
+      await owner(db),
+      await etcdLease(db, servers, token),
+      ...(version === '78228cdf' ? [] : [await storedModule(admin, servers)]),
+    ]
+
+    await withWatch(db, async (whileWriting) => {
+      const useWithLeader = async (node: string) => {
+        await whileWriting(waitFor(`${node} to lead`, () => admin.handOff({ to: node })))
+        await Promise.all(features.map((feature) => feature.use()))
+      }
+      await useWithLeader(servers[0]!)
+      for (const [index, node] of servers.entries()) {
+        await waitFor(`${node} to be ready to stop`, async () => (await admin.readyToStop(node)).ready)
+        await whileWriting(cluster.kill(node, 'SIGTERM').then((status) => expect(status).toBe(0)))
+        await start(node)
+        // First the upgraded node leads, and then a node that still runs the old release.
+        for (const leader of servers.slice(index, index + 2)) await useWithLeader(leader)
+      }
+    })
+
+    for (const feature of features) await feature.finish()
+    await waitFor('all nodes to have the same data', async () => {
+      const { nodes } = await admin.status({ hash: true })
+      const hashes = nodes.flatMap((node) => (node.reached && node.state !== null ? [node.state.hash] : []))
+      return hashes.length === servers.length && new Set(hashes).size === 1
+    })
+    expect(cluster.strays).toEqual([])
+  },
+  180_000,
+)
