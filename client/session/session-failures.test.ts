@@ -173,13 +173,17 @@ describe('broken streams', () => {
     expect(farther.programs.length).toBeLessThanOrEqual(late)
   })
 
-  test('a call to a silent server is also sent to another server, and the first final response wins', async () => {
+  test('a call to a silent server is also sent to another server after 100 ms, and the first final response wins', async () => {
+    vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout', 'performance'] })
     const second = await serve()
     const first = await serve(programs(() => {}))
     const db = await join(first, second)
-    const before = performance.now()
-    await db.run('put "a" 1;')
-    expect(performance.now() - before).toBeLessThan(4_500)
+    const call = db.run('put "a" 1;')
+    while (first.programs.length === 0) await nextTurn()
+    await vi.advanceTimersByTimeAsync(150)
+    expect(await call).toMatchObject({ status: 'committed' })
+    // Each copy carries its remaining timeout, which shows when the client sent it.
+    expect(first.programs[0]!.timeoutMs - second.programs[0]!.timeoutMs).toBe(100)
     expect(second.programs.map(({ number }) => number)).toEqual(first.programs.map(({ number }) => number))
   })
 })
@@ -237,11 +241,16 @@ describe('deadlines', () => {
   })
 
   test('a request carries its remaining timeout', async () => {
-    const server = await serve()
-    await (await join(server)).run('', {}, { timeoutMs: 10_000 })
-    const sentTimeoutMs = server.programs[0]?.timeoutMs ?? 0
-    expect(sentTimeoutMs).toBeGreaterThan(5_000)
-    expect(sentTimeoutMs).toBeLessThanOrEqual(10_000)
+    vi.useFakeTimers({ toFake: ['performance'] })
+    const leader = await serve()
+    const slow = await serve(
+      programs(({ reply }) => {
+        vi.advanceTimersByTime(3_000)
+        reply(redirect(leader.address))
+      }),
+    )
+    await (await join(slow)).run('', {}, { timeoutMs: 10_000 })
+    expect([slow.programs[0]?.timeoutMs, leader.programs[0]?.timeoutMs]).toEqual([10_000, 7_000])
   })
 
   test('a signal cancels a call, even if it fired before the call started', async () => {
