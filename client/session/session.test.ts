@@ -1,5 +1,6 @@
+import { setImmediate as nextTurn } from 'node:timers/promises'
 import { status } from '@grpc/grpc-js'
-import { afterEach, describe, expect, test, vi } from 'vitest'
+import { afterEach, describe, expect, onTestFinished, test, vi } from 'vitest'
 import { freeAddress } from '../../proto/testing/addresses.ts'
 import { connect } from '../connect.ts'
 import { program } from '../program/program.ts'
@@ -165,15 +166,21 @@ describe('frames', () => {
   })
 
   test('at most 4,096 requests are in flight', async () => {
+    // Stop the clock, so that no call times out on a slow machine.
+    vi.useFakeTimers({ toFake: ['performance'] })
+    onTestFinished(() => void vi.useRealTimers())
     const held: (() => void)[] = []
     const server = await serve(programs(({ reply }) => void held.push(() => reply(committed({})))))
     const db = await join(server)
-    const calls = Array.from({ length: 5_000 }, () => db.run('', {}, { timeoutMs: 60_000 }))
-    await vi.waitFor(() => expect(held).toHaveLength(4_096), { timeout: 20_000 })
-    for (const respond of held.splice(0)) respond()
-    await vi.waitFor(() => expect(held).toHaveLength(904), { timeout: 20_000 })
-    for (const respond of held.splice(0)) respond()
-    expect(await Promise.all(calls)).toHaveLength(5_000)
+    const calls = Promise.allSettled(Array.from({ length: 4_100 }, () => db.run('')))
+    // Each response makes room for one request. Any excess requests would arrive in the same frame.
+    for (let responses = 0; responses <= 4; responses += 1) {
+      if (responses > 0) held.shift()!()
+      while (held.length < 4_096) await nextTurn()
+      expect(held.length).toBe(4_096)
+    }
+    await db.close()
+    expect((await calls).filter((call) => call.status === 'fulfilled')).toHaveLength(4)
   })
 
   test('the client rejects a request that is too large to send', async () => {
