@@ -1,10 +1,12 @@
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
+import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, it } from 'vitest'
 import { freeAddresses } from '../../proto/testing/addresses.ts'
 import { ProcessCluster } from '../support/cluster.ts'
 import { killAndWait, runCommand, SERVER } from '../support/commands.ts'
+import { statusOf } from '../support/status.ts'
 import { waitFor } from '../support/wait.ts'
 
 /**
@@ -40,11 +42,19 @@ it('a node notifies systemd once it can serve, and prefixes each log line with i
     const [first = '', second = ''] = cluster.addresses
     cluster.start(first)
     await waitFor('the first node', () => cluster.output(first).includes('listening'))
-    expect(received).toBe('bound\n')
+    expect((await statusOf(first, false)).role).toBe('forming')
+    // A node that notifies too early has started `systemd-notify` by now. Wait for any such child process to exit, and
+    // then send a marker, which arrives after the child's message.
+    const children = `/proc/${cluster.pid(first)}/task/${cluster.pid(first)}/children`
+    await waitFor('the child processes to exit', () => readFileSync(children, 'utf8') === '')
+    await runCommand(['env', `NOTIFY_SOCKET=${socket}`, 'systemd-notify', '--status=marker'])
+    await waitFor('the marker', () => received.includes('STATUS=marker'))
+    expect(received).not.toContain('READY=1')
     cluster.start(second)
     await waitFor('both messages', () => received.match(/^READY=1$/gm)?.length === 2)
     const lines = cluster.output(first).trimEnd().split('\n')
-    expect(lines.filter((line) => !/^<6>\[.* INFO: /.test(line))).toEqual([])
+    // A node warns if its peer is slow to start.
+    expect(lines.filter((line) => !/^(<6>\[.* INFO|<4>\[.* WARN): /.test(line))).toEqual([])
   } finally {
     await killAndWait(systemd)
     await cluster.stop()
