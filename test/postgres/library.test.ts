@@ -5,7 +5,8 @@ import { createThrottledRequest } from '../../client/admin/prefix/programs.ts'
 import { writeOwned } from '../../client/admin/prefix/writes.ts'
 import { connectSession } from '../../client/connect.ts'
 import { openOwned } from '../../client/in-process/channel.ts'
-import type { Database, Transaction } from '../../client/index.ts'
+import { type Database, DecreeError, type Lock, type Transaction } from '../../client/index.ts'
+import { startCluster } from '../../client/local.ts'
 import { connectPostgres, type PostgresOptions } from '../../client/postgres.ts'
 import { dialEngine } from '../../client/postgres-engine.ts'
 import { programOf } from '../../client/program/requests.ts'
@@ -15,6 +16,8 @@ import { type Engine, REVISIONS_PER_TRANSACTION, statementsFor } from '../../nod
 import { BackupPiece, type RestoreRequest } from '../../proto/gen/decree/v1/store.ts'
 import { PostgresServer } from '../support/postgres-server.ts'
 import { waitFor } from '../support/wait.ts'
+
+const LONG_TIMEOUT = { timeoutMs: 30_000 }
 
 let server: PostgresServer
 let schemas = 0
@@ -49,20 +52,47 @@ describe('a store in PostgreSQL', () => {
   })
 
   test('returns the same results as a cluster', async () => {
-    const [db] = await connections(1)
-    const put = await db!.put('a', { list: [1, 2.5, null], bytes: new Uint8Array([0, 255]), big: 2n ** 62n })
-    expect(await db!.get('a')).toEqual({ list: [1, 2.5, null], bytes: new Uint8Array([0, 255]), big: 2n ** 62n })
-    expect(await db!.run('return [exists "a", version "a", revision "a" == $r];', { r: put.revision })).toMatchObject({
-      status: 'committed',
-      value: [true, 0, true],
+    const value = { list: [1, 2.5, null], bytes: new Uint8Array([0, 255]), big: 2n ** 62n }
+    const resultsOn = async (db: Database) => {
+      const { revision } = await db.put('a', value, LONG_TIMEOUT)
+      // Each engine has its own way of numbering revisions and requests.
+      const run = (text: string, parameters = {}) =>
+        db.run(text, parameters, LONG_TIMEOUT).then(
+          (result) => ({ ...result, revision: undefined }),
+          (thrown: unknown) => {
+            const { code, message, outcome, position, retryable } = DecreeError.from(thrown)
+            return { code, message, outcome, position, retryable }
+          },
+        )
+      return {
+        get: await db.get('a'),
+        created: await run('return [exists "a", version "a", revision "a" == $revision];', { revision }),
+        aborted: await run('put "a" 1; abort "no";'),
+        failed: await run('put "a" 1; put "b" 1 / 0;'),
+        invalid: await run('get ;'),
+        overwritten: await run('get "a"; get "none"; put "a" 2;'),
+        version: await run('return version "a";'),
+        change: await db.change('n', (n) => Number(n ?? 0) + 1),
+        getMany: [...(await db.getMany(['n', 'none']))],
+        scan: await run('return scan "" reverse;'),
+        touch: [await db.touch('n', 60_000), await db.touch('none', 60_000)],
+        delete: [await db.has('n'), (await db.delete('n')).existed, await db.has('n')],
+      }
+    }
+    await using cluster = await startCluster(LONG_TIMEOUT)
+    const expected = await resultsOn(await cluster.connect())
+    expect(expected).toMatchObject({
+      get: value,
+      created: { value: [true, 0, true] },
+      aborted: { status: 'aborted', value: 'no' },
+      failed: { code: 'division_by_zero' },
+      invalid: { code: 'syntax_error' },
+      overwritten: { status: 'committed' },
+      version: { value: 1 },
+      scan: { status: 'committed' },
     })
-    expect(await db!.run('abort "no"; put "a" 1;')).toMatchObject({ status: 'aborted', value: 'no' })
-    await expect(db!.run('put "a" 1 / 0;')).rejects.toMatchObject({ code: 'division_by_zero', outcome: 'none' })
-    await expect(db!.run('put "a" ;')).rejects.toMatchObject({ code: 'syntax_error' })
-    expect(await db!.change('n', (n) => Number(n ?? 0) + 1)).toBe(1)
-    expect([...(await db!.getMany(['n', 'none']))]).toEqual([['n', 1]])
-    expect([await db!.touch('n', 60_000), await db!.touch('none', 60_000)]).toEqual([true, false])
-    expect([await db!.has('n'), (await db!.delete('n')).existed, await db!.has('n')]).toEqual([true, true, false])
+    const [db] = await connections(1)
+    expect(await resultsOn(db!)).toEqual(expected)
   })
 
   test('loads, scans and rewrites the most deeply nested values', async () => {
@@ -132,16 +162,33 @@ describe('a store in PostgreSQL', () => {
 
   test('expires keys', async () => {
     const [db, other] = await connections(2)
-    await db!.run('put "k" 1 ttl 300;')
+    await db!.run('put "k" 1 ttl 600000;')
     expect(await other!.get('k')).toBe(1)
-    const changes = other!.watch('k')[Symbol.asyncIterator]()
-    const { value } = await changes.next()
-    expect(value.changes).toMatchObject([{ key: 'k', value: null }])
+    for await (const { changes, reset } of other!.watch('k', { after: 0n })) {
+      // Shorten the TTL only after the watch has started.
+      if (reset) await db!.touch('k', 50)
+      if (changes[0]?.value === null) break
+    }
     expect(await db!.get('k')).toBe(null)
     expect((await db!.run('put "k" 2; return version "k";')).value).toBe(0)
   })
 
   test('notifies watches of every change, whichever connection made it', async () => {
+    const [db, other] = await connections(2)
+    await db!.put('first', 0)
+    const batches = other!.watch('', { after: 0n })[Symbol.asyncIterator]()
+    expect((await batches.next()).value).toMatchObject({ reset: true, changes: [{ key: 'first' }] })
+    // A watch may merge concurrent transactions, so wait for each change before making the next one.
+    for (const writer of [db!, other!]) {
+      for (const value of [1, 2, 2, null]) {
+        const { revision } = await (value === null ? writer.delete('k') : writer.put('k', value))
+        expect((await batches.next()).value).toMatchObject({ reset: false, changes: [{ key: 'k', value, revision }] })
+      }
+    }
+    await batches.return?.()
+  })
+
+  test('brings a watch up to date if keys change while it lists several pages of entries', async () => {
     const [db, other] = await connections(2)
     await db!.load(Array.from({ length: 2_500 }, (_, n) => [`old ${n}`, n]))
     const state = new Map<string, unknown>()
@@ -258,14 +305,24 @@ describe('a store in PostgreSQL', () => {
     })
   })
 
-  test('supports locks and elections', async () => {
+  test.each<[string, (db: Database) => Promise<Lock>]>([
+    ['a lock', (db) => db.lock('l')],
+    ['an election', (db) => db.elect('e', 'me')],
+  ])('makes the second caller of %s wait until the first releases it', async (_, acquire) => {
     const [db, other] = await connections(2)
-    const first = await db!.lock('l')
-    const waiting = other!.lock('l')
+    const first = await acquire(db!)
+    const waiting = acquire(other!).then(({ token }) => ({ token, wasReleased: first.signal.aborted }))
+    await waitFor('the second caller to queue', async () => (await other!.run('return len(scan "lock/");')).value === 2)
+    // A caller that does not wait needs at most one more write, which finishes before these do.
+    for (const n of [1, 2]) await other!.put('k', n)
     await first.release()
     const second = await waiting
+    expect(second.wasReleased).toBe(true)
     expect(second.token).toBeGreaterThan(first.token)
-    await second.release()
+  })
+
+  test('announces the winner of an election to other connections', async () => {
+    const [db, other] = await connections(2)
     await using _ = await db!.elect('e', 'me')
     for await (const leader of other!.leader('e')) {
       if (leader === null) continue
