@@ -1,5 +1,5 @@
 import { beforeAll, describe, expect, test } from 'vitest'
-import { compile, LanguageError, limits, ProgramCache, parseShape, type Value } from './index.ts'
+import { compile, LanguageError, limits, ProgramCache, parseShape, type Value, valueBytes } from './index.ts'
 import { leastCpuMs } from './testing/cpu-time.ts'
 import { errorOf } from './testing/errors.ts'
 import { Memory } from './testing/memory.ts'
@@ -343,7 +343,18 @@ describe('the limits', () => {
     expect(new Memory().run('for k, v in $rows { put k v; }', { rows }).writes.size).toBe(3_900)
   })
 
-  test('allow reading or replacing three maximum-size values', () => {
+  test('allow reading or replacing one maximum-size value, but not two', () => {
+    const store = new Memory()
+    const largest = 'x'.repeat(limits.valueBytesMax - valueBytes(''))
+    expect(limitOf(() => store.run('put "a" $v;', { v: `${largest}x` }))).toBe('valueBytesMax')
+    for (const key of ['a', 'b']) store.run('put $key $largest;', { key, largest })
+    const { reads, writes } = store.run('get "a"; put "a" $largest;', { largest })
+    expect([reads.size, writes.size]).toEqual([1, 1])
+    expect(limitOf(() => store.run('get "a"; get "b";'))).toBe('resultBytesMax')
+    expect(limitOf(() => store.run('put "a" $largest; put "b" $largest;', { largest }))).toBe('patchBytesMax')
+  })
+
+  test('allow reading or replacing three values of 1 MB', () => {
     const store = stores.large()
     expect(store.run('get "k1"; get "k2"; get "k3";').reads.size).toBe(3)
     const { writes } = store.run('put "k1" $large; put "k2" $large; put "k3" $large;', { large })
