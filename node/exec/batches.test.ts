@@ -1,10 +1,8 @@
 import { expect, test } from 'vitest'
-import { limits } from '../../lang/index.ts'
-import { Layer, Layers, resultBytes } from './layers.ts'
+import { limits, type Value } from '../../lang/index.ts'
+import { decodePatch } from '../store/index.ts'
 import { DEFAULT_EXECUTOR_OPTIONS } from './options.ts'
-import { entryBytes } from './size.ts'
 import { LoneCluster } from './testing/lone-cluster.ts'
-import { MergedView } from './testing/merged-view.ts'
 
 test('requests that do not fit into a batch wait for the next one, in order', () => {
   const cluster = new LoneCluster({ batchBytesMax: 3_000 }).lead()
@@ -131,23 +129,29 @@ test('a batch counts its transactions, and only one batch is in flight at a time
   expect(cluster.executor.takeBatch()?.count).toBe(1)
 })
 
-test('the estimated size of a batch is between one and two times its encoded size', () => {
-  const layer = new Layers(new MergedView(), 1, null).building
-  layer.revision = Number.MAX_SAFE_INTEGER
-  layer.timeMs = Number.MAX_SAFE_INTEGER
+const EVERY_TYPE: Value = [null, true, -(2n ** 63n), 0.1, '𝄞'.repeat(40), new Uint8Array(100), new Map([['é', [1n]]])]
+
+test.each([
+  { bulk: 'keys', key: 'é'.repeat(300) },
+  { bulk: 'values', value: EVERY_TYPE },
+  { bulk: 'results', resultLength: 600 },
+  { bulk: 'session ids', session: 'l'.repeat(600) },
+])('a full batch that consists mostly of $bulk takes between half and all of its size limit', (shape) => {
+  const { key = 'k', value = 1n, resultLength = 0, session = 'l' } = shape
+  const batchBytesMax = 20_000
+  const cluster = new LoneCluster({ batchBytesMax }).lead()
   for (let index = 0; index < 200; index++) {
-    const key = `key ${index} é`
-    const value = [null, true, -(2n ** 63n), 0.1, `text 𝄞 ${index}`, new Uint8Array(index), new Map([[key, [1n]]])]
-    layer.put(key, { revision: layer.revision, version: index, value })
-    layer.bytes += entryBytes(key, value)
-    const result = new Uint8Array(index)
-    layer.session(`session ${index}`).results.set(index, result)
-    layer.bytes += resultBytes(result)
+    const text = `put ${key}${index} $v; large ${resultLength}`
+    cluster.submit({
+      session: session + index,
+      number: 1,
+      kind: { type: 'program', text, parameters: new Map([['v', value]]) },
+    })
   }
-  const { byteLength } = layer.encode()
-  expect(layer.bytes).toBeGreaterThanOrEqual(byteLength)
-  expect(layer.bytes).toBeLessThan(2 * byteLength)
-  expect(Layer.decode(layer.encode(), 7, { revision: 0, timeMs: 0 }).entries).toEqual(layer.entries)
+  const { body, count } = cluster.executor.takeBatch()!
+  expect(body.byteLength).toBeLessThanOrEqual(batchBytesMax)
+  expect(body.byteLength).toBeGreaterThan(batchBytesMax / 2)
+  expect(Array.from(decodePatch(body).entries.values(), (entry) => entry.value)).toEqual(Array(count).fill(value))
 })
 
 test('the largest patch that the language allows fits into a batch', () => {
