@@ -16,8 +16,8 @@ describeStores('the disk usage of a store', (subject) => {
     expect(usedBytes).toBeGreaterThan(2_000_000)
     // The upper bound is generous because the store also keeps recent decrees, which contain copies of the values.
     expect(usedBytes).toBeLessThan(10_000_000)
-    // Skip this check for the in-memory store, which has no files.
-    if (fileBytes > 0) expect(fileBytes).toBeGreaterThan(2_000_000)
+    if (subject.hasFiles) expect(fileBytes).toBeGreaterThan(2_000_000)
+    else expect(fileBytes).toBe(0)
   })
 
   it('drops at the checkpoint after a deletion, although the files do not shrink', async () => {
@@ -31,7 +31,7 @@ describeStores('the disk usage of a store', (subject) => {
     await subject.store.write([merge(2, { entries: put(null) }), marks(2, 2)])
     const empty = await subject.store.measure(true)
     expect(empty.usedBytes).toBeLessThan(500_000)
-    if (full.fileBytes === 0) return
+    if (!subject.hasFiles) return
     expect(empty.fileBytes).toBeGreaterThan(5_000_000)
     expect(empty.reusableBytes).toBeGreaterThan(4_500_000)
     expect(empty.freeBytes).toBeGreaterThan(0)

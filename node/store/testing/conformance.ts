@@ -95,6 +95,8 @@ export async function hashOf(store: Store): Promise<string> {
 
 /** A storage location in which a test can open and reopen a store. */
 export interface StoreFixture {
+  /** Whether the store keeps its data in local files. Default false. */
+  readonly hasFiles?: boolean
   open(): Promise<Store>
   remove(): void | Promise<void>
 }
@@ -142,6 +144,7 @@ let kinds = KINDS.filter(([name]) => !(IS_SHORT && LONG_ONLY.includes(name)))
 function directoryFixture(options: Partial<LmdbStoreOptions>): StoreFixture {
   const directory = mkdtempSync(join(tmpdir(), 'decree-store-'))
   return {
+    hasFiles: true,
     open: () => openLmdbStore(directory, options),
     remove: () => rmSync(directory, { recursive: true, force: true }),
   }
@@ -150,6 +153,7 @@ function directoryFixture(options: Partial<LmdbStoreOptions>): StoreFixture {
 /** The store under test. Each test gets a fresh store. */
 export interface Subject {
   readonly store: Store
+  readonly hasFiles: boolean
   /** Tries to open a second store in the same storage location. */
   openAgain(): Promise<Store>
   /** Closes the store and opens it again. */
@@ -186,6 +190,9 @@ export function describeStores(name: string, tests: (subject: Subject) => void):
     tests({
       get store() {
         return store
+      },
+      get hasFiles() {
+        return place.hasFiles ?? false
       },
       openAgain: () => place.open(),
       reopen: async () => {
