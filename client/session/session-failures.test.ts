@@ -184,7 +184,9 @@ describe('broken streams', () => {
     expect(await call).toMatchObject({ status: 'committed' })
     // Each copy carries its remaining timeout, which shows when the client sent it.
     expect(first.programs[0]!.timeoutMs - second.programs[0]!.timeoutMs).toBe(100)
-    expect(second.programs.map(({ number }) => number)).toEqual(first.programs.map(({ number }) => number))
+    // A needless copy of the finished call would arrive before the next call.
+    await db.run('put "b" 1;')
+    expect([first, second].map((server) => server.programs.map(({ number }) => number))).toEqual([[3], [3, 4]])
   })
 })
 

@@ -386,14 +386,14 @@ export class Session implements StreamOwner {
     const { isLeaderKnown, leader, home } = this.routes
     // Switch to the server that responded, unless we are already using the preferred server, `home`. The preferred
     // server is usually the nearest one, and it forwards our calls to the leader anyway.
-    if (!isLeaderKnown || (leader !== stream && leader !== home)) this.#follow(stream.address)
+    if (!isLeaderKnown || (leader !== stream && leader !== home)) this.#follow(stream.address, undefined, call)
   }
 
   /**
    * Makes the server at `address` the presumed leader. If the leader has changed, immediately resends the calls that
-   * are backing off or stuck on an unresponsive server.
+   * are backing off or stuck on an unresponsive server. `finished` is a call that the new leader has already answered.
    */
-  #follow(address: string, note?: string): Stream {
+  #follow(address: string, note?: string, finished?: SessionCall): Stream {
     const before = this.routes.isLeaderKnown ? this.routes.leader : undefined
     const leader = this.routes.follow(address)
     if (leader === before) return leader
@@ -401,6 +401,7 @@ export class Session implements StreamOwner {
     this.#backoff.wakeAll()
     const now = performance.now()
     for (const call of this.#calls) {
+      if (call === finished) continue
       if (call.isInFlight && !call.askedOn.includes(leader) && isSilent(call, now)) this.#send(call, leader)
     }
     return leader
