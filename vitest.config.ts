@@ -53,7 +53,7 @@ const LONG = [
 ]
 
 /** The slowest files. They start first, because starting one of them last would leave CPUs idle until it finishes. */
-const LONGEST = /test\/(package\/install|docs\/(blocks|life)|sim\/sim|cluster\/(comparison|doctor))\.test\.ts$/
+const LONGEST = /test\/(package\/install|docs\/(blocks|life)|sim\/sim|cluster\/(comparison|doctor|migrate))\.test\.ts$/
 
 /** Runs the `LONGEST` files first. Without timings from an earlier run, Vitest would order files only by size. */
 class LongestFirst extends BaseSequencer {

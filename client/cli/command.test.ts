@@ -29,6 +29,15 @@ async function runOn(behave: Behaviour | undefined, args: readonly string[], inp
 }
 
 describe('client', () => {
+  test.each([
+    ['doctor', '--backups'],
+    ['restore', '--at', '7'],
+  ])('%s reports a missing backup directory in one line', async (...args) => {
+    const { status, stderr } = await runOn(undefined, [...args, '/missing/backups'])
+    expect(status).toBe(1)
+    expect(stderr).toMatch(/^error: .*\/missing\/backups.*(ENOENT|does not exist|no such).*\n$/)
+  })
+
   test('runs all of standard input as one program', async () => {
     const { status, stdout, server } = await runOn(undefined, [], 'put "a" 1;\n\nput "b" 2;\n')
     expect({ status, stdout }).toEqual({ status: 0, stdout: 'result: {}\n' })

@@ -7,6 +7,7 @@ import { handOff } from '../admin/hand-off.ts'
 import { fetchStatusAwaitingLeader } from '../admin/leader-client.ts'
 import { statusOf } from '../admin/status.ts'
 import { misspelledVariable, VARIABLES } from '../environment.ts'
+import { DecreeError } from '../errors.ts'
 import { responseJson } from '../json/response.ts'
 import { requestText } from '../program/dry-run.ts'
 import { notesIn } from '../program/notes.ts'
@@ -70,7 +71,12 @@ export async function clientCommand(args: readonly string[], streams: Streams): 
   }
   const misspelled = misspelledVariable()
   if (misspelled !== undefined) throw new UsageError(misspelled)
-  await parseArguments(command, joinServers(args))
+  try {
+    await parseArguments(command, joinServers(args))
+  } catch (error) {
+    if (!(error instanceof DecreeError)) throw error
+    return reportCommandFailure(error, command.opts<SharedOptions>().json, streams)
+  }
   return exitStatus
 }
 

@@ -144,13 +144,14 @@ export function failureOf(call: SessionCall, code: ErrorCode, why: string, cause
   const outcome = outcomeOf(call)
   // Another client may have sent a request with the same id, so we cannot say that it had no effect.
   if (call.kind.$case === 'idempotent') return new DecreeError(code, why, { outcome, cause })
-  if (outcome === 'none') return new DecreeError(code, `${why}; it had no effect`, { outcome, cause })
+  const clause = why.replace(/\.$/, '')
+  if (outcome === 'none') return new DecreeError(code, `${clause}; it had no effect`, { outcome, cause })
   const requestId = requestIdOf(call)
   const effect =
     call.kind.$case === 'outcome'
       ? `the outcome of request ${requestId} is unknown`
       : `it may have taken effect (request ${requestId})`
-  return new DecreeError(code, `${why}; ${effect}`, { outcome, requestId, cause })
+  return new DecreeError(code, `${clause}; ${effect}`, { outcome, requestId, cause })
 }
 
 /** Builds the error for a call that timed out. The message includes each server's last error. */

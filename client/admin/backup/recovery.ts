@@ -1,4 +1,5 @@
 import { hash } from 'node:crypto'
+import { existsSync } from 'node:fs'
 import { stat } from 'node:fs/promises'
 import { basename, dirname, join } from 'node:path'
 import { compareKeys } from '../../../lang/values.ts'
@@ -46,6 +47,7 @@ export async function openBackupAt(path: string, { at }: RecoveryPoint = {}): Pr
   )
     return recover(path, recordedTimes(path), at)
   if (at === undefined) return openBackup(path)
+  if (!existsSync(path)) throw invalid(`${path} does not exist`)
   const times = recordedTimes(dirname(path)).filter((ms) => backupName(ms) === basename(path))
   if (times.length > 0) return recover(dirname(path), times, at)
   throw invalid(`a time or revision needs the directory of a continuous backup, or one of its backups, but not ${path}`)
