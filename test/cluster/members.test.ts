@@ -245,7 +245,7 @@ describe('client member', () => {
       )
 
       await cluster.kill(third)
-      const majority = `Without ${second}, the cluster would have no majority, because ${third} is down. Start or replace it first.`
+      const majority = `without ${second}, the cluster would have no majority, because ${third} is down. Start or replace it first.`
       // The leader will refuse to remove `second` only once it knows that `third` is down. Either survivor may be the
       // leader, so wait until both have noticed.
       await waitFor('both survivors to notice the failure', async () => {

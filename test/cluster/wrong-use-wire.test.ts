@@ -109,8 +109,8 @@ describe('three nodes that receive malformed traffic', () => {
       expect(code).toBe(status.OK)
       const responses = frames.flatMap((frame) => ServerFrame.decode(frame).responses)
       expect(responses.map(({ kind }) => kind?.$case === 'failed' && kind.value)).toMatchObject([
-        { code: 'protocol_error', message: 'Request 1 has an unknown type.', unknown: false },
-        { code: 'protocol_error', message: 'Request 2 has no session; open one first.', unknown: false },
+        { code: 'protocol_error', message: 'request 1 has an unknown type.', unknown: false },
+        { code: 'protocol_error', message: 'request 2 has no session; open one first.', unknown: false },
       ])
     }
   })
@@ -159,13 +159,13 @@ describe('three nodes that receive malformed traffic', () => {
       'an invalid sender id',
       [peerHello(), peerMessage({ from: 'me', body: handoff })],
       status.INVALID_ARGUMENT,
-      /^The sender is "me", not 16 lower-case hexadecimal digits\.$/,
+      /^the sender is "me", not 16 lower-case hexadecimal digits\.$/,
     ],
     [
       'an incomplete message',
       [peerHello(), peerMessage({ body: { $case: 'handoff', value: { ballot: undefined } } })],
       status.INVALID_ARGUMENT,
-      /^The ballot is missing\.$/,
+      /^the ballot is missing\.$/,
     ],
     [
       'an oversized frame',
