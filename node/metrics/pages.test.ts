@@ -45,7 +45,7 @@ describe('servePages', () => {
 
   it('rejects unknown paths and other methods with an explanation', async () => {
     for (const path of ['/', '/toString', '/fine/']) {
-      const text = 'there is no such page. The pages are /fine, /large, /broken.\n'
+      const text = 'There is no such page. The pages are /fine, /large, /broken.\n'
       expect(await ask(path)).toMatchObject({ status: 404, text })
     }
     const rejected = await ask('/fine', 'POST')

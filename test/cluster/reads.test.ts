@@ -109,7 +109,7 @@ describe('in a running cluster', { timeout: 60_000 }, () => {
       const [response] = frames.flatMap((each) => ServerFrame.decode(each).responses)
       expect(response?.kind).toMatchObject({
         $case: 'failed',
-        value: { code: 'protocol_error', message: 'Request 1 has no session; open one first.', unknown: false },
+        value: { code: 'protocol_error', message: 'request 1 has no session; open one first.', unknown: false },
       })
     })
     expect(await state()).toEqual(before)

@@ -140,7 +140,7 @@ describe('npm start', () => {
     const [status] = await once(child, 'close')
     other.close()
     expect(status).toBe(1)
-    expect(said()).toContain(`another process is using 127.0.0.1:${port}; choose another port.`)
+    expect(said()).toContain(`Another process is using 127.0.0.1:${port}; choose another port.`)
     expect(said()).toContain(what)
   })
 })
