@@ -9,6 +9,7 @@ import type {
   Path,
   Statement,
   Step,
+  Type,
 } from '../ast.ts'
 import { isInPlaceCall } from '../compile/in-place.ts'
 import { costs } from '../limits.ts'
@@ -92,6 +93,11 @@ interface Cost {
   readonly ends?: number
 }
 
+/** The most that checking a small value against `type` can cost (see `conform`). */
+function checkCost(type: Type | null | undefined): number {
+  return !type || type.kind === 'any' ? 0 : costs.step
+}
+
 class Estimator {
   readonly #literals: readonly Value[]
   readonly #isPlain: boolean
@@ -111,6 +117,7 @@ class Estimator {
   #possiblyRead = new Set<string>()
   /** The keys whose entries may already have been fetched by any operation, including a write. */
   readonly #touched = new Set<string>()
+  #variableTypes: Declaration['variables'] = new Map()
   #hasAbort = false
   /** How many of the calls analyzed so far can abort the transaction. */
   #abortingCalls = 0
@@ -138,17 +145,21 @@ class Estimator {
     return { least, most: Number.isFinite(most) ? most : null, dependsOn }
   }
 
-  entry({ parameters, result, body }: Declaration): CostEstimate {
+  entry({ parameters, result, variables, body }: Declaration): CostEstimate {
     // Arguments and results are type-checked element by element, so the cost depends on their size.
     if (parameters.length > 0 || result !== null) this.#reasons.add('values')
-    return this.program(body)
+    this.#variableTypes = variables
+    const estimate = this.program(body)
+    // A result can be checked twice: by `return`, and again when the transaction finishes.
+    const checks = parameters.reduce((sum, { type }) => sum + checkCost(type), 2 * checkCost(result))
+    return { ...estimate, most: estimate.most === null ? null : estimate.most + checks }
   }
 
   callee({ declaration, facts }: CheckedProgram): Callee {
     // The calling program may already have accessed any key, which would make a write to that key cheaper.
     this.#touch(null)
     const setup = Math.floor((facts.variables.size + facts.localCount) / costs.variablesPerUnit)
-    return { ...this.program(declaration.body), setup, canAbort: this.#hasAbort || this.#abortingCalls > 0 }
+    return { ...this.entry(declaration), setup, canAbort: this.#hasAbort || this.#abortingCalls > 0 }
   }
 
   #block(block: Block): Cost {
@@ -186,7 +197,10 @@ class Estimator {
         const own = costs.step * (1 + steps.length + (operator === '=' ? 0 : 1))
         const { least, most } = sumCosts(own, ...this.#indexes(steps), this.#expression(value))
         // `x = f(x, …)` is cheaper if it can update `x` in place. For the minimum, assume that it can.
-        return { least: least - (isInPlaceCall(statement) ? costs.call - costs.step : 0), most }
+        return {
+          least: least - (isInPlaceCall(statement) ? costs.call - costs.step : 0),
+          most: most + checkCost(this.#variableTypes.get(statement.name)),
+        }
       }
       case 'break':
       case 'continue':

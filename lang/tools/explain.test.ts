@@ -68,6 +68,7 @@ describe('explain', () => {
     ['module m; export program p() { get "a"; q(); } program q() { put "a" 1; }', 32, 50, ['values']],
     ['module m; export program p() { q(); put "a" 1; } program q() { get "a"; }', 32, 50, ['values']],
     ['module m; export program p() { q(); get "a"; } program q() { r(); } program r() { abort 1; }', 1, 37, ['values']],
+    ['module m; export program p(a: int?): int? { x: int? = a; return x; }', 2, 6, ['values']],
     ['x = null ?? 1 ?? 2;', 2, 4, []],
     ['put "a" 1 ttl 2 * 3; x = expires "a";', 46, 46, ['values']],
   ])('%s costs from %i to %i', (text, least, most, dependsOn) => {
@@ -108,7 +109,7 @@ describe('explain', () => {
       },
       canWrite: true,
       writes: { keys: ['b'] },
-      cost: { least: 19, most: 31 },
+      cost: { least: 19, most: 33 },
       notes: [{ position: { line: 3 } }],
       bytes: { max: limits.moduleBytesMax },
     })
