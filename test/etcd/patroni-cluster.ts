@@ -46,7 +46,15 @@ export class PatroniCluster extends Processes {
     const directory = this.dataDirectory(address)
     mkdirSync(directory)
     writeFileSync(this.configuration(address), JSON.stringify(this.#settings(address)))
-    this.run(address, [...this.#asOwner(directory), 'patroni', this.configuration(address)])
+    // PostgreSQL's user may have no access to the checkout, so Patroni needs another working directory.
+    this.run(address, [
+      'env',
+      '--chdir',
+      directory,
+      ...this.#asOwner(directory),
+      'patroni',
+      this.configuration(address),
+    ])
   }
 
   /**
