@@ -82,7 +82,7 @@ it('resumes where it left off when its node restarts, and reports the interrupti
   await stage.db.put('gap/a', 'before')
   await page.getByText('"before"').waitFor()
   await stage.cluster.kill(address)
-  await page.getByText(/Trying again/).waitFor()
+  await page.getByText(/Reconnecting/).waitFor()
   await stage.db.put('gap/a', 'between')
   stage.cluster.start(address)
   await page.getByText('"between"').waitFor()
