@@ -1,5 +1,4 @@
 import { hash } from 'node:crypto'
-import { existsSync } from 'node:fs'
 import { stat } from 'node:fs/promises'
 import { basename, dirname, join } from 'node:path'
 import { compareKeys } from '../../../lang/values.ts'
@@ -39,15 +38,10 @@ export async function openBackupAt(path: string, { at }: RecoveryPoint = {}): Pr
   if (at !== undefined && !(['object', 'bigint', 'number'].includes(typeof at) && Number.isSafeInteger(Number(at))))
     throw invalid(`at is ${describeArgument(at)}; it must be a Date or a revision`)
   // `openBackup` explains why a path cannot be read.
-  if (
-    await stat(path).then(
-      (found) => found.isDirectory(),
-      () => false,
-    )
-  )
-    return recover(path, recordedTimes(path), at)
+  const found = await stat(path).catch(() => undefined)
+  if (found?.isDirectory()) return recover(path, recordedTimes(path), at)
   if (at === undefined) return openBackup(path)
-  if (!existsSync(path)) throw invalid(`${path} does not exist`)
+  if (found === undefined) throw invalid(`${path} does not exist`)
   const times = recordedTimes(dirname(path)).filter((ms) => backupName(ms) === basename(path))
   if (times.length > 0) return recover(dirname(path), times, at)
   throw invalid(`a time or revision needs the directory of a continuous backup, or one of its backups, but not ${path}`)
