@@ -48,8 +48,8 @@ export class Lexemes implements ScanListener {
 
   /** Returns the source text of a token, or an empty string if there is no such token. */
   tokenText(token: number): string {
-    const chunk = this.tokens[token]
-    return chunk === undefined ? '' : this.text.slice(chunk.start, chunk.end)
+    const span = this.tokens[token]
+    return span === undefined ? '' : this.text.slice(span.start, span.end)
   }
 
   /** The comments directly before a token, in order. */

@@ -11,7 +11,7 @@ export interface Deployment extends StoredModule {
   readonly revision: number
 }
 
-/** The part of the leader's state (`LeaderState`) that is needed to look up a stored program. */
+/** The part of `LeaderState` that is needed to look up a stored program. */
 interface State {
   readonly layers: Layers
   readonly modules: Map<string, Deployment>

@@ -12,7 +12,7 @@ const OPTIONS: ServingOptions = {
 }
 
 /**
- * Creates an `FrontendThread` that runs `code` instead of the HTTP server. In `code`, `node` is the parent message port.
+ * Creates a `FrontendThread` that runs `code` instead of the HTTP server. In `code`, `node` is the parent message port.
  */
 function threadOf(code: string) {
   const logged: string[] = []

@@ -152,7 +152,7 @@ export async function restoreFile(
 }
 
 /**
- * Writes a backup's chunks (`chunks`) to a stream, and returns the snapshot's metadata. Ends the stream unless `end` is
+ * Writes a backup's chunks to a stream, and returns the snapshot's metadata. Ends the stream unless `end` is
  * false.
  *
  * Throws a DecreeError `unreachable` if chunks are missing. Read and write errors are rethrown unchanged.
