@@ -43,7 +43,7 @@ export const limits = {
   /**
    * Maximum nesting depth of lists and maps in a value. The limit comes from the generated protobuf decoders, which
    * accept at most 100 nested messages. Each map level needs three messages, and the enclosing frame or record needs up
-   * to five: 31 × 3 + 5 = 98.
+   * to five: 31 × 3 + 5 = 98. An empty list or map does not count as a level, and needs only one more message.
    */
   valueNestingMax: 31,
   /** Maximum number of elements in a list or map. Iterating over more would block the event loop for too long. */

@@ -17,12 +17,14 @@ vi.mock('../../client/console/cluster/feed.ts', async () => ({
 
 type Entries = Readonly<Record<string, Value>>
 
-function nested(levels: number, wrap: (inner: Value) => Value): Value {
-  return levels === 0 ? 1 : wrap(nested(levels - 1, wrap))
+function nested(levels: number, wrap: (inner: Value) => Value, innermost: Value = 1): Value {
+  return levels === 0 ? innermost : wrap(nested(levels - 1, wrap, innermost))
 }
 
 const ENTRIES: Entries = {
   'd/a': 1,
+  'd/empty-list': nested(limits.valueNestingMax, (inner) => [inner], []),
+  'd/empty-map': nested(limits.valueNestingMax, (inner) => ({ inner }), {}),
   'd/list': nested(limits.valueNestingMax, (inner) => [inner]),
   'd/m': 'between',
   'd/map': nested(limits.valueNestingMax, (inner) => ({ inner })),
@@ -250,5 +252,23 @@ describe('values at the maximum nesting depth', () => {
       for (let n = 0; n < 1_000; n++) tx.put(`many/${n}`, ENTRIES['d/list']!)
     })
     expect(Object.values(await collect(db.scan('many/')))).toEqual(Array(1_000).fill(ENTRIES['d/list']))
+  })
+})
+
+describe.each(['1', '[]', '{}'])('the nesting limit counts only the lists around %s', (innermost) => {
+  const deepest = '['.repeat(limits.valueNestingMax) + innermost + ']'.repeat(limits.valueNestingMax)
+  const httpPut = async (body: string) => {
+    const response = await node.http.inject({ method: 'PUT', url: '/v1/kv/k', body })
+    if (response.statusCode >= 400) throw new Error(response.body)
+  }
+
+  test.each([
+    ['a program', (json: string) => db.run(`put "k" ${json};`), 'valueNestingMax'],
+    ['the library', (json: string) => db.put('k', JSON.parse(json)), 'nested deeper than 31'],
+    ['HTTP', httpPut, 'nested deeper than 31'],
+  ])('in %s', async (_, put, message) => {
+    await put(deepest)
+    await expect(put(`[${deepest}]`)).rejects.toThrow(message)
+    expect(await db.get('k')).toEqual(JSON.parse(deepest))
   })
 })
