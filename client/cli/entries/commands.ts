@@ -150,7 +150,7 @@ async function put(key: string, argument: string | undefined, given: PutOptions,
   })
 }
 
-/** Connects to the cluster and runs `act`. Returns the command's exit status. Prints the error if a request fails. */
+/** Connects to the cluster and runs `act`. Returns the command's exit status. */
 async function withRequests(
   given: SharedOptions,
   streams: Streams,
@@ -159,13 +159,9 @@ async function withRequests(
 ): Promise<number> {
   const connect = createConnector(given, streams)
   const timeoutMs = timeoutOf(given)
-  try {
-    return await withConnection(await connect(willWrite), (session) =>
-      act((program) => createRequester(session)(program, { timeoutMs })),
-    )
-  } catch (error) {
-    return reportCommandFailure(error, given.json, streams)
-  }
+  return withConnection(await connect(willWrite), (session) =>
+    act((program) => createRequester(session)(program, { timeoutMs })),
+  )
 }
 
 const UNITS_MS: Readonly<Record<string, number>> = { ms: 1, s: 1_000, m: 60_000, h: 3_600_000, d: 86_400_000 }

@@ -10,7 +10,7 @@ import type { CallOptions, ProgramResult } from '../../session/call.ts'
 import type { Session } from '../../session/session.ts'
 import { encodeValue, type Input } from '../../value.ts'
 import { createConnector } from '../connect-with-progress.ts'
-import { describeNotes, reportCommandFailure } from '../output.ts'
+import { describeNotes } from '../output.ts'
 import { parseParameters, splitAssignment } from '../parameters.ts'
 import { formatCallResponse } from '../pretty.ts'
 import { type Define, type SharedOptions, type Streams, timeoutOf } from '../shared-options.ts'
@@ -31,18 +31,14 @@ export function addCallCommand(define: Define, streams: Streams): void {
     const args = parseCallArguments(words, given)
     const connect = createConnector(given, streams)
     const timeoutMs = timeoutOf(given)
-    try {
-      const response = await withConnection(await connect(false), (session) =>
-        callProgram(session, name, args, { timeoutMs, dryRun: given.dryRun }),
-      )
-      streams.stdout.write(
-        `${given.json ? responseJson(response) : formatCallResponse(response, name, streams.stdout)}\n`,
-      )
-      if (!given.json) for (const note of describeNotes(notesIn(response.value))) streams.stderr.write(`${note}\n`)
-      return response.$case === 'committed' ? 0 : 1
-    } catch (error) {
-      return reportCommandFailure(error, given.json, streams)
-    }
+    const response = await withConnection(await connect(false), (session) =>
+      callProgram(session, name, args, { timeoutMs, dryRun: given.dryRun }),
+    )
+    streams.stdout.write(
+      `${given.json ? responseJson(response) : formatCallResponse(response, name, streams.stdout)}\n`,
+    )
+    if (!given.json) for (const note of describeNotes(notesIn(response.value))) streams.stderr.write(`${note}\n`)
+    return response.$case === 'committed' ? 0 : 1
   })
 }
 

@@ -50,17 +50,13 @@ export function addModuleCommands(define: Define, streams: Streams): void {
   define('show <name>', 'prints the source of a module', async (given, [name = '']) => {
     const modules = modulesOf(clusterOf(given))
     const timeoutMs = explicitTimeoutOf(given)
-    try {
-      const module = await modules.get(name, { timeoutMs })
-      if (module === null) throw notDeployed(name)
-      // If the output is redirected, print the source unmodified, so that the saved file's hash matches the deployed
-      // module's hash.
-      const source = streams.stdout.isTTY ? `${escapeInvisible(module.source.trimEnd())}\n` : module.source
-      streams.stdout.write(given.json ? `${escapeInvisible(JSON.stringify({ status: 'done', ...module }))}\n` : source)
-      return 0
-    } catch (error) {
-      return reportCommandFailure(error, given.json, streams)
-    }
+    const module = await modules.get(name, { timeoutMs })
+    if (module === null) throw notDeployed(name)
+    // If the output is redirected, print the source unmodified, so that the saved file's hash matches the deployed
+    // module's hash.
+    const source = streams.stdout.isTTY ? `${escapeInvisible(module.source.trimEnd())}\n` : module.source
+    streams.stdout.write(given.json ? `${escapeInvisible(JSON.stringify({ status: 'done', ...module }))}\n` : source)
+    return 0
   })
 
   define<ModuleCommandOptions>('remove <name>', 'removes a module', (given, [name = '']) =>
