@@ -185,7 +185,8 @@ describe('npm run bench', { timeout: 120_000 }, () => {
     const { status, out } = await start(['watch', ...args], { ...process.env, PATH: directory }).ended
     expect({ status, failed: out.includes('Calls that failed') }).toEqual({ status: 0, failed: false })
     for (const watchers of [1, 5]) expect(out).toMatch(new RegExp(`^decree +${watchers} +\\d+ +[1-9]\\d* `, 'm'))
-    expect(out).toMatch(/^ +10000 +1 +\d+\.\d +\d+\.\d +-?\d+$/m)
+    expect(out).toMatch(/^ +10000 +1 +\d+\.\d +\d+\.\d +[1-9]\d*$/m)
+    expect(out).toMatch(/^ +10000 +1000 +\d+\.\d +\d+\.\d +[1-9]\d*$/m)
     expect(out).toMatch(/^etcd is not installed/m)
     expect(readdirSync(data)).toEqual([])
   })

@@ -10,6 +10,7 @@ import { buildGoLoad } from '../test/harness/systems/etcd-go.ts'
 import { postgresVersion, startPostgres } from '../test/harness/systems/postgres.ts'
 import { redisVersion, startRedis } from '../test/harness/systems/redis.ts'
 import type { System, WatchableSystem } from '../test/harness/systems/system.ts'
+import { ProcessCluster } from '../test/support/cluster.ts'
 import { type MeasuredTask, measure, type Run, type Times } from './measure.ts'
 import type { Options, Peer } from './options.ts'
 
@@ -77,6 +78,11 @@ export class Stage {
   /** Starts a Decree cluster, but no load generators. */
   system(way?: ClusterVariant, options?: readonly string[]): Promise<DecreeSystem> {
     return this.#withCleanup(DecreeSystem.start(way, options), (system) => system.stop())
+  }
+
+  /** Starts three Decree nodes, each under the wrapper command `prefix`. */
+  wrappedNodes(prefix: readonly string[], options: readonly string[]): Promise<ProcessCluster> {
+    return this.#withCleanup(ProcessCluster.start(3, options, prefix), (nodes) => nodes.stop())
   }
 
   /** Starts callers for a Decree cluster. If `system` is omitted, starts a new cluster first. */

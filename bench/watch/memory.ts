@@ -1,40 +1,40 @@
-import { setTimeout as pause } from 'node:timers/promises'
 import { credentials } from '@grpc/grpc-js'
-import { memoryOf } from '../../node/runtime/process-memory.ts'
 import { StoreClient, type WatchResponse } from '../../proto/gen/decree/v1/store.ts'
 import type { Table } from '../../test/harness/page.ts'
-import type { DecreeSystem } from '../../test/harness/systems/decree.ts'
+import { type ProcessCluster, STABLE_LEADER_OPTIONS } from '../../test/support/cluster.ts'
+import { leaderOf } from '../../test/support/status.ts'
+import { waitFor } from '../../test/support/wait.ts'
 import { tableOf } from '../report.ts'
+import type { Stage } from '../stage.ts'
 
 const WATCHES = 10_000
 /** The number of gRPC streams to spread the watches over: a single stream, or many to simulate many clients. */
 const STREAM_COUNTS = [1, 1_000]
-/** The number of memory samples. The lowest is used, because garbage collection makes memory usage fluctuate. */
-const SAMPLES = 20
-const SAMPLE_INTERVAL_MS = 500
+const WITH_PROBE = ['/usr/bin/env', `NODE_OPTIONS=--import=${new URL('memory-probe.js', import.meta.url)}`]
 
-/** A node's memory usage before and after opening the watches. A byte count is null if it could not be measured. */
+/** A node's live memory before and after opening the watches. */
 interface WatchMemory {
   readonly watches: number
   readonly calls: number
-  readonly beforeBytes: number | null
-  readonly duringBytes: number | null
+  readonly beforeBytes: number
+  readonly duringBytes: number
 }
 
 /** Measures a follower's memory usage before and after opening many watches, each on a different prefix. */
-export async function measureWatchMemory(
-  system: DecreeSystem,
-  say: (what: string) => void,
-): Promise<readonly WatchMemory[]> {
-  const [follower = ''] = await system.watchersAddresses()
+export async function measureWatchMemory(stage: Stage, say: (what: string) => void): Promise<readonly WatchMemory[]> {
   const measured: WatchMemory[] = []
-  // Open and close the watches once beforehand, to keep one-time allocations out of the measurement.
-  await (await open(follower, WATCHES, 1))()
   for (const calls of STREAM_COUNTS) {
-    const beforeBytes = await lowestMemoryBytes(system, follower)
+    // Use a new cluster each time, so that the baseline contains nothing from the previous watches.
+    const nodes = await stage.wrappedNodes(WITH_PROBE, STABLE_LEADER_OPTIONS)
+    const leader = await leaderOf(nodes.addresses)
+    const [follower = ''] = nodes.addresses.filter((address) => address !== leader)
+    // Open one watch beforehand, to keep one-time allocations out of the measurement.
+    const closeFirst = await open(follower, 1, 1)
+    const beforeBytes = await liveBytes(nodes, follower)
     const close = await open(follower, WATCHES, calls)
-    const duringBytes = await lowestMemoryBytes(system, follower)
-    await close()
+    const duringBytes = await liveBytes(nodes, follower)
+    await Promise.all([closeFirst(), close()])
+    await nodes.stop()
     measured.push({ watches: WATCHES, calls, beforeBytes, duringBytes })
     say(`measured the memory of ${WATCHES} watches in ${calls} calls`)
   }
@@ -68,26 +68,24 @@ async function open(address: string, watches: number, calls: number): Promise<()
   }
 }
 
-async function lowestMemoryBytes(system: DecreeSystem, address: string): Promise<number | null> {
-  let least: number | null = null
-  for (let look = 0; look < SAMPLES; look += 1) {
-    await Promise.race([pause(SAMPLE_INTERVAL_MS), system.died])
-    const bytes = memoryOf(system.pidOf(address))?.ownBytes ?? null
-    if (bytes !== null) least = Math.min(least ?? bytes, bytes)
-  }
-  return least
+/** Makes a node collect its garbage, and returns the size of the remaining objects and buffers. */
+async function liveBytes(nodes: ProcessCluster, address: string): Promise<number> {
+  const offset = nodes.output(address).length
+  nodes.signal(address, 'SIGUSR2')
+  const findReport = () => /live bytes: (\d+)\n/.exec(nodes.output(address).slice(offset))?.[1]
+  return Number(await Promise.race([waitFor('the node to report its memory usage', findReport), nodes.died]))
 }
 
 export function watchMemoryTable(measured: readonly WatchMemory[]): Table {
-  const shown = (bytes: number | null) => (bytes === null ? '-' : (bytes / 1024 ** 2).toFixed(1))
+  const shown = (bytes: number) => (bytes / 1024 ** 2).toFixed(1)
   const each = ({ watches, beforeBytes, duringBytes }: WatchMemory) =>
-    beforeBytes === null || duringBytes === null ? '-' : ((duringBytes - beforeBytes) / watches).toFixed(0)
+    ((duringBytes - beforeBytes) / watches).toFixed(0)
   return tableOf<WatchMemory>(
     0,
     [
       ['watches on a node', ({ watches }) => watches],
       ['calls', ({ calls }) => calls],
-      ['memory before, MiB', ({ beforeBytes }) => shown(beforeBytes)],
+      ['live memory before, MiB', ({ beforeBytes }) => shown(beforeBytes)],
       ['with watches, MiB', ({ duringBytes }) => shown(duringBytes)],
       ['bytes per watch', each],
     ],

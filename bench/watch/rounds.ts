@@ -20,6 +20,7 @@ const NOTES = [
   'changes/s is the total over all watchers. Merged is the fraction of batches that omit superseded changes.',
   'All watchers are in one process, and watchers on the same connection share a stream: with Decree from a follower, which the library ' +
     'prefers; with etcd from the leader, which is faster than a follower.',
+  "Live memory is a follower's JavaScript heap and buffers after a full garbage collection. It excludes other native memory.",
 ]
 
 /** The write rate used to measure latency under light load, in writes per second. */
@@ -32,10 +33,9 @@ type WatchContestant = Contestant<WatchableSystem>
 
 /** Compares the watch latency of Decree and etcd. Also measures how much memory watches use. */
 export async function watch(stage: Stage, options: Options, say: ReportProgress): Promise<Findings> {
-  const system = await stage.system()
-  const memory = await measureWatchMemory(system, say)
+  const memory = await measureWatchMemory(stage, say)
   const etcd = options.compare.includes('etcd') ? await stage.etcd() : null
-  const sides: readonly WatchContestant[] = [await stage.decree(system), ...(etcd === null ? [] : [etcd])]
+  const sides: readonly WatchContestant[] = [await stage.decree(), ...(etcd === null ? [] : [etcd])]
   for (const { callers } of sides) await callers.fill()
   const series = await runWatchRounds(sides, options, say)
   for (const { callers } of sides) await callers.verify()
