@@ -1,7 +1,9 @@
-import { afterEach, beforeEach, expect, it } from 'vitest'
+import { status } from '@grpc/grpc-js'
+import { afterEach, beforeEach, describe, expect, it, onTestFinished, vi } from 'vitest'
 import { type Admin, administer } from '../../client/admin.ts'
 import { connect } from '../../client/index.ts'
 import { type Server, startServer } from '../../client/server.ts'
+import * as calls from '../../client/session/unary.ts'
 import { freeAddresses } from '../../proto/testing/addresses.ts'
 import { Load } from '../support/load.ts'
 import { rounds } from '../support/rounds.ts'
@@ -43,4 +45,37 @@ it("calls, locks and watches continue while the connection's token is rotated re
   expect(lock.signal.aborted).toBe(false)
   await lock.release()
   await db.close()
+})
+
+// These tests demonstrate a limitation that docs/operating/access.md describes.
+describe('a retry after a lost response', () => {
+  const names = async () => (await admin.tokens.list()).map(({ name }) => name)
+
+  /** Lets the node execute the next request, runs `meanwhile`, and then reports a broken connection to the client. */
+  function loseNextResponse(meanwhile: () => Promise<unknown>): void {
+    const { unary } = calls
+    const spy = vi.spyOn(calls, 'unary').mockImplementationOnce(async (...args) => {
+      await unary(...args)
+      await meanwhile()
+      throw Object.assign(new Error('read ECONNRESET'), { code: status.UNAVAILABLE, details: 'read ECONNRESET' })
+    })
+    onTestFinished(() => spy.mockRestore())
+  }
+
+  it('restores a token that was revoked in the meantime', async () => {
+    const revoke = vi.fn(() => admin.tokens.revoke('app'))
+    loseNextResponse(revoke)
+    await admin.tokens.add({ name: 'app' })
+    expect(revoke).toHaveResolved()
+    expect(await names()).toContain('app')
+  })
+
+  it('revokes a token that was added under the same name in the meantime', async () => {
+    const add = vi.fn(() => admin.tokens.add({ name: 'app' }))
+    await add()
+    loseNextResponse(add)
+    await admin.tokens.revoke('app')
+    expect(add).toHaveResolvedTimes(2)
+    expect(await names()).toEqual(['ops'])
+  })
 })
