@@ -1,6 +1,8 @@
+import { readFileSync } from 'node:fs'
 import { fileURLToPath } from 'node:url'
 import { defineConfig } from 'vite'
 import { languageForBrowsers } from './language/plugin.ts'
+import { examplesIn } from './programs/examples.ts'
 
 const here = fileURLToPath(new URL('.', import.meta.url))
 
@@ -14,8 +16,13 @@ export default defineConfig({
   base: './',
   // The node replaces this placeholder in each response; see client/frontends/http/console.ts.
   html: { cspNonce: 'NONCE-OF-THE-RESPONSE' },
+  define: { RECIPES: examplesIn(readFileSync(new URL('../../docs/recipes.md', import.meta.url), 'utf8')) },
   plugins: [languageForBrowsers()],
-  worker: { format: 'es', plugins: () => [languageForBrowsers()] },
+  worker: {
+    format: 'es',
+    plugins: () => [languageForBrowsers()],
+    rolldownOptions: { output: { minify: true, comments: false } },
+  },
   oxc: { jsx: { runtime: 'automatic', importSource: 'preact' } },
   // The canvas API and older browsers do not understand `light-dark()` colours, so let Lightning CSS rewrite them.
   css: { transformer: 'lightningcss' },

@@ -13,20 +13,28 @@ const MATCHING = ['main-kernel.js', 'deferredInit.js'].map((name) =>
   JSON.stringify(fileURLToPath(new URL(`src/${name}`, import.meta.resolve('ohm-js')))),
 )
 
-/**
- * The serialized grammar. Its source text is stripped, because Ohm needs that only to report errors in the grammar
- * itself.
- */
-const recipe = JSON.stringify(JSON.parse(shapeGrammar.toRecipe(), withoutSource))
+/** The most frequent kinds of node in Ohm's serialized grammar. A node has the form `[kind, source, ...operands]`. */
+const KINDS = ['define', 'app', 'terminal', 'seq', 'alt', 'star', 'opt', 'not']
 
-function withoutSource(_name: string, part: { readonly source?: unknown; readonly sourceInterval?: unknown } | null) {
-  return typeof part?.source === 'string' || part?.sourceInterval !== undefined ? null : part
+/**
+ * Converts the serialized grammar to code. Nodes become function calls, which are much shorter than JSON. The
+ * source text is stripped, because Ohm needs that only to report errors in the grammar itself.
+ */
+function codeOf(part: unknown): string {
+  if (typeof part !== 'object' || part === null) return JSON.stringify(part)
+  if (Array.isArray(part)) {
+    const isNode = KINDS.includes(part[0]) && typeof part[1] === 'object'
+    return isNode ? `${part[0]}(${part.slice(2).map(codeOf)})` : `[${part.map(codeOf)}]`
+  }
+  if ('sourceInterval' in part || ('source' in part && typeof part.source === 'string')) return 'null'
+  return `{${Object.entries(part).map(([name, rule]) => `${name}: ${codeOf(rule)}`)}}`
 }
 
 const GRAMMAR_MODULE = `
   import { makeRecipe } from ${MATCHING[0]}
   import ${MATCHING[1]}
-  export const shapeGrammar = makeRecipe(${JSON.stringify(recipe)})
+  const [${KINDS}] = ${JSON.stringify(KINDS)}.map((kind) => (...operands) => [kind, null, ...operands])
+  export const shapeGrammar = makeRecipe(${codeOf(JSON.parse(shapeGrammar.toRecipe()))})
   export const grammar = shapeGrammar.superGrammar`
 
 /** Stubs for the built-in functions. The browser needs only their metadata, because it never runs programs. */

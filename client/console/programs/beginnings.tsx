@@ -1,12 +1,13 @@
 import { useState } from 'preact/hooks'
-import recipes from '../../../docs/recipes.md?raw'
 import { Button } from '../ui/button.tsx'
-import { examplesIn } from './examples.ts'
+import type { Example } from './examples.ts'
 import type { ParameterInputs } from './parameters.ts'
 import { PROGRAMS_MAX, searchHistory } from './past.ts'
 import { programHistory, saveHistory } from './run.ts'
 
-const EXAMPLES = examplesIn(recipes)
+/** The programs in docs/recipes.md. The build extracts them; see vite.config.ts. */
+declare const RECIPES: readonly Example[]
+const EXAMPLES = RECIPES
 const TOPICS = [...new Set(EXAMPLES.map(({ topic }) => topic))]
 
 interface StartingPointsProps {
