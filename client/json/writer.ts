@@ -18,13 +18,13 @@ export class JsonWriter extends Output {
    * Formats a value. With `isSpaced`, a space follows each comma and colon. Throws `protocol_error` if the value is
    * invalid.
    */
-  format(wire: WireValue | undefined, isSpaced: boolean): string {
+  format(wire: WireValue | undefined, isSpaced: boolean, escapesInvisibles = true): string {
     this.#isSpaced = isSpaced
     this.#mayHaveInvisibles = false
     try {
       this.#value(new ValueReader(wire), 0)
       const text = this.bytes.toString(this.#mayHaveInvisibles ? 'utf8' : 'latin1', 0, this.length)
-      return this.#mayHaveInvisibles ? escapeInvisible(text) : text
+      return this.#mayHaveInvisibles && escapesInvisibles ? escapeInvisible(text) : text
     } finally {
       this.clear()
     }

@@ -59,6 +59,68 @@ async function httpFor(server: string) {
     app.inject({ url, headers: { host: '127.0.0.1', ...(token && { authorization: `Bearer ${token}` }) } })
 }
 
+describe("the console's folder routes", () => {
+  it('truncate and filter values, including the most deeply nested ones', async () => {
+    const servers = await start()
+    await using db = await connect({ servers })
+    const deep = `${'['.repeat(30)}7${']'.repeat(30)}`
+    await db.put('f/deep', { list: JSON.parse(deep) })
+    await db.put('f/emoji', '😀😀😀\u200b"X')
+    await db.put('f/raw', new Uint8Array(3))
+    await db.put('f/wide', { a: 'at 12:30', b: 2 })
+    const get = await httpFor(servers)
+    const rows = async (filter: string) =>
+      (await get(`/v1/console/rows?cellLength=3&fieldsMax=1&filter=${encodeURIComponent(filter)}`)).json().rows
+    const all = await rows('')
+    expect(all).toMatchObject([
+      { fields: [['list', '[[[']], expiresMs: null, owner: null },
+      { json: '"😀😀', size: 20 },
+      { size: 3 },
+      { fields: [] },
+    ])
+    for (const [filter, index] of Object.entries({ '[7]': 0, 'list: 7': 0, '\u200b"x': 1, '12:30': 3 })) {
+      expect(await rows(filter), filter).toEqual([all[index]])
+    }
+    for (const filter of ['bytes', 'list', 'b: 30']) expect(await rows(filter), filter).toEqual([])
+    expect((await get('/v1/console/rows?filter=2&limit=1&after=f/deep')).json()).toMatchObject({
+      reads: 3,
+      last: 'f/wide',
+    })
+  })
+
+  it.each(['rows', 'count'])('continue %s after a page that large values cut short', async (view) => {
+    const servers = await start()
+    await using db = await connect({ servers })
+    for (let n = 0; n < 8; n++) await db.put(`f/${n}`, 'x'.repeat(900_000))
+    const get = await httpFor(servers)
+    const reads: number[] = []
+    for (let after: string | null = ''; after !== null; ) {
+      const page: { reads: number; last: string | null } = (await get(`/v1/console/${view}?after=${after}`)).json()
+      reads.push(page.reads)
+      after = page.last
+    }
+    expect(reads).toEqual(view === 'rows' ? [2, 2, 2, 2] : [5, 3])
+  })
+
+  it('show only the keys and owners that the access token may read', async () => {
+    const servers = await start()
+    const { secret: ops } = await administer({ servers }).tokens.add({ name: 'ops', admin: true })
+    const { secret } = await administer({ servers, token: ops }).tokens.add({ name: 'shop', read: ['shop/'] })
+    await using db = await connect({ servers, token: ops })
+    await db.run('put "secret" 1; put "shop/a" 1 ttl "secret"; put "shop/b" 1 ttl 1h; put "shop/c" 1 ttl "shop/b";')
+    const get = await httpFor(servers)
+    expect((await get('/v1/console/rows?prefix=shop/', secret)).json().rows).toMatchObject([
+      { owner: HIDDEN_OWNER },
+      { owner: null, expiresMs: expect.any(Number) },
+      { owner: 'shop/b' },
+    ])
+    for (const view of ['rows', 'count']) {
+      expect((await get(`/v1/console/${view}`, secret)).json()).toMatchObject({ status: 403, readable: ['shop/'] })
+      expect((await get(`/v1/console/${view}?prefix=shop/`)).statusCode).toBe(401)
+    }
+  })
+})
+
 it('access tokens restrict historical reads, counts and previous values', async () => {
   const servers = await start()
   const { secret: ops } = await administer({ servers }).tokens.add({ name: 'ops', admin: true })

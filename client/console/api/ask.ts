@@ -80,7 +80,7 @@ async function parseProblem(response: Response): Promise<Problem> {
   const described: Partial<Described> = { ...(isDescribed && (await response.json())), status: response.status }
   const { code, outcome } = described
   const isWithoutResponse = code === 'timeout' || code === 'unreachable'
-  if (!isWithoutResponse || !/\/v1\/(kv|run)\b/.test(response.url)) return new Problem(described)
+  if (!isWithoutResponse || !/\/v1\/(kv|run|console)\b/.test(response.url)) return new Problem(described)
   // The node's message refers to servers and HTTP headers. That does not help a console user, so show a simpler
   // message.
   const effect =

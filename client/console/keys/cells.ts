@@ -1,24 +1,9 @@
+import type { TableRow } from '../../frontends/http/folders.ts'
 import { typeOf, type ValueType } from '../api/json-text.ts'
 
 /** A cell's JSON text is truncated to this many characters. */
 export const CELL_LENGTH = 120
 export const COLUMNS_MAX = 40
-
-/** An entry in a folder's table. */
-export interface TableRow {
-  readonly key: string
-  /** The beginning of the value's JSON text. */
-  readonly json: string
-  /**
-   * The name and truncated JSON text of each field in the value. Empty if the value is not a map or contains more than
-   * `COLUMNS_MAX` fields.
-   */
-  readonly fields: readonly (readonly [name: string, json: string])[]
-  /** The value's size in bytes, or null if the value was too large to load into the table. */
-  readonly size: number | null
-  readonly expiresMs: number | null
-  readonly owner: string | null
-}
 
 export interface Column {
   readonly name: string

@@ -1,37 +1,18 @@
 import { useEffect } from 'preact/hooks'
-import { isProblem } from '../api/ask.ts'
 import { sendPaced } from '../api/pace.ts'
-import { readValue } from '../api/read.ts'
+import { readFolder } from '../api/read.ts'
 import { countText } from '../ui/format.ts'
 import type { KeyChange } from '../watch/batch.ts'
 import { LiveQuery, type Steps } from './live-query.ts'
 
-/** The maximum number of keys to count per request. Counting this many takes about a millisecond on the leader. */
-const KEYS_MAX = 1_000
-
-/**
- * Counts one batch of keys. The console counts in batches instead of calling `GET /v1/count`, so that it can throttle
- * the work, pause it and show progress.
- */
-const COUNT = `
-entries = scan $prefix after $after limit $limit;
-if len(entries) < $limit { return [len(entries), null]; }
-return [$limit, entries[$limit - 1][0]];`
-
+/** Counts page by page instead of calling `GET /v1/count`, to throttle the work, pause it and show progress. */
 async function* countKeys(prefix: string): Steps<number> {
-  const parameters = { prefix, after: null as string | null, limit: KEYS_MAX }
-  for (let total = 0; ; ) {
-    try {
-      const [count, last] = await sendPaced(() => readValue<[number, string | null]>(COUNT, parameters))
-      total += count
-      if (last === null) return total
-      parameters.after = last
-      parameters.limit = Math.min(KEYS_MAX, Math.ceil(parameters.limit * 1.1))
-      yield total
-    } catch (error) {
-      if (!isProblem(error, 'limit_exceeded') || parameters.limit === 1) throw error
-      parameters.limit = Math.ceil(parameters.limit / 8)
-    }
+  for (let total = 0, after = ''; ; ) {
+    const { reads, last } = await sendPaced(() => readFolder('count', { prefix, after }))
+    total += reads
+    if (last === null) return total
+    after = last
+    yield total
   }
 }
 

@@ -20,6 +20,7 @@ import { addConsole } from './console.ts'
 import { addCountRoute } from './count.ts'
 import { addDkvRoutes } from './dkv.ts'
 import { addEntryRoutes } from './entries.ts'
+import { addFolderRoutes } from './folders.ts'
 import { addHandOffRoute } from './hand-off.ts'
 import { bodyType, mayBeJson, parseBody } from './json-body.ts'
 import { type HttpLimits, LIMITS } from './limits.ts'
@@ -45,6 +46,7 @@ const ROUTES: readonly AddRoutes[] = [
   addEntryRoutes,
   addListRoute,
   addCountRoute,
+  addFolderRoutes,
   addProgramRoutes,
   addWatchRoute,
   addStatusRoute,

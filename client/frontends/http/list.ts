@@ -1,4 +1,4 @@
-import type { FastifyRequest } from 'fastify'
+import type { FastifyReply, FastifyRequest } from 'fastify'
 import { limits } from '../../../lang/limits.ts'
 import { quoted } from '../../../lang/tools/visible.ts'
 import type { WireValue } from '../../../proto/wire/wire-value.ts'
@@ -6,10 +6,10 @@ import { requestOf, scanPages } from '../../history/entries.ts'
 import { formatValue } from '../../json/value.ts'
 import { withinLimits } from '../../program/pages.ts'
 import { listOf, type Reads, readsOf, stateOf, unexpectedResponse } from '../../program/requests.ts'
-import type { FoundEntry } from '../../program/scan.ts'
+import type { FoundEntry, Page, PageOptions, Paging } from '../../program/scan.ts'
 import { asInt, asString, NULL_VALUE } from '../../wire/parts.ts'
 import type { SessionPool } from '../shared/session-pool.ts'
-import { runCall, runRead } from './calls.ts'
+import { runCall, runRead, type TimedRequest } from './calls.ts'
 import { KEY_PARAMETER, RAW, readEntry } from './entries.ts'
 import { LIMITS } from './limits.ts'
 import { HttpError, invalid } from './problem.ts'
@@ -103,10 +103,7 @@ export function addListRoute(app: Api, sessions: SessionPool): void {
     // Fetch one extra item to detect whether there is a next page.
     const size = limit + 1
     if (delimiter === undefined) {
-      const { value: page } = await runRead(sessions, request, reply, (session, waiting) =>
-        scanPages(requestOf(session, waiting), prefix, { after, at }, { size }).next(),
-      )
-      if (page === undefined) throw unexpectedResponse('a scan')
+      const page = await readPage(sessions, request, reply, { size, at })
       return send({ items: page.entries, hasMore: page.last !== null, at: page.at })
     }
     if (at !== undefined) throw invalid('at cannot be combined with delimiter; omit one of them.')
@@ -117,6 +114,21 @@ export function addListRoute(app: Api, sessions: SessionPool): void {
     const items = listOf(response.value.value).map((item) => asString(item) ?? entryOf(item, values))
     return send({ items, hasMore: items.length === asked, at: stateOf(response).at })
   })
+}
+
+/** Reads the first page of the range that a request's `prefix` and `after` select. */
+export async function readPage(
+  sessions: SessionPool,
+  request: TimedRequest & { readonly query: { readonly prefix: string; readonly after?: string } },
+  reply: Pick<FastifyReply, 'raw'>,
+  options: PageOptions & Paging,
+): Promise<Page> {
+  const { prefix, after } = request.query
+  const { value: page } = await runRead(sessions, request, reply, (session, waiting) =>
+    scanPages(requestOf(session, waiting), prefix, { ...options, after }, options).next(),
+  )
+  if (page === undefined) throw unexpectedResponse('a scan')
+  return page
 }
 
 /** The entries and groups of a page, and whether more pages follow. */
