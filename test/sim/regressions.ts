@@ -57,4 +57,10 @@ export const REGRESSIONS: readonly Regression[] = [
     seed: 735_100_184,
     nodes: 3,
   },
+  {
+    bug: 'a lagging member could never catch up, because every current copy of a session was damaged',
+    witness: 'lost session expired',
+    seed: 556,
+    nodes: 3,
+  },
 ]

@@ -113,7 +113,6 @@ export const WITNESSES = [
   'lost log tail detected by the sync mark',
   'reverted disk detected by a peer',
   'backup skipped a damaged row',
-  'lost session expired',
 ] as const
 
 /**
@@ -128,6 +127,7 @@ export const RARE_WITNESSES = [
   'needed member knew no other member',
   'decree proposed before the first tick',
   'decree requested after a snapshot',
+  'lost session expired',
 ] as const
 
 export type RareWitnessName = (typeof RARE_WITNESSES)[number]
