@@ -32,6 +32,7 @@ const LATE_TICKS = 2
  */
 export function tickRotation(step: Step, phase: Leading): void {
   const { state, options } = step
+  if (phase.stage === 'completing') return handOffIfFarBehind(step, phase)
   if (phase.stage !== 'established') return
   if (phase.handoff === null) {
     if (isLeaving(step, phase) || state.isDamaged) return beginHandoff(step, phase)
@@ -42,6 +43,24 @@ export function tickRotation(step: Step, phase: Leading): void {
   const voteTicks = phase.followers.get(phase.handoff.to)?.voteTicks ?? 0
   const ticksMax = Math.min(phase.handoff.patienceTicks, options.heartbeatTicks + TAKEOVER_LATENCY_FACTOR * voteTicks)
   if (phase.handoff.sentAt > 0 && state.tick - phase.handoff.sentAt > ticksMax) abandonHandoff(step, phase)
+}
+
+/**
+ * A new leader serves no requests until it has caught up, which can take minutes for a large store. If catching up is
+ * slow, we ask the most complete member to take over. We keep catching up in case that member does not.
+ */
+function handOffIfFarBehind(step: Step, phase: Leading): void {
+  const { state, options } = step
+  const isOverdue = phase.round * options.heartbeatTicks > options.suspectTicksMax
+  if (!isOverdue || state.tick % options.heartbeatTicks !== 0) return
+  const lagOf = ({ complete }: { readonly complete: number }): number => (phase.reproposed?.slot ?? 1) - 1 - complete
+  const ownLag = lagOf(state.marks)
+  if (ownLag <= LAG_SLOTS_MAX) return
+  const [best] = [...phase.followers]
+    .filter(([id, follower]) => step.isMember(id) && isResponsive(step, follower) && follower.isDamaged !== true)
+    .sort(([, a], [, b]) => b.complete - a.complete)
+  // Each handoff must halve the lag. Otherwise two lagging members could keep interrupting each other.
+  if (best !== undefined && 2 * lagOf(best[1]) < ownLag) step.send(best[0], { type: 'handoff', ballot: phase.ballot })
 }
 
 /**

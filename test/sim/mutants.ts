@@ -34,6 +34,10 @@ const SKIP_FINAL_HASH_CHECK: Edit = {
  * only to a temporary copy of the build.
  */
 export const MUTANTS: readonly Mutant[] = [
+  {
+    ...mutant('a leader that is far behind stays', 'node/core/rotation.ts', '2 * lagOf(best[1]) < ownLag', 'false'),
+    from: 41,
+  },
   mutant('A1 without the slot', 'node/core/rules.ts', ' || (accepted !== null && accepted.slot > slot)', ''),
   mutant(
     'A3 skipped',

@@ -1,7 +1,9 @@
 // Faults that reproduce the conditions of past bugs (see regressions.ts). Random faults reach those conditions only
 // once in thousands of runs, so each of these faults gets dedicated runs.
+import { LAG_SLOTS_MAX } from '../../node/core/rotation.ts'
+import { Failure } from './failure.ts'
 import type { Fault } from './faults.ts'
-import type { Machine } from './machine.ts'
+import { type Machine, SERVE_MS } from './machine.ts'
 import { isMember, leaderOf } from './member-faults.ts'
 import type { World } from './world.ts'
 
@@ -12,6 +14,44 @@ const RETRY_INTERVAL_MS = 250
  * tombstone.
  */
 const ABSENCE_MS = 3_000
+/** How long a lagging member may remain the elected leader without serving requests. */
+const STALL_MS_MAX = 1_500
+
+/** Elects a member that needs a snapshot, while snapshots are very slow. Another member must take over. */
+export const LAGGING_MEMBER_ELECTED: Fault = {
+  name: 'lagging member elected',
+  strike: (world, random) => {
+    const { machines, truth } = world
+    if (leaderOf(world) === undefined || !world.isSetUp || !truth.isFormedEverywhere) return false
+    const lagging = random.pick(machines.filter(({ leads }) => !leads))
+    const slots = truth.slots
+    const isCatchingUp = (): boolean => {
+      const phase = lagging.engine?.core?.state.phase
+      return phase?.type === 'leading' && phase.stage === 'completing'
+    }
+    const isReplaced = (): boolean => !isCatchingUp() && leaderOf(world) !== undefined
+    const check = (): void => {
+      if (world.isStorm && isCatchingUp()) throw new Failure('liveness', `${lagging.name} blocks the cluster`)
+      for (const machine of machines) machine.serveMs = SERVE_MS
+    }
+    const elect = (): void => {
+      const state = lagging.engine?.core?.state
+      if (!world.isStorm || state === undefined) return
+      if (isCatchingUp()) return pollUntil(world, isReplaced, check, STALL_MS_MAX)
+      // Act as if the member had won a pre-vote.
+      if (state.phase.type === 'follower') Object.assign(state, { skipPreVote: true, electionAt: 0 })
+      world.schedule.after(1, elect)
+    }
+    const bringBack = (): void => {
+      if (world.isStorm) for (const machine of machines) machine.serveMs = 2 * STALL_MS_MAX
+      restart(lagging)
+      pollUntil(world, () => lagging.engine?.core != null, elect)
+    }
+    keepDown(lagging)
+    pollUntil(world, () => truth.slots > slots + 3 * LAG_SLOTS_MAX, bringBack)
+    return true
+  },
+}
 
 /**
  * Restarts a member and immediately makes it the leader, often before its first tick. A past bug made such a leader

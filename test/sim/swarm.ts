@@ -8,7 +8,13 @@ import { FAULTS, type Fault, LEADER_CRASH_DURING_CATCH_UP } from './faults.ts'
 import type { MachineOptions } from './machine.ts'
 import { LOST_ON_JOINING } from './member-faults.ts'
 import type { NetworkBehavior } from './network.ts'
-import { HANDOFF_TO_RESTARTED, MINORITY_ABSENT, NEEDED_AFTER_ABSENCE, REMOVED_WHILE_ABSENT } from './rare-faults.ts'
+import {
+  HANDOFF_TO_RESTARTED,
+  LAGGING_MEMBER_ELECTED,
+  MINORITY_ABSENT,
+  NEEDED_AFTER_ABSENCE,
+  REMOVED_WHILE_ABSENT,
+} from './rare-faults.ts'
 import { LONG_TICKS, type TruthBounds } from './truth.ts'
 import type { WatcherOptions } from './watcher.ts'
 
@@ -55,11 +61,25 @@ export function drawSwarm(random: Random, hasModules: boolean): Swarm {
   if (drawn < 0.15) return withNewMembers(swarm, REMOVED_WHILE_ABSENT)
   if (drawn < 0.16) return withAbsentMinority(swarm)
   if (drawn < 0.17) return withEarlyLeaders(swarm)
+  if (drawn < 0.18) return withLaggingLeader(swarm)
   const damage = random.stream('damage')
   if (!damage.chance(DAMAGE_SHARE)) return swarm
   const damaged = withDamage(swarm, damage)
   if (random.stream('stuck').chance(0.04)) return withStuckMember(damaged)
   return random.stream('busy').chance(0.15) ? withRacingRepairs(damaged) : damaged
+}
+
+/** A scenario in which a member wins an election while it needs a snapshot. */
+function withLaggingLeader(swarm: Swarm): Swarm {
+  return {
+    ...withoutFaults(swarm),
+    commitMs: 1,
+    faults: [{ fault: LAGGING_MEMBER_ELECTED, everyMs: 20_000 }],
+    machine: (drawn) => {
+      const { core, ...options } = swarm.machine(drawn)
+      return { ...options, core: { ...core, recentSlotsMax: 16 } }
+    },
+  }
 }
 
 /** A scenario in which a lagging member cannot catch up until the cluster gives up on a damaged session. */

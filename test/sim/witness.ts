@@ -25,6 +25,7 @@ export const WITNESSES = [
   'leader caught up from a whole snapshot',
   'handoff',
   'handoff to a requested member',
+  'handoff by a leader that was far behind',
   'member added',
   'member removed',
   'leader removed',
@@ -158,7 +159,7 @@ export class Witness {
         if (body.slot === state?.marks.complete) return this.record('decree requested after a snapshot')
         return this.record('acceptor reported a missing decree')
       case 'handoff':
-        return this.record('handoff')
+        return this.record(state?.role === 'candidate' ? 'handoff by a leader that was far behind' : 'handoff')
       case 'chosen':
         return this.record('decree sent as chosen')
       case 'syncRequest':
