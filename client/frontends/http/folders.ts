@@ -77,7 +77,8 @@ function rowOf({ key, value, expiresMs, owner }: FoundEntry, cellLength: number,
 /** A filter such as `status: paid` searches one field. A value without that field is searched for the entire filter. */
 function parseFilter(filter: string): (value: WireValue) => boolean {
   if (filter === '') return () => true
-  const [, name, part = ''] = /^(.+?)\s*:\s*(.*)$/.exec(filter) ?? []
+  const colon = filter.indexOf(':', 1)
+  const [name, part] = [colon < 0 ? null : filter.slice(0, colon).trimEnd(), filter.slice(colon + 1).trimStart()]
   const contains = (value: WireValue, text: string) =>
     jsonOf(value).toLowerCase().includes(JSON.stringify(text).slice(1, -1).toLowerCase())
   return (value) => {
