@@ -1,4 +1,5 @@
 import { isLeaving } from './membership.ts'
+import { backoffFactor } from './roles.ts'
 import type { Follower, Leading } from './state.ts'
 import type { Step } from './step.ts'
 import type { NodeId } from './types.ts'
@@ -53,6 +54,8 @@ function handOffIfFarBehind(step: Step, phase: Leading): void {
   const { state, options } = step
   const isOverdue = phase.round * options.heartbeatTicks > options.suspectTicksMax
   if (!isOverdue || state.tick % options.heartbeatTicks !== 0) return
+  // Every handoff interrupts our catching up. If several ballots have failed, the other member probably cannot lead.
+  if (backoffFactor(step) > 1) return
   const lagOf = ({ complete }: { readonly complete: number }): number => (phase.reproposed?.slot ?? 1) - 1 - complete
   const ownLag = lagOf(state.marks)
   if (ownLag <= LAG_SLOTS_MAX) return

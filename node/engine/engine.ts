@@ -696,7 +696,7 @@ export class Engine {
   }
 
   #serve(request: ChunkRequestNotice): void {
-    const isUrgent = request.to === this.#core?.state.leader
+    const isUrgent = request.to === this.#core?.state.leader || this.#core?.role === 'candidate'
     this.#host.serve(request, isUrgent, (served) => {
       if (this.#core === null) return
       if (served === null) {

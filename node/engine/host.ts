@@ -33,8 +33,8 @@ export interface EngineHost {
    * Reads a snapshot chunk and passes it to `done` asynchronously. The snapshot includes every write so far. The
    * chunk is null if one of its rows is damaged.
    *
-   * The host may throttle these reads to avoid slowing down clients, unless `isUrgent` is set. A chunk for a new leader
-   * is urgent, because clients must wait until the leader has caught up.
+   * The host may throttle these reads to avoid slowing down clients, unless `isUrgent` is set. A chunk for or from a
+   * new leader is urgent, because the leader may be unable to serve clients until the transfer has finished.
    */
   serve(request: ChunkRequestNotice, isUrgent: boolean, done: (chunk: ChunkRead | null) => void): void
   /**

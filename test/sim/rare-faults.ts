@@ -31,7 +31,7 @@ export const LAGGING_MEMBER_ELECTED: Fault = {
     }
     const isReplaced = (): boolean => !isCatchingUp() && leaderOf(world) !== undefined
     const check = (): void => {
-      if (world.isStorm && isCatchingUp()) throw new Failure('liveness', `${lagging.name} blocks the cluster`)
+      if (world.isStorm && !isReplaced()) throw new Failure('liveness', `${lagging.name} blocks the cluster`)
       for (const machine of machines) machine.serveMs = SERVE_MS
     }
     const elect = (): void => {
