@@ -54,7 +54,7 @@ export const REGRESSIONS: readonly Regression[] = [
   {
     bug: 'a node caught up from a snapshot in an idle cluster, and never served its history',
     witness: 'decree requested after a snapshot',
-    seed: 735_100_184,
+    seed: 957_300_118,
     nodes: 3,
   },
   {
