@@ -96,7 +96,7 @@ export class FrontendThread {
         else if (event.type === 'refused') {
           why = new Error(event.why)
           worker.terminate()
-        } else {
+        } else if (event.type === 'listening') {
           isListening = true
           resolve()
         }

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { growingPercent, nextHeadroom, savesMemory } from './heap-headroom.ts'
+import { growingPercent, Headroom, nextHeadroom, savesMemory } from './heap-headroom.ts'
 
 const MiB = 2 ** 20
 
@@ -22,4 +22,15 @@ test('the headroom follows the rate at which garbage accumulates', () => {
     return bytes / MiB
   })
   expect(settled).toEqual([64, 20, 8])
+})
+
+test('a busy thread raises the headroom of the process until the thread is idle', () => {
+  const headroom = new Headroom()
+  expect([0, 100, 200, 300].map((nowMs) => headroom.afterCollection(1, nowMs) / MiB)).toEqual([8, 16, 32, 64])
+  expect([400, 16_300, 60_000].map((nowMs) => headroom.afterCollection(0, nowMs) / MiB)).toEqual([64, 16, 8])
+})
+
+test('quiet threads that happen to collect together keep the smallest headroom', () => {
+  const headroom = new Headroom()
+  expect([0, 1, 5_000, 5_001].map((nowMs) => headroom.afterCollection(nowMs % 2, nowMs) / MiB)).toEqual([8, 8, 8, 8])
 })

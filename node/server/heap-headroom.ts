@@ -1,5 +1,6 @@
-import { constants, type NodeGCPerformanceDetail, PerformanceObserver } from 'node:perf_hooks'
 import { getHeapSpaceStatistics, setFlagsFromString } from 'node:v8'
+import type { FrontendMessage } from '../../client/frontends/shared/options.ts'
+import { onFullCollection } from '../../proto/util/full-collections.ts'
 import { ownMemoryBytes } from '../runtime/process-memory.ts'
 
 /** The range of the headroom, which is roughly how much garbage may accumulate between two full collections. */
@@ -21,20 +22,44 @@ const SAVING_BYTES_MIN = 192 * 1024 * 1024
  * freed buffers to the operating system (see docs/internals/performance.md).
  */
 export function keepHeapHeadroom(): void {
-  let [headroomBytes, collectedAtMs] = [HEADROOM_BYTES_MIN, Number.NEGATIVE_INFINITY]
-  new PerformanceObserver((list) => {
-    for (const entry of list.getEntries()) {
-      const { detail, startTime } = entry as typeof entry & { readonly detail: NodeGCPerformanceDetail }
-      if (detail.kind !== constants.NODE_PERFORMANCE_GC_MAJOR) continue
-      headroomBytes = nextHeadroom(headroomBytes, startTime - collectedAtMs)
-      collectedAtMs = startTime
-      const oldSpaces = getHeapSpaceStatistics().filter(({ space_name }) => !space_name.startsWith('new_'))
-      const heapBytes = oldSpaces.reduce((sum, { space_used_size }) => sum + space_used_size, 0)
-      setFlagsFromString(`--heap-growing-percent=${growingPercent(heapBytes, headroomBytes)}`)
-      const isSaving = savesMemory(heapBytes, headroomBytes, ownMemoryBytes())
-      setFlagsFromString(isSaving ? '--optimize-for-size' : '--no-optimize-for-size')
-    }
-  }).observe({ entryTypes: ['gc'] })
+  const headroom = new Headroom()
+  let heapBytes = oldGenerationBytes()
+  const adapt = (threadId: number): void => {
+    const headroomBytes = headroom.afterCollection(threadId, performance.now())
+    setFlagsFromString(`--heap-growing-percent=${growingPercent(heapBytes, headroomBytes)}`)
+    const isSaving = savesMemory(heapBytes, headroomBytes, ownMemoryBytes())
+    setFlagsFromString(isSaving ? '--optimize-for-size' : '--no-optimize-for-size')
+  }
+  onFullCollection(() => {
+    heapBytes = oldGenerationBytes()
+    adapt(0)
+  })
+  process.on('worker', (worker) =>
+    worker.on('message', (message?: FrontendMessage | null) => {
+      if (message?.type === 'collected') adapt(worker.threadId)
+    }),
+  )
+}
+
+function oldGenerationBytes(): number {
+  const oldSpaces = getHeapSpaceStatistics().filter(({ space_name }) => !space_name.startsWith('new_'))
+  return oldSpaces.reduce((sum, { space_used_size }) => sum + space_used_size, 0)
+}
+
+/** Each thread has a separate heap, but V8's flags are shared. The busiest thread therefore determines the headroom. */
+export class Headroom {
+  readonly #threads = new Map<number, { readonly bytes: number; readonly atMs: number }>()
+
+  /** Records a thread's full collection, and returns the headroom of the process in bytes. */
+  afterCollection(threadId: number, nowMs: number): number {
+    const last = this.#threads.get(threadId)
+    const next = last === undefined ? HEADROOM_BYTES_MIN : nextHeadroom(last.bytes, nowMs - last.atMs)
+    this.#threads.set(threadId, { bytes: next, atMs: nowMs })
+    // An idle thread no longer collects, so its headroom must shrink with time alone.
+    return Math.max(
+      ...Array.from(this.#threads.values(), ({ bytes, atMs }) => Math.min(bytes, nextHeadroom(bytes, nowMs - atMs))),
+    )
+  }
 }
 
 /** Returns the new headroom, given that `bytes` of headroom lasted for `elapsedMs`. It at most doubles. */

@@ -1,4 +1,5 @@
 import { parentPort, workerData } from 'node:worker_threads'
+import { onFullCollection } from '../../../proto/util/full-collections.ts'
 import { describeListenError } from '../../../proto/util/listen-error.ts'
 import type { CallNode } from './node-channel.ts'
 import type { FrontendMessage, ServingLog, ServingOptions } from './options.ts'
@@ -26,6 +27,7 @@ export async function serveInThread(
       port.close()
     })
     post({ type: 'listening' })
+    onFullCollection(() => post({ type: 'collected' }))
   } catch (error) {
     post({ type: 'refused', why: describeListenError(options.address, error) })
     port.close()

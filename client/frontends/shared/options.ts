@@ -32,6 +32,8 @@ export interface ServingOptions {
 /** Messages that the HTTP or etcd frontend thread sends to the node. */
 export type FrontendMessage =
   | { readonly type: 'listening' }
+  /** The thread has run a full garbage collection; see `node/server/heap-headroom.ts`. */
+  | { readonly type: 'collected' }
   /**
    * The thread failed to start: either it could not listen on the address, or an option was invalid. `why` is the
    * reason, as a sentence fragment.
