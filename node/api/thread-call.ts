@@ -13,6 +13,8 @@ import type { Rejection, StreamCall } from './response-stream.ts'
  * infrequent because each one wakes this thread.
  */
 const ACK_INTERVAL_BYTES = 64 * 1024
+/** A frame of this size is moved to the other thread, which saves two copies and leaves no garbage in this thread. */
+const TRANSFER_BYTES_MIN = 64 * 1024
 
 /** The server side of a `ThreadCall`, a call from another thread of this process. */
 export class ServedThreadCall extends PausableCall implements StreamCall {
@@ -49,9 +51,12 @@ export class ServedThreadCall extends PausableCall implements StreamCall {
   }
 
   write(frame: Buffer, written: () => void): void {
-    // Posting a view would clone the whole buffer behind it.
-    this.#send(unshared(frame))
     this.#bytesSinceAckRequest += frame.length
+    // Posting a view would clone the whole buffer behind it.
+    const bytes = unshared(frame)
+    // A session's frames are encoded for this call alone, whereas watchers can share theirs.
+    const isTransferred = bytes.length >= TRANSFER_BYTES_MIN && this.path === StoreService.session.path
+    this.#port.postMessage(bytes, isTransferred ? [bytes.buffer as ArrayBuffer] : undefined)
     if (this.#bytesSinceAckRequest >= ACK_INTERVAL_BYTES) {
       this.#bytesSinceAckRequest = 0
       this.#awaitingAck.push([])

@@ -59,11 +59,13 @@ export class FrameQueue {
   flush(): void {
     while (this.#parts.length > 0 && this.#writingFrames < this.#writingMax) {
       const frame = this.#nextFrame()
-      this.#waitingBytes -= frame.length
-      this.#writingBytes += frame.length
+      // A frame becomes empty if it is transferred to another thread.
+      const { length } = frame
+      this.#waitingBytes -= length
+      this.#writingBytes += length
       this.#writingFrames += 1
       this.#write(frame, () => {
-        this.#writingBytes -= frame.length
+        this.#writingBytes -= length
         this.#writingFrames -= 1
         this.flush()
       })

@@ -1,8 +1,10 @@
+import { MessageChannel } from 'node:worker_threads'
 import { status } from '@grpc/grpc-js'
 import { describe, expect, it, vi } from 'vitest'
 import { nodeChannel } from '../../client/frontends/shared/node-channel.ts'
 import type { Ending, FrameStream, Greeting } from '../../client/session/channel.ts'
 import { ServedThreadCall } from '../../node/api/index.ts'
+import { FrameQueue } from '../../node/shared/frames.ts'
 import { ServerFrame } from '../../proto/gen/decree/v1/store.ts'
 import { PLAIN_CREDENTIALS } from '../../proto/transport/channel.ts'
 
@@ -66,6 +68,26 @@ describe('a call from the HTTP thread to its node', () => {
     const received = await new Promise((resolve) => call.write(FRAME, () => resolve(numbers.length)))
     expect(received).toBeGreaterThanOrEqual(20_000)
     line.cancel()
+  })
+
+  it('moves a large frame to the thread, and frees its space in the queue', async () => {
+    const { line, call, numbers } = open()
+    const queue = new FrameQueue(2 ** 20, (frame, written) => call.write(frame, written))
+    const part = Buffer.alloc(20_000 * FRAME.length, FRAME)
+    queue.add(part)
+    queue.flush()
+    expect(part).toHaveLength(0)
+    await until(() => expect(queue.bytes).toBe(0))
+    expect(numbers).toHaveLength(20_000)
+    line.cancel()
+  })
+
+  it('copies a large frame of a watch, because other watchers may need it', () => {
+    const call = new ServedThreadCall({ method: 'watch', token: '', port: new MessageChannel().port1 })
+    const frame = Buffer.alloc(100_000)
+    call.write(frame, () => undefined)
+    call.end()
+    expect(frame).toHaveLength(100_000)
   })
 
   it('reports a rejection by the node after the last frame', async () => {
