@@ -88,15 +88,16 @@ export class SortedKeys {
   }
 
   *#forwards(prefix: string, start: string, to: string): IterableIterator<string> {
+    // Matching keys are contiguous, and the scan starts at or after the prefix.
+    const matches = (key = '') => key.startsWith(prefix) && (to === '' || compareKeys(key, to) < 0)
     let at = this.#chunkOf(start)
     let index = lowerBound(this.#chunks[at] ?? [], start)
     for (; at < this.#chunks.length; at += 1) {
       const chunk = this.#chunks[at] ?? []
+      const isRestInRange = matches(chunk.at(-1))
       for (; index < chunk.length; index += 1) {
         const key = chunk[index] ?? ''
-        // Stop at the first key without the prefix. No later key can match, because matching keys are contiguous and
-        // the scan started at or after the prefix.
-        if (!key.startsWith(prefix) || (to !== '' && compareKeys(key, to) >= 0)) return
+        if (!isRestInRange && !matches(key)) return
         yield key
       }
       index = 0

@@ -195,6 +195,7 @@ export class MergedTable<T extends { readonly slot: number }> {
     ])
   }
 
+  /** `read` must keep no reference to the bytes. */
   *#stored<R>(
     [prefix, from, to = '', isReverse = false]: ScanRange,
     read: (bytes: Uint8Array) => R,
@@ -210,7 +211,7 @@ export class MergedTable<T extends { readonly slot: number }> {
       const key = textOf(row.key)
       if (last !== '' && compareKeys(key, last) < 0 === isReverse) return
       if (this.#overlay.get(key) !== undefined) yield [key, undefined]
-      else yield [key, substitute?.(key) ?? this.#read(key, bytesOf(row), read) ?? unknown(key)]
+      else yield [key, substitute?.(key) ?? this.#read(key, bytesOf(row, true), read) ?? unknown(key)]
     }
   }
 
@@ -372,9 +373,10 @@ const SWEEP_WEIGHT = 10
  */
 const DELETED_ROW_WEIGHT = 9
 
-function bytesOf(row: Row): Uint8Array {
+/** If `mayPeek` is set, the bytes are valid only until the next read from the tables. */
+function bytesOf(row: Row, mayPeek = false): Uint8Array {
   try {
-    return row.value
+    return mayPeek && row.peek !== undefined ? row.peek() : row.value
   } catch (thrown) {
     return unknownIfCorrupt(thrown)
   }

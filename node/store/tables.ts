@@ -33,6 +33,8 @@ export interface Row {
   readonly key: Uint8Array
   /** Reading this property throws a StoreError `corrupt` if the row is damaged. */
   readonly value: Uint8Array
+  /** Like `value`, but avoids a copy. The next read from the tables may overwrite the bytes. */
+  peek?(): Uint8Array
 }
 
 /** The stored value of a row whose content is unknown because of damage. It is not a valid protobuf message. */

@@ -320,8 +320,12 @@ class LazyRow implements Row {
   }
 
   get value(): Uint8Array {
-    this.#value ??= Buffer.from(this.#read(this.#item))
+    this.#value ??= Buffer.from(this.peek())
     return this.#value
+  }
+
+  peek(): Uint8Array {
+    return this.#read(this.#item)
   }
 }
 
