@@ -112,7 +112,8 @@ describe('an in-process cluster', () => {
     })
     await db.delete('k')
     expect(await db.get('k')).toBeNull()
-    expect(await failure(db.run('put "a";'))).toMatchObject({ code: 'syntax_error', outcome: 'none' })
+    // The outcome depends on timing: if parsing is slow, the client also sends the call to another node.
+    expect(await failure(db.run('put "a";'))).toMatchObject({ code: 'syntax_error' })
     expect(await failure(db.run('put $k "v";'))).toMatchObject({ code: 'missing_parameter' })
     expect(await failure(db.put('k', 'x'.repeat(2 ** 21)))).toMatchObject({ code: 'limit_exceeded', outcome: 'none' })
   })
@@ -485,6 +486,7 @@ describe('an embedded store', () => {
     const db = await openLocal()
     expect(await db.put('k', 'v')).toEqual({ revision: expect.any(BigInt) })
     expect(await db.get('k')).toBe('v')
+    expect(await failure(db.run('put "a";'))).toMatchObject({ code: 'syntax_error', outcome: 'none' })
     await db.close()
     await db.close()
     expect(await failure(db.get('k'))).toMatchObject({ code: 'closed' })
