@@ -18,6 +18,11 @@ export interface ChunkSizes {
 }
 
 const CHUNK_SIZES: ChunkSizes = { urgentBytes: 512 * 1024, bytes: 64 * 1024 }
+/**
+ * After this time, a chunk is sent even if it is not full. The receiver discards a late chunk and asks again, so slower
+ * reads would pile up without making progress.
+ */
+const READ_MS_MAX = 200
 
 /**
  * Adapts a store to the engine's storage interface. A disk failure is fatal to the node. Only simulated nodes override
@@ -46,9 +51,11 @@ export function storageOf(
     holdsStorage: () => store.isHeld,
     isStorageSlow: () => store.isSlow,
     serve: ({ after: above, cursor }, isUrgent, done) => {
+      const deadlineMs = loop.nowMs() + READ_MS_MAX
+      const isLate = () => loop.nowMs() > deadlineMs
       const chunk = isUrgent
-        ? store.chunk(above, cursor, sizes.urgentBytes)
-        : throttled(loop, () => store.chunk(above, cursor, sizes.bytes))
+        ? store.chunk(above, cursor, sizes.urgentBytes, isLate)
+        : throttled(loop, () => store.chunk(above, cursor, sizes.bytes, isLate))
       chunk.then(done, (error: unknown) =>
         isDamage(error) ? done(null) : failReading('reading a snapshot failed', error),
       )

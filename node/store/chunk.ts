@@ -32,7 +32,8 @@ export const CHUNK_ROWS_SEEN_MAX = 20_000
  * first, then sessions, both in key order. Each row has the value that was current when that row was read.
  *
  * A chunk holds as many rows as fit into `bytesMax`. A row larger than `bytesMax` gets a chunk of its own. An empty
- * chunk does not mark the end of the snapshot; only an empty cursor does.
+ * chunk does not mark the end of the snapshot; only an empty cursor does. The chunk also ends early once `isLate`
+ * returns true.
  *
  * Throws an Error if a row cannot be read.
  */
@@ -42,6 +43,7 @@ export function* readChunk(
   after: number,
   position: Position,
   bytesMax: number,
+  isLate = () => false,
 ): Pausable<ChunkRead> {
   const chunk: WireChunk = { format: 0, revision: 0, timeMs: 0, entries: [], sessions: [] }
   const done = (cursor: string): ChunkRead => {
@@ -57,10 +59,11 @@ export function* readChunk(
   for (const table of ['entries', 'sessions'] as const) {
     if (table === 'entries' && position.table === 'sessions') continue
     for (const rows of walk(source, table, Buffer.from(table === position.table ? position.key : ''))) {
+      const mustEnd = seen > 0 && isLate()
       for (const { key, value } of rows) {
         const isNew = slotOf(value) > after
         const size = isNew ? key.length + value.length + ROW_OVERHEAD_BYTES : 0
-        if (seen >= CHUNK_ROWS_SEEN_MAX || (isNew && bytes > 0 && bytes + size > bytesMax)) {
+        if (mustEnd || seen >= CHUNK_ROWS_SEEN_MAX || (isNew && bytes > 0 && bytes + size > bytesMax)) {
           return done(last === null ? '' : cursorOf({ table: last.table, key: textOf(last.key) }))
         }
         if (isNew && table === 'entries') chunk.entries.push({ key: textOf(key), row: EntryRow.decode(value) })

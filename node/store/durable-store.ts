@@ -188,9 +188,9 @@ export class DurableStore {
    *
    * Keep reading until the returned cursor is empty. An empty chunk does not mark the end.
    */
-  async chunk(after: number, cursor: string, bytesMax: number): Promise<ChunkRead> {
+  async chunk(after: number, cursor: string, bytesMax: number, isLate?: () => boolean): Promise<ChunkRead> {
     const { rows, view } = this.checkpointer.overlay
-    return this.#read(readChunk(rows, view, after, positionOf(cursor), bytesMax))
+    return this.#read(readChunk(rows, view, after, positionOf(cursor), bytesMax, isLate))
   }
 
   /**

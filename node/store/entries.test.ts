@@ -1,5 +1,5 @@
 import fc from 'fast-check'
-import { expect, test } from 'vitest'
+import { expect, test, vi } from 'vitest'
 import { compareKeys } from '../../lang/values.ts'
 import { rounds } from '../../test/support/rounds.ts'
 import { NO_MARKS } from '../core/types.ts'
@@ -132,4 +132,27 @@ test('throughout a checkpoint, scanLiving() returns the live entries and rows() 
     }),
     { numRuns: rounds(100, 20) },
   )
+})
+
+test('rows() does not read ahead through stored rows that have changed since the checkpoint', () => {
+  const tables = new MemoryTables('the test')
+  const entries = new Entries(tables, NO_MARKS, NO_FEATURES_USED)
+  const writeAll = (slot: number): void => {
+    for (const name of KEYS) entries.merge(name, { slot, value: 'v', revision: slot, version: 0 })
+  }
+  writeAll(1)
+  for (const change of entries.freeze(1).changes) if (change !== undefined) tables.apply([change])
+  entries.thaw()
+  writeAll(2)
+  let visited = 0
+  const scan = tables.scan.bind(tables)
+  vi.spyOn(tables, 'scan').mockImplementation(function* (...range) {
+    for (const row of scan(...range)) {
+      visited += 1
+      yield row
+    }
+  })
+  const [first] = entries.rows(new Uint8Array())
+  expect(first && slotOf(first.value)).toBe(2)
+  expect(visited).toBe(1)
 })

@@ -231,14 +231,17 @@ export class MergedTable<T extends { readonly slot: number }> {
       this.#unchanged(this.#tables.scan(this.kind.table, Buffer.from(prefix), Buffer.from(from))),
       this.#unchanged(this.#tombstones.scan(prefix, from)),
     ]
-    for (const row of mergeScans(sources)) {
-      if (isUnknownRow(row[1])) throw this.damageAt(row[0])
-      yield row
+    // The sources yield undefined instead of skipping a row. Otherwise, every short scan would first pass over all the
+    // changed rows that follow it.
+    for (const [key, bytes] of mergeScans(sources)) {
+      if (bytes === undefined) continue
+      if (isUnknownRow(bytes)) throw this.damageAt(key)
+      yield [key, bytes]
     }
   }
 
-  *#encoded(rows: Iterable<Keyed<T>>): Iterable<Keyed<Uint8Array>> {
-    for (const [key, row] of rows) if (row.slot !== ABSENT_SLOT) yield [key, this.#encode(row)]
+  *#encoded(rows: Iterable<Keyed<T>>): Iterable<Keyed<Uint8Array | undefined>> {
+    for (const [key, row] of rows) yield [key, row.slot === ABSENT_SLOT ? undefined : this.#encode(row)]
   }
 
   #encode(row: T): Uint8Array {
@@ -273,11 +276,11 @@ export class MergedTable<T extends { readonly slot: number }> {
     return held === undefined ? undefined : this.#encode(held)
   }
 
-  *#unchanged(rows: Iterable<Row>): Iterable<Keyed<Uint8Array>> {
+  *#unchanged(rows: Iterable<Row>): Iterable<Keyed<Uint8Array | undefined>> {
     for (const row of rows) {
       const name = textOf(row.key)
       // Reading `row.value` verifies a checksum, so avoid it for rows that have a newer version in memory.
-      if (this.#overlay.get(name) === undefined) yield [name, bytesOf(row)]
+      yield [name, this.#overlay.get(name) === undefined ? bytesOf(row) : undefined]
     }
   }
 
