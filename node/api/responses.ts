@@ -1,7 +1,7 @@
 import { ResponseTag, ServerFrameTag } from '../../proto/gen/decree/v1/store.tags.ts'
 import { Response as WireResponse } from '../../proto/gen/decree/v1/store.ts'
 import { encoded, encodedBy, encodeToSharedBuffer } from '../../proto/wire/encode.ts'
-import { encodeFullResult, writeCommitted } from '../codec/result.ts'
+import { encodeFullResult } from '../codec/result.ts'
 import { failed, type Response } from '../exec/requests.ts'
 import { reasonOf } from '../shared/reason.ts'
 
@@ -33,15 +33,12 @@ export function encodeNumbered(number: number, response: Uint8Array): Uint8Array
   return encodedBy((writer) => writer.uint32(ResponseTag.number).uint64(number).raw(response))
 }
 
-/** Encodes a server frame that contains a single response. `result` is the output of `encodeResponse`, if available. */
-export function encodeResponseFrame(number: number, response: Response, result?: Uint8Array): Uint8Array {
-  // A page is large, so it is written directly into the frame. Its values are stored, and can therefore be encoded.
-  const isPage = response.type === 'committed' && response.rows !== undefined
-  const body = result ?? (isPage ? response : encodeResponse(response))
-  return encodeToSharedBuffer((writer) => {
-    writer.uint32(ServerFrameTag.responses).fork().uint32(ResponseTag.number).uint64(number)
-    if ('type' in body) writeCommitted(writer, body)
-    else writer.raw(body)
-    writer.join()
-  })
+/**
+ * Encodes a server frame that contains a single response. `response` must be encoded without a request number, because
+ * this function adds `number`.
+ */
+export function encodeResponseFrame(number: number, response: Uint8Array): Uint8Array {
+  return encodeToSharedBuffer((writer) =>
+    writer.uint32(ServerFrameTag.responses).fork().uint32(ResponseTag.number).uint64(number).raw(response).join(),
+  )
 }

@@ -14,7 +14,7 @@ import { type ApiHandler, submitTo } from './handler.ts'
 import { type Intake, REJECTION_UNITS, requestUnits } from './intake.ts'
 import { BadRequest, STOPPING } from './requests.ts'
 import { ResponseStream, type ResponseStreamOwner, type StreamCall } from './response-stream.ts'
-import { encodeResponseFrame } from './responses.ts'
+import { encodeResponse, encodeResponseFrame } from './responses.ts'
 
 /** The client protocol version that this server implements. */
 export const CLIENT_PROTOCOL_VERSION = 1
@@ -77,8 +77,8 @@ export class SessionStream implements ResponseStreamOwner {
     this.#responses.close()
   }
 
-  encode(number: number, response: Response, result?: Uint8Array): Uint8Array {
-    return encodeResponseFrame(number, response, result)
+  encode(number: number, response: Response, result = encodeResponse(response)): Uint8Array {
+    return encodeResponseFrame(number, result)
   }
 
   /**

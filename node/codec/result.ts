@@ -87,8 +87,7 @@ export function encodeFullResult(result: Result): Uint8Array {
   return encoded(WireResponse, { number: NO_NUMBER, kind: { $case: 'failed', value } })
 }
 
-/** Writes the `committed` field of a `Response`. Throws an Error if a value cannot be encoded. */
-export function writeCommitted(
+function writeCommitted(
   writer: BinaryWriter,
   { revision, reads, value, complete, notes, inexact, rows }: Committed,
 ): void {

@@ -158,7 +158,7 @@ describe('a response built from an already encoded result', () => {
         const { whole } = encodeResult(one, Number.POSITIVE_INFINITY)
         const response = { ...WireResponse.decode(whole), number }
         expect(WireResponse.decode(encodeNumbered(number, whole))).toEqual(response)
-        expect(ServerFrame.decode(encodeResponseFrame(number, one, whole)).responses).toEqual([response])
+        expect(ServerFrame.decode(encodeResponseFrame(number, whole)).responses).toEqual([response])
       }),
       RUNS,
     )

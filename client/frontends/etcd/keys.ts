@@ -94,13 +94,7 @@ export function leaseKey(id: bigint): string {
   return `${LEASE_KEY_PREFIX}${BigInt.asUintN(64, id).toString(16).padStart(16, '0')}`
 }
 
-/** The latest result of `leaseId`. Neighbouring keys often share a lease, and parsing a bigint is slow. */
-let lastLease = { key: '', id: 0n }
-
 /** Extracts the lease id from a key that `leaseKey` built. Returns 0 for an ordinary key. */
 export function leaseId(key: string): bigint {
-  if (key === lastLease.key) return lastLease.id
-  if (!isLease(key)) return 0n
-  lastLease = { key, id: BigInt.asIntN(64, BigInt(`0x${key.slice(LEASE_KEY_PREFIX.length)}`)) }
-  return lastLease.id
+  return isLease(key) ? BigInt.asIntN(64, BigInt(`0x${key.slice(LEASE_KEY_PREFIX.length)}`)) : 0n
 }
