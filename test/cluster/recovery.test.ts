@@ -95,6 +95,9 @@ it(
       }
       await Promise.all([closedLoop(3, transfer), disturb()])
       await caughtUp()
+      // The error for a point that is not covered lists the available ranges.
+      const ranges = () => openBackupAt(backups, { at: new Date(0) }).then(() => '', String)
+      await waitFor('a single range', async () => (await ranges()).match(/^available:/gm)?.length === 1)
       await killAndWait(backup)
       truths.sort((a, b) => a.revision - b.revision)
 

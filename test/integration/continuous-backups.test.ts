@@ -7,7 +7,7 @@ import { ChangeWriter } from '../../client/admin/backup/change-file.ts'
 import { ChangeRecorder, Gap } from '../../client/admin/backup/change-recorder.ts'
 import { ContinuousBackup } from '../../client/admin/backup/continuous.ts'
 import { openChanges } from '../../client/admin/backup/recovery.ts'
-import { backupName } from '../../client/admin/backup/series.ts'
+import { backupName, changeFiles } from '../../client/admin/backup/series.ts'
 import { administer } from '../../client/admin.ts'
 import { runClient } from '../../client/testing/run-client.ts'
 import { WatchBatch } from '../../proto/gen/decree/v1/store.ts'
@@ -68,6 +68,32 @@ it('get, scan, export and changes read the recorded states', async () => {
   expect(await read('scan', '--reverse', '--after', 'z', '--limit', '1')).toBe('k\t3\n')
   expect(JSON.parse(await read('export', 'k', '--at', revisions[1]!))).toEqual({ key: 'k', value: 1 })
   expect((await read('changes', 'k')).match(/revision .*/g)).toEqual(revisions.map((at, n) => `revision ${at}  ${n}`))
+})
+
+it.each(['before', 'after'])('a restart just %s a full backup leaves no gap', async (when) => {
+  const directory = newDirectory()
+  const open = () => new ContinuousBackup(async () => accessTo(node.address), directory)
+  const backUp = (ms: number) => node.admin.backup(join(directory, backupName(ms)))
+  const [first, restarted] = [open(), open()]
+  onTestFinished(() => restarted.close())
+  await first.startWith(FIRST_MS, () => backUp(FIRST_MS))
+  await waitFor('a change file', () => changeFiles(directory, FIRST_MS).length > 0)
+  first.close()
+  const { revision } = await node.db.put('missed', when)
+  // The backup must be later than the end of the change file.
+  const { timeMs } = (await openChanges(directory, FIRST_MS)).reader.skipToEnd().coverage
+  await waitFor(
+    'a later write',
+    async () => Number((await node.db.run('put "missed" 0; return now();')).value) > timeMs,
+  )
+  await (when === 'before' ? restarted.startWith(SECOND_MS, () => backUp(SECOND_MS)) : backUp(SECOND_MS))
+  const reports: unknown[] = []
+  await waitFor('the missed change', async () => {
+    for await (const error of restarted.recordFor(100, SECOND_MS)) reports.push(error)
+    return (await openChanges(directory, FIRST_MS)).reader.skipToEnd().coverage.revision >= revision
+  })
+  const { stdout } = await runClient(['get', 'missed', '--from', directory, '--at', String(revision)])
+  expect([stdout, reports]).toEqual([when, []])
 })
 
 const edit = (change: (bytes: Buffer) => Uint8Array) => (path: string) =>

@@ -111,6 +111,11 @@ export class ChangeRecorder implements FeedConsumer {
     this.#isServed = false
   }
 
+  /** Whether the recorder has received every change up to this cluster time. */
+  covers(timeMs: number): boolean {
+    return this.#coveredMs >= timeMs
+  }
+
   /** Writes the pending changes and disconnects. Idempotent. */
   end(error: DecreeError = new DecreeError('closed', 'the backup has stopped')): void {
     if (this.failure !== undefined) return
