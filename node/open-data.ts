@@ -46,7 +46,10 @@ export async function openData(
     return openOrReplace(() => openRedisStore(store, options), replace, settings, log)
   }
   if (dataDirectory === null) return openMemoryStore()
-  const onRewrite = (fault: string) => log.error({ why: `it ${fault}` }, 'rewriting the damaged data file')
+  const onRewrite = (fault: string, isDamaged: boolean): void => {
+    if (isDamaged) log.error({ why: `it ${fault}` }, 'rewriting the damaged data file')
+    else log.warn({ why: `it ${fault}` }, 'rewriting the data file')
+  }
   const callbacks = { onRewrite, onConversion: logConversion(log), onCompaction: logCompaction(log), onSync, onDeleted }
   const replace = async (): Promise<string> => {
     await whenRebuildable()

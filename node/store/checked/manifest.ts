@@ -24,7 +24,7 @@ interface Block {
 export type Listing = readonly Block[]
 
 /** Finds the key's block. The block at index `guess` is tried first. */
-function indexOf(listing: Listing, key: Uint8Array, guess = listing.length): number {
+export function blockIndexOf(listing: Listing, key: Uint8Array, guess = listing.length): number {
   const text = latin1Of(key)
   if (text < (listing[guess + 1]?.low ?? '') && (listing[guess] as Block).low <= text) return guess
   return Math.max(0, partitionPoint(listing, ({ low }) => low <= text) - 1)
@@ -32,13 +32,13 @@ function indexOf(listing: Listing, key: Uint8Array, guess = listing.length): num
 
 /** The checksum of the key's row, or undefined if there is no such row. */
 export function checksumIn(listing: Listing, key: Uint8Array): number | undefined {
-  return seek(listing[indexOf(listing, key)]?.items ?? NOTHING, key).checksum
+  return seek(listing[blockIndexOf(listing, key)]?.items ?? NOTHING, key).checksum
 }
 
 /** Yields the items from `from` (inclusive) to `to` (exclusive). An empty bound is ignored. */
 export function* itemsIn(listing: Listing, from: Uint8Array, to: Uint8Array, isReverse = false): Generator<Item> {
-  const first = indexOf(listing, from)
-  const last = to.length === 0 ? listing.length - 1 : indexOf(listing, to)
+  const first = blockIndexOf(listing, from)
+  const last = to.length === 0 ? listing.length - 1 : blockIndexOf(listing, to)
   for (let step = 0; step <= last - first; step += 1) {
     const index = isReverse ? last - step : first + step
     const whole = listing[index]?.items ?? NOTHING
@@ -99,7 +99,7 @@ export class Manifest {
   set(table: Table, key: Uint8Array, checksum: number | undefined): void {
     if (this.#shared.delete(table)) this.#blocks[table] = [...this.#blocks[table]]
     const blocks = this.#blocks[table]
-    const index = indexOf(blocks, key, this.#lastIndex)
+    const index = blockIndexOf(blocks, key, this.#lastIndex)
     this.#lastIndex = index
     const old = blocks[index] as Block
     const place = seek(old.items, key)

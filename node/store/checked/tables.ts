@@ -263,12 +263,12 @@ export class CheckedTables implements Tables, Integrity {
     this.#isBusy = true
     const changes = this.#unwritten.concat(this.#rewrites.splice(0), this.#manifest.takeChanges())
     this.#unwritten = changes
-    if (this.#mustMend) return this.#mend()
+    if (this.#mustMend) return this.#mend(false)
     const count = this.#waiting.length
     this.#file.commit(changes, (failure) => {
       if (!isRetry && failure instanceof StoreError && failure.code === 'corrupt') {
         this.#suspectFile()
-        return this.#mend()
+        return this.#mend(true)
       }
       // The changes of a failed write remain in `#unwritten`, so that a later write cannot leave a gap.
       if (failure === null) this.#unwritten = this.#unwritten.slice(changes.length)
@@ -279,14 +279,15 @@ export class CheckedTables implements Tables, Integrity {
     })
   }
 
-  #mend(): void {
+  #mend(hasCommitFailed: boolean): void {
     this.#mustMend = true
     this.#file.mend(this.#manifest, this.#unwritten, (failure) => {
       if (failure !== null) return this.#onMendFailed(failure)
       this.#mustMend = false
-      for (const commit of this.#postponed.splice(0)) this.commit(...commit)
       this.#isBusy = false
-      this.#writeNext(true)
+      // The retry excludes the postponed commits, because they may need the file to be mended again.
+      this.#writeNext(hasCommitFailed)
+      for (const commit of this.#postponed.splice(0)) this.commit(...commit)
     })
   }
 

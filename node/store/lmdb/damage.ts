@@ -23,10 +23,16 @@ export function markDamaged(directory: string, message: string): void {
   syncDirectory(directory)
 }
 
+/** Version 0.3.0 recorded this message when lmdb failed to split a page, although the files were intact. */
+const FAILED_SPLIT = /^the data file in .* is damaged: MDB_(BAD_TXN|PAGE_FULL)/
+
 /** Throws a StoreError `corrupt` if a previous run recorded damage. */
 export function throwIfMarkedDamaged(directory: string): void {
   const file = join(directory, DAMAGE_MARKER_FILE)
-  if (existsSync(file)) throw new StoreError('corrupt', readFileSync(file, 'utf8').trim())
+  if (!existsSync(file)) return
+  const message = readFileSync(file, 'utf8').trim()
+  if (!FAILED_SPLIT.test(message)) throw new StoreError('corrupt', message)
+  rmSync(file)
 }
 
 /** Whether `setAside` has ever been run on this data directory. */

@@ -3,24 +3,23 @@ import { join } from 'node:path'
 import { finished } from 'node:stream/promises'
 import { nextTurn } from '../../../proto/util/timers.ts'
 import { reasonOf } from '../../shared/reason.ts'
-import { type FileChange, type FileTable, storedChecksum, verifyChecksum } from '../checked/checksum.ts'
+import type { FileChange, FileTable } from '../checked/checksum.ts'
 import { type LoadedManifest, loadManifest } from '../checked/loading.ts'
-import { checksumIn, type Manifest } from '../checked/manifest.ts'
+import type { Manifest } from '../checked/manifest.ts'
 import { CheckedTables, type RowFile } from '../checked/tables.ts'
 import { StoreError, unreadable } from '../errors.ts'
-import { TABLES, type TableBytes } from '../tables.ts'
+import type { TableBytes } from '../tables.ts'
 import { isSegmentFile } from '../wal/files.ts'
-import { DATA_FILE, installCopy, removeCopy } from './compaction.ts'
-import { checkSpaceForCopy } from './conversion.ts'
-import { openLmdbTables, openTables, writeCopy } from './opening.ts'
+import { DATA_FILE } from './compaction.ts'
+import { openLmdbTables, openTables } from './opening.ts'
 import { PageFile } from './pages.ts'
 import { throwIfUnopenable } from './probe.ts'
 import type { DataFileEvents } from './progress.ts'
+import { rewrite } from './rewrite.ts'
 import type { LmdbSnapshot, LmdbTables } from './tables.ts'
 
-/** The number of pages to process in one turn of the event loop, which takes a few milliseconds. */
-const VERIFIED_PER_TURN = 256
-const COPIED_PER_TURN = 32
+/** The amount of data to check in one turn of the event loop, which takes a few milliseconds. */
+const VERIFIED_BYTES_PER_TURN = 2 ** 20
 
 /**
  * Opens the data file in `directory`. A file with a damaged structure is rewritten before lmdb can see it. Rejects with
@@ -73,7 +72,7 @@ async function mendAtStartup(directory: string, { onRewrite }: Partial<DataFileE
     try {
       const { manifest, isNew } = manifestOf(directory, pages)
       if (isNew) throw new StoreError('corrupt', 'the file has no manifest')
-      onRewrite?.(fault)
+      onRewrite?.(fault, true)
       await rewrite(directory, pages, manifest, [])
       return true
     } catch (thrown) {
@@ -91,40 +90,7 @@ async function findFault(pages: PageFile): Promise<string | null> {
   for (let count = 1; ; count += 1) {
     const step = steps.next()
     if (step.done === true) return step.value
-    if (count % VERIFIED_PER_TURN === 0) await nextTurn()
-  }
-}
-
-/**
- * Writes a new data file into `directory`, with every row in `pages` that the manifest lists. The old trees are not
- * needed, so a damaged branch page loses nothing, and even a copy in a free page can supply a row.
- */
-async function rewrite(
-  directory: string,
-  pages: PageFile,
-  manifest: Manifest,
-  unwritten: readonly FileChange[],
-): Promise<void> {
-  checkSpaceForCopy({ place: directory, bytes: () => ({ used: pages.usedBytes, reusable: 0 }) }, 'rewriting the data')
-  const fill = async (copy: LmdbTables): Promise<void> => {
-    const rows: FileChange[] = []
-    let count = 0
-    for (const page of pages.allRows()) {
-      for (const { key, value } of page) {
-        const table = TABLES.find((each) => checksumIn(manifest.of(each), key) === storedChecksum(value))
-        if (table !== undefined && verifyChecksum(table, key, value) !== null) rows.push({ table, key, value })
-      }
-      if (++count % COPIED_PER_TURN === 0) await copy.commit(rows.splice(0))
-    }
-    await copy.commit([...rows.splice(0), ...unwritten])
-    for (const row of manifest.rows()) if (rows.push(row) === VERIFIED_PER_TURN) await copy.commit(rows.splice(0))
-    await copy.commit(rows)
-  }
-  try {
-    await writeCopy(directory, fill)
-    installCopy(directory)
-  } finally {
-    removeCopy(directory)
+    if ((count * pages.pageBytes) % VERIFIED_BYTES_PER_TURN === 0) await nextTurn()
   }
 }
 
@@ -137,8 +103,9 @@ export class DataFile implements RowFile {
   /** Whether the file's path may already refer to its replacement. */
   isBeingReplaced = false
   readonly #events: Partial<DataFileEvents>
-  readonly #pageBytes: number
   #bytes: TableBytes = { used: 0, reusable: 0 }
+  /** The changes that the last rewrite included. Committing them again could repeat the failure that caused it. */
+  #rewritten = new WeakSet<FileChange>()
   #writing: Promise<void> = Promise.resolve()
   #isClosed = false
 
@@ -147,7 +114,6 @@ export class DataFile implements RowFile {
     this.lmdb = lmdb
     this.#events = events
     this.descriptor = openSync(join(this.place, DATA_FILE), 'r')
-    this.#pageBytes = new PageFile(this.descriptor).pageBytes
   }
 
   get(table: FileTable, key: Uint8Array): Uint8Array | undefined {
@@ -166,15 +132,15 @@ export class DataFile implements RowFile {
   }
 
   commit(changes: readonly FileChange[], done: (failure: unknown) => void): void {
-    this.#run(() => this.lmdb.commit(changes), done)
+    this.#run(() => this.lmdb.commit(changes.filter((change) => !this.#rewritten.has(change))), done)
   }
 
   mend(manifest: Manifest, unwritten: readonly FileChange[], done: (failure: unknown) => void): void {
     this.#run(async () => {
-      const pages = new PageFile(this.descriptor, this.#pageBytes)
-      const fault = (await findFault(pages)) ?? (this.lmdb.hasFailed ? 'makes lmdb fail' : null)
-      if (fault === null) return
-      this.#events.onRewrite?.(fault)
+      const pages = new PageFile(this.descriptor, this.lmdb.pageBytes)
+      const fault = await findFault(pages)
+      if (fault === null && !this.lmdb.hasFailed) return
+      this.#events.onRewrite?.(fault ?? 'makes lmdb fail', fault !== null)
       this.isBeingReplaced = true
       await rewrite(this.place, pages, manifest, unwritten)
       // lmdb identifies an open environment by its lock file, so the new file needs a new one.
@@ -184,6 +150,7 @@ export class DataFile implements RowFile {
       closeSync(this.descriptor)
       this.descriptor = openSync(join(this.place, DATA_FILE), 'r')
       this.isBeingReplaced = false
+      this.#rewritten = new WeakSet(unwritten)
       await old.close()
     }, done)
   }

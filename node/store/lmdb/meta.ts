@@ -5,9 +5,9 @@ import { fstatSync, readSync } from 'node:fs'
 //
 // lmdb alternates between the two pages when it commits. The page with the higher commit number is current.
 
-/** The smallest page size that lmdb uses. */
-const PAGE_BYTES_MIN = 4096
-const PAGE_BYTES_MAX = 65_536
+/** Releases up to 0.3.0 created files with the machine's page size. */
+const PAGE_SIZES = [4096, 8192, 16_384, 32_768, 65_536] as const
+const SAMPLED_PAGES = 1024
 
 /** lmdb maps this much of the file at most. A much larger mapping would not fit into the address space. */
 const MAP_BYTES_MAX = 2n ** 44n
@@ -34,13 +34,13 @@ export function checkMetaPages(descriptor: number): string | null {
   const { size } = fstatSync(descriptor)
   if (size === 0) return null
   const first = metaAt(descriptor, 0)
-  if (size < META_PAGES * PAGE_BYTES_MIN || first === null) return `is truncated: it has only ${size} bytes`
+  if (size < META_PAGES * PAGE_SIZES[0] || first === null) return `is truncated: it has only ${size} bytes`
   if (first.mark !== MAGIC) return 'is not a Decree file, or its header is corrupt'
   if (first.version !== VERSION) {
     return `is in version ${first.version} of lmdb's format; this node reads version ${VERSION}`
   }
   const { pageBytes } = first
-  if (!isPageSize(pageBytes)) return DAMAGED
+  if (!PAGE_SIZES.some((size) => size === pageBytes)) return DAMAGED
   const second = metaAt(descriptor, pageBytes)
   if (second === null) return `is truncated: it has only ${size} bytes`
   if (!areConsistent(first, second)) return DAMAGED
@@ -60,15 +60,22 @@ export function checkMetaPages(descriptor: number): string | null {
 }
 
 /** Returns the current meta page, or the other one if only that page is recognizable. */
-export function newestMeta(descriptor: number): Meta | null {
-  const recognize = (meta: Meta | null) => (meta?.mark === MAGIC && isPageSize(meta.pageBytes) ? meta : null)
+export function newestMeta(descriptor: number, pageBytes: number): Meta | null {
+  const recognize = (meta: Meta | null) => (meta?.mark === MAGIC && meta.pageBytes === pageBytes ? meta : null)
   const first = recognize(metaAt(descriptor, 0))
-  const second = recognize(metaAt(descriptor, first?.pageBytes ?? PAGE_BYTES_MIN))
+  const second = recognize(metaAt(descriptor, pageBytes))
   return second === null || (first !== null && first.commit > second.commit) ? first : second
 }
 
-function isPageSize(bytes: number): boolean {
-  return Number.isInteger(Math.log2(bytes)) && bytes >= PAGE_BYTES_MIN && bytes <= PAGE_BYTES_MAX
+/** Returns the file's page size, even if its meta pages are damaged. */
+export function pageBytesOf(descriptor: number): number {
+  const stated = PAGE_SIZES.find((size) => [0, size].every((at) => metaAt(descriptor, at)?.pageBytes === size))
+  if (stated !== undefined) return stated
+  // Most pages start with their own number. Choose the size for which this is true most often.
+  const numbers = Array.from({ length: SAMPLED_PAGES }, (_, number) => number)
+  const countMatches = (size: number): number =>
+    numbers.filter((number) => read(descriptor, number * size, 8)?.readBigUInt64LE() === BigInt(number)).length
+  return PAGE_SIZES.reduce((best, size) => (countMatches(size) > countMatches(best) ? size : best))
 }
 
 const DAMAGED = 'is damaged: its first pages are inconsistent'

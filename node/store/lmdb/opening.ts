@@ -14,6 +14,14 @@ import { type Convert, type LmdbSnapshot, LmdbTables, type Root, type StoredRows
 const BINARY = { encoding: 'binary', keyEncoding: 'binary' } as const
 
 /**
+ * The page size of new data files. An existing file keeps its page size until it is copied.
+ *
+ * lmdb would use the machine's page size, but often fails to split larger pages. With this size, only a rare kind of
+ * branch page is affected, and `rewrite` recovers from that. See "Page size" in docs/internals/formats.md.
+ */
+const PAGE_BYTES = 4096
+
+/**
  * Opens the tables of the lmdb environment in `directory`. If the data file has an older format or many free pages, it
  * is first replaced by a converted or compacted copy.
  *
@@ -140,6 +148,7 @@ function openRoot(openLmdb: typeof open, directory: string, noSync: boolean): Ro
     return openLmdb<Uint8Array, Uint8Array>({
       path: directory,
       noSubdir: false,
+      pageSize: PAGE_BYTES,
       maxDbs: FILE_TABLES.length + 4,
       // Disable `overlappingSync` so that a commit resolves only once it is durable. By default, lmdb resolves a commit
       // as soon as it is visible.

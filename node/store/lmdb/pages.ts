@@ -12,6 +12,7 @@ import {
   metaAt,
   NO_PAGE,
   newestMeta,
+  pageBytesOf,
   read,
 } from './meta.ts'
 
@@ -38,6 +39,11 @@ interface Page {
   readonly nodes: readonly number[]
 }
 
+/** A row, and the offset of its node in the file. */
+interface PlacedRow extends Row {
+  readonly position: number
+}
+
 /** The state of a walk through the trees. */
 interface Walk {
   /** One element per page of the file, set once the page is known to be in use or free. */
@@ -57,12 +63,14 @@ export class PageFile {
   readonly #descriptor: number
   readonly #meta: Meta | null
   readonly #pages: number
+  /** The page that `rowAt` read last. */
+  #cached: Page | null = null
 
   /** Pass `pageBytes` if it is known, because the meta pages may be damaged. */
-  constructor(descriptor: number, pageBytes?: number, meta = newestMeta(descriptor)) {
+  constructor(descriptor: number, pageBytes = pageBytesOf(descriptor), meta = newestMeta(descriptor, pageBytes)) {
     this.#descriptor = descriptor
     this.#meta = meta
-    this.pageBytes = pageBytes ?? this.#meta?.pageBytes ?? 4096
+    this.pageBytes = pageBytes
     this.#pages = Math.floor(fstatSync(descriptor).size / this.pageBytes)
   }
 
@@ -123,7 +131,7 @@ export class PageFile {
   }
 
   /** Yields the rows of each page that looks like a leaf, even if the page is free or unreachable. */
-  *allRows(): Generator<Iterable<Row>> {
+  *allRows(): Generator<Iterable<PlacedRow>> {
     const walk = this.#newWalk()
     for (let number = META_PAGES; number < this.#pages; number += 1) {
       const page = this.#page(number, walk, true)
@@ -131,13 +139,11 @@ export class PageFile {
     }
   }
 
-  /** Returns the values of `key` in one page. There can be several, because a damaged key can equal another key. */
-  valuesAt(number: number, key: Uint8Array): readonly Uint8Array[] {
-    const page = this.#page(number, { seen: new Uint8Array(), damaged: null }, true)
-    const values = page?.nodes.flatMap((node) =>
-      keyOf(page.bytes, node).equals(key) ? (this.#valueOf(page, node) ?? []) : [],
-    )
-    return values ?? []
+  /** Reads a row that `allRows` has yielded. Returns null if it has become unreadable. */
+  rowAt(position: number): Row | null {
+    const [number, node] = [Math.floor(position / this.pageBytes), position % this.pageBytes]
+    if (this.#cached?.number !== number) this.#cached = this.#page(number, { damaged: null }, true)
+    return this.#cached?.nodes.includes(node) === true ? this.#rowOf(this.#cached, node) : null
   }
 
   #newWalk(): Walk {
@@ -212,7 +218,7 @@ export class PageFile {
   }
 
   /** Parses a page as far as possible, and records any flaw in `walk`. Returns null if the page has no usable node. */
-  #page(number: number, walk: Walk, mustBeLeaf = false): Page | null {
+  #page(number: number, walk: Pick<Walk, 'damaged'>, mustBeLeaf = false): Page | null {
     const bytes = read(this.#descriptor, number * this.pageBytes, this.pageBytes)
     if (bytes === null) return null
     const isLeaf = bytes.readUInt16LE(FLAGS_OFFSET) !== BRANCH
@@ -234,11 +240,16 @@ export class PageFile {
     return nodes.length === 0 ? null : { number, bytes, isLeaf, nodes }
   }
 
-  *#rowsOf(page: Page): Generator<Row> {
+  *#rowsOf(page: Page): Generator<PlacedRow> {
     for (const node of page.nodes) {
-      const value = this.#valueOf(page, node)
-      if (value !== null) yield { key: keyOf(page.bytes, node), value }
+      const row = this.#rowOf(page, node)
+      if (row !== null) yield row
     }
+  }
+
+  #rowOf(page: Page, node: number): PlacedRow | null {
+    const value = this.#valueOf(page, node)
+    return value && { key: keyOf(page.bytes, node), value, position: page.number * this.pageBytes + node }
   }
 
   #valueOf({ bytes }: Page, node: number): Buffer | null {

@@ -18,6 +18,9 @@ export type OnConversion = (done: number, all: number) => void
 export interface DataFileEvents {
   readonly onCompaction: OnCompaction
   readonly onConversion: OnConversion
-  /** Called before a damaged file is rewritten. `fault` completes the sentence "The data file ...". */
-  readonly onRewrite: (fault: string) => void
+  /**
+   * Called before the file is rewritten. `fault` completes the sentence "The data file ...". `isDamaged` is false if the
+   * file has passed all checks, so that lmdb is more likely to blame than the disk.
+   */
+  readonly onRewrite: (fault: string, isDamaged: boolean) => void
 }

@@ -24,7 +24,7 @@ import { DirectorySegmentFiles } from '../wal/files.ts'
 import { decodeHead, encodeHead, Framing, HEAD_BYTES, LOG_FORMAT } from '../wal/frame.ts'
 import { SegmentLogPlace } from '../wal/segments.ts'
 import { DATA_FILE } from './compaction.ts'
-import { checkMetaPages, META_PAGES } from './meta.ts'
+import { checkMetaPages } from './meta.ts'
 import { PageFile } from './pages.ts'
 
 const NOTHING = new Uint8Array()
@@ -51,7 +51,7 @@ export class Salvage {
     tracked: false,
     modules: false,
   }
-  /** The latest version of each key. `source` is a page number, or an encoded row from the log. */
+  /** The latest version of each key. `source` is a position in the data file, or an encoded row from the log. */
   readonly #latest = new Map<string, { slot: number; source: number | Uint8Array | 'deleted' | 'damaged' }>()
   readonly #directory: string
   readonly #descriptor: number
@@ -105,8 +105,8 @@ export class Salvage {
     closeSync(this.#descriptor)
   }
 
-  #readEntry(page: number, key: Uint8Array): Uint8Array | undefined {
-    return this.#pages.valuesAt(page, key).flatMap((value) => verifyChecksum('entries', key, value) ?? [])[0]
+  #readEntry(position: number, key: Uint8Array): Uint8Array | null {
+    return verifyChecksum('entries', key, this.#pages.rowAt(position)?.value ?? NOTHING)
   }
 
   #get(table: FileTable, key: Uint8Array): Uint8Array | undefined {
@@ -141,9 +141,9 @@ export class Salvage {
       fault !== null && current.log !== null ? current.state.marks.applied : Number.POSITIVE_INFINITY
     for (const { key } of itemsIn(manifest.of('entries'), NOTHING, NOTHING))
       this.#latest.set(textOf(key), { slot: 0, source: 'damaged' })
-    let [newest, page] = [current, META_PAGES]
+    let newest = current
     for (const rows of this.#pages.allRows()) {
-      for (const { key, value } of rows) {
+      for (const { key, value, position } of rows) {
         if (current.log === null && STATE_KEY.equals(key)) {
           const copy = readState({ get: () => verifyChecksum('state', key, value) ?? undefined }, this.#directory)
           if ((copy.log?.position.sequence ?? -1) > (newest.log?.position.sequence ?? -1)) newest = copy
@@ -153,9 +153,8 @@ export class Salvage {
         const entry = decodeEntryMetadata(row)
         const listed = checksumIn(manifest.of('entries'), key) ?? checksumIn(manifest.of('deletedEntries'), key)
         const isCurrent = listed === undefined ? !isWhole : listed === storedChecksum(value)
-        if (isCurrent || entry.slot > listedThrough) this.#merge(textOf(key), entry, page)
+        if (isCurrent || entry.slot > listedThrough) this.#merge(textOf(key), entry, position)
       }
-      page += 1
     }
     return newest
   }
@@ -232,10 +231,10 @@ export class Salvage {
     }
   }
 
-  #merge(key: string, entry: Entry, page?: number): void {
+  #merge(key: string, entry: Entry, position?: number): void {
     const { slot, revision, value, expiresMs, created, owner } = entry
     if (slot <= (this.#latest.get(key)?.slot ?? 0)) return
-    this.#latest.set(key, { slot, source: value === null ? 'deleted' : (page ?? encodeEntry(entry)) })
+    this.#latest.set(key, { slot, source: value === null ? 'deleted' : (position ?? encodeEntry(entry)) })
     this.#advance(slot, { revision, timeMs: 0 })
     this.head.expires ||= expiresMs !== undefined
     this.head.tracked ||= created !== undefined || owner !== undefined

@@ -28,7 +28,8 @@ type Range = Parameters<StoredRows['getRange']>[0]
 /** The tables in an lmdb environment. Nothing is verified here; see `CheckedTables`. */
 export class LmdbTables {
   readonly place: string
-  /** Whether lmdb has reported damage. */
+  readonly pageBytes: number
+  /** Whether lmdb has reported damage, or has failed to split a page. */
   hasFailed = false
   readonly #root: Root
   readonly #tables: Readonly<Record<FileTable, StoredRows>>
@@ -39,6 +40,7 @@ export class LmdbTables {
     this.place = directory
     this.#root = root
     this.#tables = tables
+    this.pageBytes = this.#stats('state').pageSize
   }
 
   /** See `RowReader.get`. */
@@ -108,7 +110,11 @@ export class LmdbTables {
       const cause = await causeOf(thrown)
       this.hasFailed ||= isDamage(cause)
       if (isDamage(cause))
-        throw new StoreError('corrupt', `the data file in ${this.place} is damaged: ${reasonOf(cause)}.`, cause)
+        throw new StoreError(
+          'corrupt',
+          `the data file in ${this.place} is too damaged to write: ${reasonOf(cause)}.`,
+          cause,
+        )
       throw new Error(`${reasonOf(cause)}${diskFullHint(this.place)}`, { cause })
     }
   }
@@ -137,7 +143,7 @@ export class LmdbTables {
   async copy(snapshot: LmdbSnapshot, convert: Convert | null): Promise<void> {
     for (const table of FILE_TABLES) {
       for (const rows of walk(snapshot, table, new Uint8Array())) {
-        this.#append(convert?.(table, rows) ?? rows.map((row) => ({ table, ...row })))
+        this.append(convert?.(table, rows) ?? rows.map((row) => ({ table, ...row })))
         await nextTurn()
       }
     }
@@ -147,7 +153,7 @@ export class LmdbTables {
    * Writes rows in one transaction, using lmdb's append mode. Each row must sort after all existing rows of its table.
    * Tombstones are exempt, because converting from an older format produces them out of order.
    */
-  #append(rows: readonly FileRow[]): void {
+  append(rows: readonly FileRow[]): void {
     this.#root.transactionSync(() => {
       for (const { table, key, value } of rows) {
         this.#tables[table].putSync(key, value, { append: !UNORDERED.has(table) })

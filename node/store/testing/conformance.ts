@@ -17,6 +17,7 @@ import {
   type Store,
 } from '../index.ts'
 import type { LmdbStoreOptions } from '../lmdb/store.ts'
+import { createDataFile } from './damage.ts'
 
 export const NODE = '0123456789abcdef'
 export const CONFIG: Config = { cluster: 'c0ffee', version: 1, members: [{ id: NODE, address: '127.0.0.1:50051' }] }
@@ -119,6 +120,8 @@ const KINDS: readonly Kind[] = [
     },
   ],
   ['lmdb', () => directoryFixture({})],
+  ['lmdb, with 16 KiB pages', () => directoryFixture({}, 16_384)],
+  ['lmdb, with 64 KiB pages', () => directoryFixture({}, 65_536)],
   ['lmdb, recovered from its log', () => directoryFixture({ checkpointsOnClose: false })],
   [
     'lmdb, with a checkpoint at every turn',
@@ -137,12 +140,13 @@ const KINDS: readonly Kind[] = [
  * The store variants that short test runs skip. The remaining variants still test the in-memory store, the lmdb store,
  * recovery from the log, and recovery from a checkpoint.
  */
-const LONG_ONLY = ['memory, recovered from its log', 'lmdb']
+const LONG_ONLY = ['memory, recovered from its log', 'lmdb', 'lmdb, with 16 KiB pages']
 
 let kinds = KINDS.filter(([name]) => !(IS_SHORT && LONG_ONLY.includes(name)))
 
-function directoryFixture(options: Partial<LmdbStoreOptions>): StoreFixture {
+async function directoryFixture(options: Partial<LmdbStoreOptions>, pageBytes?: number): Promise<StoreFixture> {
   const directory = mkdtempSync(join(tmpdir(), 'decree-store-'))
+  if (pageBytes !== undefined) await createDataFile(directory, pageBytes)
   return {
     hasFiles: true,
     open: () => openLmdbStore(directory, options),

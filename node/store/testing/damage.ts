@@ -6,6 +6,19 @@ import type { StoredRows } from '../lmdb/tables.ts'
 
 const BINARY = { encoding: 'binary', keyEncoding: 'binary', overlappingSync: false } as const
 
+/** The page sizes of x86 machines, Apple silicon and some ARM servers. */
+export const PAGE_SIZES = [4096, 16_384, 65_536] as const
+
+/** Creates an empty data file, as releases up to 0.3.0 did on a machine with this page size. */
+export function createDataFile(directory: string, pageSize: number): Promise<void> {
+  return open({ path: directory, noSubdir: false, pageSize, ...BINARY }).close()
+}
+
+/** Returns the page size in the header of a data file. */
+export function pageSizeIn(directory: string): number {
+  return readFileSync(join(directory, 'data.mdb')).readUInt32LE(48)
+}
+
 /** Changes a table of a closed store, without updating the manifest. */
 export async function changeTable(
   directory: string,

@@ -1,0 +1,99 @@
+import { mkdtempSync, rmSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { afterEach, beforeEach, expect, it } from 'vitest'
+import { Random } from '../../../test/support/random.ts'
+import { rounds } from '../../../test/support/rounds.ts'
+import { markDamaged, openLmdbStore, type Store } from '../index.ts'
+import { marks, merge } from '../testing/conformance.ts'
+import { createDataFile, PAGE_SIZES, pageSizeIn } from '../testing/damage.ts'
+
+let directory: string
+let store: Store
+let slot: number
+let model: Map<string, string>
+let rewrites: (readonly [fault: string, isDamaged: boolean])[]
+
+beforeEach(() => {
+  directory = mkdtempSync(join(tmpdir(), 'decree-splits-'))
+  slot = 0
+  model = new Map()
+  rewrites = []
+})
+
+afterEach(async () => {
+  await store.close()
+  rmSync(directory, { recursive: true })
+})
+
+async function open(): Promise<void> {
+  store = await openLmdbStore(directory, { onRewrite: (...why) => rewrites.push(why) })
+}
+
+/** Writes the entries to the data file. */
+async function write(entries: readonly (readonly [key: string, value: string | null])[]): Promise<void> {
+  slot += 1
+  await store.write([merge(slot, { entries: Object.fromEntries(entries) }), marks(slot, slot)])
+  await store.measure(true)
+  for (const [key, value] of entries) {
+    if (value === null) model.delete(key)
+    else model.set(key, value)
+  }
+}
+
+async function verifyAfterRestart(): Promise<void> {
+  await store.close()
+  await open()
+  expect([...model].filter(([key, value]) => store.view.get(key)?.value !== value)).toEqual([])
+  expect([...store.view.scan('', '')]).toHaveLength(model.size)
+}
+
+it.each(PAGE_SIZES)(
+  'stores random mixes of key and value sizes in a file with pages of %i bytes',
+  async (pageBytes) => {
+    const random = new Random(9806)
+    await createDataFile(directory, pageBytes)
+    await open()
+    for (let mix = 0; mix < rounds(60, 8); mix += 1) {
+      // Splits are most uneven where a run of small rows meets a run of rows that are about a sixteenth of a page.
+      const runs = Array.from({ length: 40 }, (_, run) => ({
+        keyBytes: random.chance(0.85) ? 0 : random.below(1_000),
+        valueBytes: run % 2 === 0 ? 0 : random.chance(0.8) ? pageBytes / 17 - 40 : random.below(pageBytes / 2),
+      }))
+      for (let round = 0; round < 4; round += 1) {
+        await write(
+          runs.flatMap(({ keyBytes, valueBytes }, run) =>
+            Array.from({ length: random.below(20) }, () => {
+              const key = `${mix}/${10 + run}${random.below(100)}`.padEnd(keyBytes, '.')
+              return [key, random.chance(0.05) ? null : 'x'.repeat(valueBytes)] as const
+            }),
+          ),
+        )
+      }
+    }
+    await verifyAfterRestart()
+    expect(rewrites).toEqual(pageBytes === 4096 ? [] : [['makes lmdb fail', false]])
+    expect(pageSizeIn(directory)).toBe(4096)
+  },
+)
+
+it('survives the one kind of split that also fails with 4 KiB pages', async () => {
+  await open()
+  // Each row gets its own leaf, so the branch page holds 18 tiny keys, followed by 16 keys that nearly fill it.
+  const value = 'x'.repeat(1_600)
+  const long = (number: number) => [`z${100 + number}`.padEnd(230, '.'), value] as const
+  await write([...'abcdefghijklmnopqr'].map((key) => [key, value]))
+  await write(Array.from({ length: 17 }, (_, number) => long(10 * number)))
+  await write([long(51), long(52)])
+  await verifyAfterRestart()
+  expect(rewrites).toEqual([['makes lmdb fail', false]])
+})
+
+it('opens a directory that 0.3.0 marked as damaged after a failed split', async () => {
+  await createDataFile(directory, 16_384)
+  await open()
+  await write([['a', 'kept']])
+  const error = 'MDB_BAD_TXN: Transaction must abort, has a child, or is invalid'
+  markDamaged(directory, `the data file in ${directory}/compacted.tmp is damaged: ${error}.`)
+  await verifyAfterRestart()
+})
