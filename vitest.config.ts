@@ -18,7 +18,7 @@ const SLOW = [
   'client/{cli/command,in-process/advance,load/load,transaction/transact}.test.ts',
   'client/cli/modules/typescript.test.ts',
   'node/conformance/**/*.test.ts',
-  'node/store/crash.test.ts',
+  'node/store/{crash,lmdb/data-file,lmdb/page-splits}.test.ts',
   'bench/**/*.test.ts',
   // These wait for the timers of real sockets and threads.
   'client/session/{home,names,session-failures}.test.ts',

@@ -4,6 +4,7 @@ import type { ServerLog } from './server/log.ts'
 import { postgresUrlOf, type Settings } from './settings/index.ts'
 import { reasonOf } from './shared/reason.ts'
 import {
+  type DataFileEvents,
   damageIn,
   markDamaged,
   markRedisDataDamaged,
@@ -46,11 +47,13 @@ export async function openData(
     return openOrReplace(() => openRedisStore(store, options), replace, settings, log)
   }
   if (dataDirectory === null) return openMemoryStore()
-  const onRewrite = (fault: string, isDamaged: boolean): void => {
-    if (isDamaged) log.error({ why: `it ${fault}` }, 'rewriting the damaged data file')
-    else log.warn({ why: `it ${fault}` }, 'rewriting the data file')
+  const callbacks = {
+    ...logRewrites(log),
+    onConversion: logConversion(log),
+    onCompaction: logCompaction(log),
+    onSync,
+    onDeleted,
   }
-  const callbacks = { onRewrite, onConversion: logConversion(log), onCompaction: logCompaction(log), onSync, onDeleted }
   const replace = async (): Promise<string> => {
     await whenRebuildable()
     const kept = await setAside(dataDirectory)
@@ -158,6 +161,20 @@ function logConversion(log: ServerLog): OnConversion {
     if (performance.now() - loggedAtMs < PROGRESS_INTERVAL_MS) return
     loggedAtMs = performance.now()
     log.info({ rows: done, of: all }, 'converting the data from version 0.1.0')
+  }
+}
+
+function logRewrites(log: ServerLog): Pick<DataFileEvents, 'onRewrite' | 'onRewriteSkipped'> {
+  return {
+    onRewrite: (fault, isDamaged) => {
+      if (isDamaged) log.error({ why: `it ${fault}` }, 'rewriting the damaged data file')
+      else log.warn({ why: `it ${fault}` }, 'rewriting the data file')
+    },
+    onRewriteSkipped: (failure) =>
+      log.error(
+        { why: reasonOf(failure) },
+        'the node keeps dying while it uses its data file, and cannot rewrite the file',
+      ),
   }
 }
 

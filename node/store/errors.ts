@@ -82,8 +82,23 @@ export class TooManySnapshotsError extends Error {}
 /** Wraps a read error in a StoreError whose message begins with `what`. */
 export function unreadable(what: string, thrown: unknown): StoreError {
   if (thrown instanceof StoreError) return thrown
-  const code = isSystemError(thrown) ? 'unusable' : 'corrupt'
+  const code = isOutOfMemory(thrown) || (isSystemError(thrown) && !isBadSector(thrown)) ? 'unusable' : 'corrupt'
   return new StoreError(code, `${what} cannot be read: ${reasonOf(thrown)}.`, thrown)
+}
+
+/** Whether the disk has failed to read part of a file. */
+export function isBadSector(thrown: unknown): boolean {
+  const { code, syscall } = (thrown ?? {}) as NodeJS.ErrnoException
+  return code === 'EIO' && syscall === 'read'
+}
+
+/** Whether the error results from a failed allocation, which says nothing about the data. */
+export function isOutOfMemory(thrown: unknown): boolean {
+  if (!(thrown instanceof Error)) return false
+  return (
+    /^(Array buffer allocation failed|ENOMEM|(Failed to|Cannot) allocate memory)/.test(thrown.message) ||
+    isOutOfMemory(thrown.cause)
+  )
 }
 
 /** The error for reading from or writing to a closed store. */

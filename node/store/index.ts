@@ -14,7 +14,7 @@ export {
   WriteError,
 } from './errors.ts'
 export { damageIn, markDamaged, setAside, wasSetAside } from './lmdb/damage.ts'
-export type { OnCompaction, OnConversion } from './lmdb/progress.ts'
+export type { DataFileEvents, OnCompaction, OnConversion } from './lmdb/progress.ts'
 export { Salvage } from './lmdb/salvage.ts'
 export { lmdbStorage, openLmdbStore } from './lmdb/store.ts'
 export { createMemoryDisk, type MemoryDisk, openMemoryStore } from './memory.ts'

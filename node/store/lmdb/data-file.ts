@@ -7,10 +7,11 @@ import type { FileChange, FileTable } from '../checked/checksum.ts'
 import { type LoadedManifest, loadManifest } from '../checked/loading.ts'
 import type { Manifest } from '../checked/manifest.ts'
 import { CheckedTables, type RowFile } from '../checked/tables.ts'
-import { StoreError, unreadable } from '../errors.ts'
+import { isBadSector, isOutOfMemory, StoreError, unreadable } from '../errors.ts'
 import type { TableBytes } from '../tables.ts'
 import { isSegmentFile } from '../wal/files.ts'
 import { DATA_FILE } from './compaction.ts'
+import { CRASHES_MAX, CrashRecord } from './crash-record.ts'
 import { openLmdbTables, openTables } from './opening.ts'
 import { PageFile } from './pages.ts'
 import { throwIfUnopenable } from './probe.ts'
@@ -31,15 +32,16 @@ export async function openDataFile(
   failed: (failure: unknown) => void,
 ): Promise<{ readonly file: DataFile; readonly tables: CheckedTables }> {
   throwIfUnopenable(directory)
-  const wasDamaged = await mendAtStartup(directory, events)
-  const file = new DataFile(await openLmdbTables(directory, events.onCompaction, events.onConversion), events)
+  const crashes = new CrashRecord(directory)
+  let file: DataFile | undefined
   try {
-    return {
-      file,
-      tables: new CheckedTables(file, manifestOf(directory, new PageFile(file.descriptor)), failed, wasDamaged),
-    }
+    const wasRewritten = await mendAtStartup(directory, crashes.isLooping, events)
+    const lmdb = await crashes.write(() => openLmdbTables(directory, events.onCompaction, events.onConversion))
+    file = new DataFile(lmdb, crashes, events)
+    const loaded = manifestOf(directory, new PageFile(file.descriptor))
+    return { file, tables: new CheckedTables(file, loaded, failed, wasRewritten) }
   } catch (thrown) {
-    await file.close()
+    await (file ?? crashes).close()
     throw thrown
   }
 }
@@ -52,41 +54,61 @@ function manifestOf(directory: string, pages: PageFile): LoadedManifest {
   }
 }
 
-async function mendAtStartup(directory: string, { onRewrite }: Partial<DataFileEvents>): Promise<boolean> {
+/** Rewrites the file if it is damaged, or if it seems to make lmdb crash. Returns whether the file was rewritten. */
+async function mendAtStartup(
+  directory: string,
+  isCrashing: boolean,
+  events: Partial<DataFileEvents>,
+): Promise<boolean> {
   // Without a log, the file is new or belongs to another application.
   if (!readdirSync(directory).some(isSegmentFile)) return false
   const path = join(directory, DATA_FILE)
-  // Fill the page cache with sequential reads, because the check visits the pages in random order.
-  await finished(createReadStream(path, { highWaterMark: 2 ** 20 }).resume()).catch((thrown: unknown) => {
-    throw new StoreError(
-      (thrown as NodeJS.ErrnoException).code === 'EIO' ? 'corrupt' : 'unusable',
-      `${path} cannot be read: ${reasonOf(thrown)}.`,
-      thrown,
-    )
-  })
+  const isReadable = await fillPageCache(path)
   const descriptor = openSync(path, 'r')
   try {
     const pages = new PageFile(descriptor)
-    const fault = await findFault(pages)
-    if (fault === null) return false
+    const fault = await findFault(pages, !isReadable)
+    if (fault === null && !isCrashing) return false
     try {
       const { manifest, isNew } = manifestOf(directory, pages)
       if (isNew) throw new StoreError('corrupt', 'the file has no manifest')
-      onRewrite?.(fault, true)
+      events.onRewrite?.(fault ?? `was in use when each of the last ${CRASHES_MAX} runs died`, fault !== null)
       await rewrite(directory, pages, manifest, [])
       return true
     } catch (thrown) {
-      if (thrown instanceof StoreError && thrown.code === 'newer_format') throw thrown
-      const more = thrown instanceof StoreError && thrown.code === 'corrupt' ? '' : ` ${reasonOf(thrown)}`
-      throw new StoreError('corrupt', `the data file in ${directory} ${fault}.${more}`, thrown)
+      if (fault !== null) throw unmendable(`the data file in ${directory} ${fault}.`, thrown)
+      events.onRewriteSkipped?.(thrown)
+      return false
     }
   } finally {
     closeSync(descriptor)
   }
 }
 
-async function findFault(pages: PageFile): Promise<string | null> {
-  const steps = pages.verify()
+/** Returns the error for a damaged file whose rewrite has failed with `thrown`. */
+function unmendable(message: string, thrown: unknown): StoreError {
+  const code = thrown instanceof StoreError ? thrown.code : null
+  if (thrown instanceof StoreError && code === 'newer_format') return thrown
+  const more = code === 'corrupt' ? '' : ` ${reasonOf(thrown)}`
+  return new StoreError(isOutOfMemory(thrown) ? 'unusable' : 'corrupt', `${message}${more}`, thrown)
+}
+
+/**
+ * Reads the file sequentially, because the check visits the pages in random order. Returns false if a sector is
+ * unreadable.
+ */
+async function fillPageCache(path: string): Promise<boolean> {
+  try {
+    await finished(createReadStream(path, { highWaterMark: 2 ** 20 }).resume())
+    return true
+  } catch (thrown) {
+    if (isBadSector(thrown)) return false
+    throw unreadable(path, thrown)
+  }
+}
+
+async function findFault(pages: PageFile, readsValues = false): Promise<string | null> {
+  const steps = pages.verify(readsValues)
   for (let count = 1; ; count += 1) {
     const step = steps.next()
     if (step.done === true) return step.value
@@ -102,6 +124,7 @@ export class DataFile implements RowFile {
   descriptor: number
   /** Whether the file's path may already refer to its replacement. */
   isBeingReplaced = false
+  readonly #crashes: CrashRecord
   readonly #events: Partial<DataFileEvents>
   #bytes: TableBytes = { used: 0, reusable: 0 }
   /** The changes that the last rewrite included. Committing them again could repeat the failure that caused it. */
@@ -109,26 +132,28 @@ export class DataFile implements RowFile {
   #writing: Promise<void> = Promise.resolve()
   #isClosed = false
 
-  constructor(lmdb: LmdbTables, events: Partial<DataFileEvents>) {
+  constructor(lmdb: LmdbTables, crashes: CrashRecord, events: Partial<DataFileEvents>) {
     this.place = lmdb.place
     this.lmdb = lmdb
+    this.#crashes = crashes
     this.#events = events
     this.descriptor = openSync(join(this.place, DATA_FILE), 'r')
   }
 
   get(table: FileTable, key: Uint8Array): Uint8Array | undefined {
-    return this.lmdb.get(table, key)
+    return this.#crashes.read(() => this.lmdb.get(table, key))
   }
 
   bytes(): TableBytes {
-    const bytes = this.lmdb.bytes()
+    const bytes = this.#crashes.read(() => this.lmdb.bytes())
     // lmdb's statistics can be damaged too, and an absurd size would make the cluster reject writes.
     if (bytes.used >= 0 && bytes.used <= fstatSync(this.descriptor).size) this.#bytes = bytes
     return this.#bytes
   }
 
   snapshot(): LmdbSnapshot {
-    return this.lmdb.snapshot()
+    const snapshot = this.lmdb.snapshot()
+    return { ...snapshot, get: (table, key) => this.#crashes.read(() => snapshot.get(table, key)) }
   }
 
   commit(changes: readonly FileChange[], done: (failure: unknown) => void): void {
@@ -156,7 +181,7 @@ export class DataFile implements RowFile {
   }
 
   #run(write: () => Promise<void>, done: (failure: unknown) => void): void {
-    if (!this.#isClosed) this.#writing = write().then(() => done(null), done)
+    if (!this.#isClosed) this.#writing = this.#crashes.write(write).then(() => done(null), done)
   }
 
   async close(): Promise<void> {
@@ -164,5 +189,6 @@ export class DataFile implements RowFile {
     await this.#writing
     await this.lmdb.close()
     closeSync(this.descriptor)
+    this.#crashes.close()
   }
 }

@@ -1,9 +1,8 @@
 import { createReadStream, existsSync, readFileSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
 import { crc32 } from 'node:zlib'
-import { reasonOf } from '../../shared/reason.ts'
 import { syncDirectory } from '../directory.ts'
-import { StoreError } from '../errors.ts'
+import { StoreError, unreadable } from '../errors.ts'
 import { COPY_DIRECTORY, DATA_FILE } from './compaction.ts'
 
 // Releases up to 0.2.0 have no manifest, but write a digest of the whole data file at shutdown. Verifying the digest
@@ -44,7 +43,7 @@ async function isDigestOf(path: string, digest: Buffer): Promise<boolean> {
   try {
     return (await digestOf(path)).equals(digest)
   } catch (thrown) {
-    throw new StoreError('unusable', `${path} cannot be read: ${reasonOf(thrown)}.`, thrown)
+    throw unreadable(path, thrown)
   }
 }
 

@@ -1,4 +1,5 @@
 import { fstatSync, readSync } from 'node:fs'
+import { isBadSector } from '../errors.ts'
 
 // Validates the two meta pages at the start of an lmdb file. lmdb does not validate them itself, so a damaged meta page
 // can make it crash or read pages that do not exist.
@@ -34,7 +35,8 @@ export function checkMetaPages(descriptor: number): string | null {
   const { size } = fstatSync(descriptor)
   if (size === 0) return null
   const first = metaAt(descriptor, 0)
-  if (size < META_PAGES * PAGE_SIZES[0] || first === null) return `is truncated: it has only ${size} bytes`
+  if (size < META_PAGES * PAGE_SIZES[0]) return `is truncated: it has only ${size} bytes`
+  if (first === null) return UNREADABLE
   if (first.mark !== MAGIC) return 'is not a Decree file, or its header is corrupt'
   if (first.version !== VERSION) {
     return `is in version ${first.version} of lmdb's format; this node reads version ${VERSION}`
@@ -42,17 +44,22 @@ export function checkMetaPages(descriptor: number): string | null {
   const { pageBytes } = first
   if (!PAGE_SIZES.some((size) => size === pageBytes)) return DAMAGED
   const second = metaAt(descriptor, pageBytes)
-  if (second === null) return `is truncated: it has only ${size} bytes`
+  if (size < META_PAGES * pageBytes) return `is truncated: it has only ${size} bytes`
+  if (second === null) return UNREADABLE
   if (!areConsistent(first, second)) return DAMAGED
   const newest = first.commit > second.commit ? first : second
-  if ((newest.lastPage + 1n) * BigInt(pageBytes) > newest.mapBytes || newest.mapBytes > MAP_BYTES_MAX) return DAMAGED
+  // `PageFile.verify` checks the last page more closely. The stored size of the mapping is irrelevant, because the lmdb
+  // package always overrides it.
+  if ((newest.lastPage + 1n) * BigInt(pageBytes) > MAP_BYTES_MAX) return DAMAGED
   for (const root of newest.roots) {
     if (root === NO_PAGE) continue
     if (root < META_PAGES || root > newest.lastPage) return DAMAGED
     // The file can be rewritten without the free-page list, but not without the table catalog.
     if (root !== newest.roots[1]) continue
     const header = read(descriptor, Number(root) * pageBytes, HEADER_BYTES)
-    if (header === null) return `is truncated: it has only ${size} bytes, and page ${root} is missing`
+    if ((Number(root) + 1) * pageBytes > size)
+      return `is truncated: it has only ${size} bytes, and page ${root} is missing`
+    if (header === null) return UNREADABLE
     if (header.readBigUInt64LE(0) !== root || (header.readUInt16LE(FLAGS_OFFSET) & (BRANCH | LEAF)) === 0)
       return DAMAGED
   }
@@ -78,6 +85,7 @@ export function pageBytesOf(descriptor: number): number {
   return PAGE_SIZES.reduce((best, size) => (countMatches(size) > countMatches(best) ? size : best))
 }
 
+const UNREADABLE = 'is damaged: the disk cannot read its header'
 const DAMAGED = 'is damaged: its first pages are inconsistent'
 
 /**
@@ -103,7 +111,7 @@ const META_BYTES = 144
 
 export type Meta = NonNullable<ReturnType<typeof metaAt>>
 
-/** Parses the meta page at `position`. Returns null if the page is truncated. */
+/** Parses the meta page at `position`. Returns null if the page is truncated or unreadable. */
 export function metaAt(descriptor: number, position: number) {
   const bytes = read(descriptor, position, HEADER_BYTES + META_BYTES)
   if (bytes === null) return null
@@ -111,7 +119,6 @@ export function metaAt(descriptor: number, position: number) {
     pageFlags: bytes.readUInt16LE(FLAGS_OFFSET),
     mark: bytes.readUInt32LE(24),
     version: bytes.readUInt32LE(28),
-    mapBytes: bytes.readBigUInt64LE(40),
     pageBytes: bytes.readUInt32LE(48),
     /** Flags of lmdb's free-page list. They never change. */
     treeFlags: bytes.readUInt16LE(52),
@@ -125,8 +132,23 @@ export function metaAt(descriptor: number, position: number) {
   }
 }
 
-/** Reads exactly `length` bytes at `position`. Returns null if the file is too short. */
-export function read(descriptor: number, position: number, length: number): Buffer | null {
+/**
+ * Reads exactly `length` bytes at `position`. Returns null if the file is too short, or if a sector is unreadable. In
+ * the second case, also calls `onBadSector`.
+ */
+export function read(descriptor: number, position: number, length: number, onBadSector?: () => void): Buffer | null {
   const bytes = Buffer.allocUnsafe(length)
-  return readSync(descriptor, bytes, 0, length, position) === length ? bytes : null
+  try {
+    // A read stops short before a bad sector, and only the next read reports the error.
+    for (let done = 0; done < length; ) {
+      const count = readSync(descriptor, bytes, done, length - done, position + done)
+      if (count === 0) return null
+      done += count
+    }
+    return bytes
+  } catch (thrown) {
+    if (!isBadSector(thrown)) throw thrown
+    onBadSector?.()
+    return null
+  }
 }

@@ -29,6 +29,8 @@ const BIG_VALUE = 1
 const TABLE_VALUE = 2
 const REFERENCE_BYTES = 24
 const TREE_BYTES = 48
+/** The offsets at which a tree's record stores its numbers of branch, leaf and overflow pages. */
+const PAGE_COUNTS = [8, 16, 24]
 const DEPTH_MAX = 32
 
 interface Page {
@@ -60,6 +62,8 @@ const flagsOf = (bytes: Buffer, node: number): number => bytes.readUInt16LE(node
 /** Reads an lmdb data file that may be damaged. The file must not change while this object is in use. */
 export class PageFile {
   readonly pageBytes: number
+  /** The pages at which the disk has failed a read so far. */
+  readonly unreadable = new Set<number>()
   readonly #descriptor: number
   readonly #meta: Meta | null
   readonly #pages: number
@@ -83,12 +87,15 @@ export class PageFile {
   /** An estimate of the space that the tables use. */
   get usedBytes(): number {
     let pages = 0
-    for (const tree of this.#tables(this.#newWalk()).values()) for (const at of [8, 16, 24]) pages += numberAt(tree, at)
+    for (const tree of this.#tables(this.#newWalk()).values()) for (const at of PAGE_COUNTS) pages += numberAt(tree, at)
     return (pages > 0 ? Math.min(pages, this.#pages) : this.#pages) * this.pageBytes
   }
 
-  /** Checks the file's structure. Returns null, or a phrase that completes the sentence "The data file ...". */
-  *verify(): Pausable<string | null> {
+  /**
+   * Checks the file's structure. Returns null, or a phrase that completes the sentence "The data file ...". With
+   * `readsValues`, also checks that the disk can read all large values.
+   */
+  *verify(readsValues = false): Pausable<string | null> {
     const meta = this.#meta
     const fault = checkMetaPages(this.#descriptor)
     if (fault !== null || meta === null) return fault
@@ -97,30 +104,43 @@ export class PageFile {
     for (const [name, tree] of tables) {
       if (!FILE_TABLES.some((table) => table === name) || tree.readUInt16LE(4) !== 0)
         return 'has a damaged list of tables'
-      let rows = 0
       for (const page of this.#leaves(tree, walk)) {
         for (const node of page.nodes) if (flagsOf(page.bytes, node) !== 0) this.#claimOverflow(page, node, walk)
-        rows += page.nodes.length
+        if (readsValues && page.nodes.some((node) => this.#valueOf(page, node) === null)) walk.damaged ??= page.number
         yield
       }
-      if (rows !== numberAt(tree, 32)) walk.damaged ??= numberAt(tree, 40)
     }
-    const free = [...this.#leaves(meta.freeList, walk, false)].flatMap((page) =>
-      page.nodes.map((node) => ({ page, node })),
-    )
-    for (const { page, node } of free) if (flagsOf(page.bytes, node) !== 0) this.#claimOverflow(page, node, walk)
-    let previous = 0
-    for (const { page, node } of free) {
-      const key = keyOf(page.bytes, node)
-      const commit = key.length === 8 ? numberAt(key, 0) : -1
-      const isOrdered = commit >= previous && commit <= meta.commit
-      if (!isOrdered || !areFree(this.#valueOf(page, node), walk, Number(meta.lastPage))) walk.damaged ??= page.number
-      previous = commit + 1
-    }
+    this.#verifyFreeList(meta, walk)
     if (walk.damaged === null) return null
     return walk.damaged >= this.#pages && walk.damaged <= meta.lastPage
       ? `is truncated: page ${walk.damaged} is missing`
       : `is damaged at page ${walk.damaged}`
+  }
+
+  /** Checks the free list and the number of the last page. `walk` must have visited all other trees. */
+  #verifyFreeList(meta: Meta, walk: Walk): void {
+    const runs: Run[] = []
+    let previous = 0
+    for (const page of this.#leaves(meta.freeList, walk, false)) {
+      for (const node of page.nodes) {
+        if (flagsOf(page.bytes, node) !== 0) this.#claimOverflow(page, node, walk)
+        const key = keyOf(page.bytes, node)
+        const commit = key.length === 8 ? numberAt(key, 0) : -1
+        const isOrdered = commit > previous && commit <= meta.commit
+        if (!isOrdered || !addRuns(runs, this.#valueOf(page, node))) walk.damaged ??= page.number
+        previous = commit
+      }
+    }
+    let [end, free] = [META_PAGES, 0]
+    for (const { first, count } of runs.sort((a, b) => a.first - b.first)) {
+      const isFreeOnce = first >= end && !walk.seen.subarray(first, first + count).includes(1)
+      end = first + count
+      free += count
+      if (!isFreeOnce || end - 1 > meta.lastPage) walk.damaged ??= numberAt(meta.freeList, 40)
+    }
+    // Pages that one commit both allocates and frees are never written, so they can lie beyond the end of the file. The
+    // factor allows for such pages that lmdb has failed to list.
+    if (meta.lastPage > 2 * this.#pages + free) walk.damaged ??= 0
   }
 
   /** Yields the rows that can be reached from the table's root. They are not verified. */
@@ -146,6 +166,10 @@ export class PageFile {
     return this.#cached?.nodes.includes(node) === true ? this.#rowOf(this.#cached, node) : null
   }
 
+  #read(position: number, length: number): Buffer | null {
+    return read(this.#descriptor, position, length, () => this.unreadable.add(Math.floor(position / this.pageBytes)))
+  }
+
   #newWalk(): Walk {
     return { seen: new Uint8Array(this.#pages), damaged: null }
   }
@@ -166,8 +190,9 @@ export class PageFile {
 
   /** Yields the leaves of a tree. `isBytewise` is false for the free list, whose keys are little-endian numbers. */
   *#leaves(tree: Buffer, walk: Walk, isBytewise = true): Generator<Page> {
-    if (tree.readBigUInt64LE(40) === NO_PAGE) return
-    const stack = [{ number: numberAt(tree, 40), depth: 1, low: null as Buffer | null }]
+    const isEmpty = tree.readBigUInt64LE(40) === NO_PAGE
+    const stack = isEmpty ? [] : [{ number: numberAt(tree, 40), depth: 1, low: null as Buffer | null }]
+    let rows = 0
     let last: Buffer | null = null
     for (let next = stack.pop(); next !== undefined; next = stack.pop()) {
       const { number, depth, low } = next
@@ -190,8 +215,12 @@ export class PageFile {
         low === null || ((last?.compare(low) ?? -1) < 0 && low.compare(keyOf(bytes, nodes[0] ?? 0)) <= 0)
       if (isBytewise && !(isSeparated && isSorted(page))) walk.damaged ??= number
       last = keyOf(bytes, nodes.at(-1) ?? 0)
+      rows += nodes.length
       yield page
     }
+    const isPlausible =
+      PAGE_COUNTS.every((at) => tree.readBigUInt64LE(at) <= this.#pages) && isEmpty === (tree.readUInt16LE(6) === 0)
+    if (!isPlausible || rows !== numberAt(tree, 32)) walk.damaged ??= isEmpty ? 0 : numberAt(tree, 40)
   }
 
   /** Marks pages as used. Returns false if they do not exist, or are used elsewhere. */
@@ -212,14 +241,14 @@ export class PageFile {
     const at = keyEnd(bytes, node)
     const [first, count] = flagsOf(bytes, node) === BIG_VALUE ? [numberAt(bytes, at), numberAt(bytes, at + 16)] : [0, 0]
     const fits = HEADER_BYTES + bytes.readUInt32LE(node) <= count * this.pageBytes && this.#claim(first, count, walk)
-    const header = fits ? read(this.#descriptor, first * this.pageBytes, HEADER_BYTES) : null
+    const header = fits ? this.#read(first * this.pageBytes, HEADER_BYTES) : null
     if (header === null) walk.damaged ??= first + count > this.#pages ? first + count - 1 : number
     else if (!this.#hasHeader(header, first, OVERFLOW) || header.readUInt32LE(20) !== count) walk.damaged ??= first
   }
 
   /** Parses a page as far as possible, and records any flaw in `walk`. Returns null if the page has no usable node. */
   #page(number: number, walk: Pick<Walk, 'damaged'>, mustBeLeaf = false): Page | null {
-    const bytes = read(this.#descriptor, number * this.pageBytes, this.pageBytes)
+    const bytes = this.#read(number * this.pageBytes, this.pageBytes)
     if (bytes === null) return null
     const isLeaf = bytes.readUInt16LE(FLAGS_OFFSET) !== BRANCH
     if (mustBeLeaf && !isLeaf) return null
@@ -257,7 +286,7 @@ export class PageFile {
     if (flagsOf(bytes, node) !== BIG_VALUE) return bytes.subarray(at, at + size)
     const start = numberAt(bytes, at) * this.pageBytes + HEADER_BYTES
     const fits = size < numberAt(bytes, at + 16) * this.pageBytes && start + size <= this.#pages * this.pageBytes
-    return start > 0 && fits ? read(this.#descriptor, start, size) : null
+    return start > 0 && fits ? this.#read(start, size) : null
   }
 }
 
@@ -269,19 +298,26 @@ function isSorted({ bytes, nodes }: Page): boolean {
   })
 }
 
+/** Consecutive free pages. */
+interface Run {
+  readonly first: number
+  readonly count: number
+}
+
 /**
- * Whether a record of the free list names only unused pages. The record is a count, followed by that many numbers. A
- * negative number is the length of a run of pages that starts at the next number, and 0 is padding.
+ * Adds the pages in a record of the free list to `runs`, and returns whether the record is well-formed. The record is a
+ * count, followed by that many numbers. A negative number is the length of a run of pages that starts at the next
+ * number, and 0 is padding.
  */
-function areFree(record: Buffer | null, { seen }: Walk, lastPage: number): boolean {
+function addRuns(runs: Run[], record: Buffer | null): boolean {
   if (record === null || record.length < 8) return false
   const end = 8 + 8 * numberAt(record, 0)
   if (end < 8 || end > record.length) return false
-  for (let at = 8, run = 1; at < end; at += 8) {
+  for (let at = 8; at < end; at += 8) {
     const number = numberAt(record, at)
-    const isInFile = number >= META_PAGES && number + run - 1 <= lastPage
-    if (number > 0 && (!isInFile || seen.subarray(number, number + run).includes(1))) return false
-    run = number < 0 ? -number : 1
+    if (number < 0) at += 8
+    if (at >= end) return false
+    if (number !== 0) runs.push({ first: numberAt(record, at), count: Math.max(1, -number) })
   }
   return true
 }

@@ -23,4 +23,6 @@ export interface DataFileEvents {
    * file has passed all checks, so that lmdb is more likely to blame than the disk.
    */
   readonly onRewrite: (fault: string, isDamaged: boolean) => void
+  /** Called if a file that has passed all checks cannot be rewritten at startup. The file is then used as it is. */
+  readonly onRewriteSkipped: (failure: unknown) => void
 }

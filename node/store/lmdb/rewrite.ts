@@ -10,6 +10,9 @@ import type { PageFile } from './pages.ts'
 /** The amount of data to search or copy in one turn of the event loop, which takes a few milliseconds. */
 const BYTES_PER_TURN = 128 * 1024
 
+/** If more pages are unreadable, the disk may only have been disconnected, so the old file must be kept. */
+const UNREADABLE_PAGES_MAX = 64
+
 /** For each block of the manifest, the rows that it lists. A number is the position of a row in the old file. */
 type Sources = Readonly<Record<Table, (number | Row)[][]>>
 
@@ -41,6 +44,9 @@ export async function rewrite(
       }
       copy.append(rows)
     })
+    if (pages.unreadable.size > UNREADABLE_PAGES_MAX) {
+      throw new Error(`The disk cannot read ${pages.unreadable.size} pages of the data file.`)
+    }
     installCopy(directory)
   } finally {
     removeCopy(directory)

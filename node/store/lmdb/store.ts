@@ -23,6 +23,7 @@ import { DirectorySegmentFiles, isSegmentFile, isSpareFile, type OnSync, segment
 import { SEGMENT_LOG_DEFAULTS, type SegmentLogOptions, SegmentLogPlace } from '../wal/segments.ts'
 import { SYNC_MARK_FILE } from '../wal/sync-mark.ts'
 import { COPY_DIRECTORY, DATA_FILE, removeCopy } from './compaction.ts'
+import { CRASH_RECORD_FILE } from './crash-record.ts'
 import { DAMAGE_MARKER_FILE, throwIfMarkedDamaged } from './damage.ts'
 import { openDataFile } from './data-file.ts'
 import { checkDigest } from './digest.ts'
@@ -218,6 +219,7 @@ const IGNORED_FILES = new Set([
   'lock.mdb',
   SYNC_MARK_FILE,
   COPY_DIRECTORY,
+  CRASH_RECORD_FILE,
   DAMAGED_DIRECTORY,
   SPACE_CHECK_FILE,
   ADMIN_TOKEN_FILE,

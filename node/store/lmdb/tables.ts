@@ -4,7 +4,7 @@ import { reasonOf } from '../../shared/reason.ts'
 import { FILE_TABLES, type FileChange, type FileRow, type FileTable } from '../checked/checksum.ts'
 import type { RowReader } from '../checked/tables.ts'
 import { diskFullHint } from '../directory.ts'
-import { StoreError } from '../errors.ts'
+import { isOutOfMemory, StoreError } from '../errors.ts'
 import { type Row, type TableBytes, walk } from '../tables.ts'
 
 /** The rows of a table as stored in lmdb, including their checksums. */
@@ -108,6 +108,7 @@ export class LmdbTables {
       })
     } catch (thrown) {
       const cause = await causeOf(thrown)
+      if (isOutOfMemory(cause)) throw cause
       this.hasFailed ||= isDamage(cause)
       if (isDamage(cause))
         throw new StoreError(

@@ -1,4 +1,5 @@
-import { readFileSync, writeFileSync } from 'node:fs'
+import fs, { fstatSync, readFileSync, statSync, writeFileSync } from 'node:fs'
+import { syncBuiltinESMExports } from 'node:module'
 import { join } from 'node:path'
 import { open } from 'lmdb'
 import type { FileTable } from '../checked/checksum.ts'
@@ -65,4 +66,31 @@ export function flipBitIn(directory: string, text: string): void {
     for (let at = bytes.indexOf(text); at >= 0; at = bytes.indexOf(text, at + 1))
       bytes.writeUInt8(bytes.readUInt8(at) ^ 1, at)
   })
+}
+
+type Read = [descriptor: number, buffer: Buffer, offset: number, length: number, position: number | null]
+
+/**
+ * Makes reads of a range of bytes fail as they do on a bad sector, until the result is disposed. A sequential read of
+ * the file fails immediately. lmdb's own reads are not affected.
+ */
+export function failReads(path: string, from: number, to: number): Disposable {
+  const { read, readSync } = fs
+  const { ino } = statSync(path)
+  const error = Object.assign(new Error('EIO: i/o error, read'), { code: 'EIO', syscall: 'read' })
+  const fails = ([descriptor, , , length, position]: readonly [...Read, ...unknown[]]): boolean =>
+    fstatSync(descriptor).ino === ino && (typeof position !== 'number' || (position < to && position + length > from))
+  const install = (functions: object): void => {
+    Object.assign(fs, functions)
+    syncBuiltinESMExports()
+  }
+  install({
+    read: (...args: [...Read, (error: unknown) => void]) =>
+      fails(args) ? process.nextTick(args[5], error) : read(...args),
+    readSync: (...args: Read) => {
+      if (fails(args)) throw error
+      return readSync(...args)
+    },
+  })
+  return { [Symbol.dispose]: () => install({ read, readSync }) }
 }
