@@ -2,6 +2,7 @@ import { mkdirSync, mkdtempSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
 import { connect, DecreeError } from '../../client/index.ts'
+import { createDataFile, pageSizeIn } from '../../node/store/testing/damage.ts'
 import { freeAddresses } from '../../proto/testing/addresses.ts'
 import { Random } from '../support/random.ts'
 import { statusOf } from '../support/status.ts'
@@ -33,6 +34,10 @@ export interface CampaignOptions {
   readonly trials: number
   readonly seed: number
   readonly nodes: number
+  /** The page size of the data files. */
+  readonly pageBytes: number
+  /** Aims only at the data file's header and free list. */
+  readonly metadata?: boolean
   /** The built checkout whose servers are tested. */
   readonly checkout: string
 }
@@ -51,11 +56,16 @@ interface Stage {
   readonly victim: string
 }
 
-/** Runs the trials, and yields each result. Consecutive trials share a cluster as long as it recovers. */
-export async function* runCampaign({ trials, seed, nodes, checkout }: CampaignOptions): AsyncGenerator<Trial> {
+/** Runs the trials, and yields each result. Consecutive trials share a cluster as long as it recovers and keeps its page size. */
+export async function* runCampaign(options: CampaignOptions): AsyncGenerator<Trial> {
+  const { trials, seed, nodes, pageBytes, metadata = false, checkout } = options
   for (let done = 0; done < trials; ) {
     const random = new Random(seed).stream(`cluster ${done}`)
     await using cluster = new SupervisedCluster(await freeAddresses(nodes), join(checkout, 'dist/node/main.js'))
+    for (const address of cluster.addresses) {
+      await createDataFile(cluster.dataDirectory(address), pageBytes)
+      cluster.start(address, [])
+    }
     await cluster.until('a new cluster', () => cluster.checkSound())
     await using db = await connect({ servers: cluster.addresses, timeoutMs: DEADLINE_MS })
     const tolerates = ({ message }: Error) => nodes === 1 && NAMES_DAMAGE.test(message)
@@ -66,14 +76,15 @@ export async function* runCampaign({ trials, seed, nodes, checkout }: CampaignOp
     await cluster.until('the first checkpoint', () => cluster.checkSound())
     for (const end = Math.min(trials, done + TRIALS_PER_CLUSTER); done < end; ) {
       done += 1
-      const trial = await runTrial({ cluster, workload, victim }, new Random(seed).stream(`trial ${done}`))
+      const trial = await runTrial({ cluster, workload, victim }, new Random(seed).stream(`trial ${done}`), metadata)
       yield trial
       if (!RECOVERIES.some((outcome) => outcome === trial.outcome)) break
+      if (pageSizeIn(cluster.dataDirectory(victim)) !== pageBytes) break
     }
   }
 }
 
-async function runTrial(stage: Stage, random: Random): Promise<Trial> {
+async function runTrial(stage: Stage, random: Random, aimsAtMetadata: boolean): Promise<Trial> {
   const { cluster, workload, victim } = stage
   const directory = cluster.dataDirectory(victim)
   const other = cluster.addresses.find((address) => address !== victim) ?? victim
@@ -104,7 +115,8 @@ async function runTrial(stage: Stage, random: Random): Promise<Trial> {
     else await cluster.halt(victim, state === 'killed' ? 'SIGKILL' : 'SIGTERM')
     files = readFiles(directory)
     const live = [...tableRegions(files), ...(state === 'stopped' ? [] : logRegions(files, checkpointed))]
-    damage = drawDamage(random, files, [earlier, checkpointed], live)
+    const targets = live.filter(({ part }) => !aimsAtMetadata || /^(meta|free) /.test(part))
+    damage = drawDamage(random, files, [earlier, checkpointed], targets)
     applyDamage(directory, damage)
     if (isRunning) cluster.signal(victim, 'SIGCONT')
     else cluster.start(victim)

@@ -19,11 +19,10 @@ export class SupervisedCluster extends Processes {
   /** Aborts when the supervisor gives up. */
   readonly gaveUp: AbortSignal = this.#controller.signal
 
-  /** Starts the script `server` at each address. */
+  /** `server` is the script that `start` runs. */
   constructor(addresses: readonly string[], server: string) {
     super(addresses)
     this.#server = server
-    for (const address of addresses) this.start(address, [])
   }
 
   start(address: string, more: readonly string[] = ['--join']): void {

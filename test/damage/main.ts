@@ -1,6 +1,7 @@
 import { randomInt } from 'node:crypto'
 import { Command } from 'commander'
 import { exitWithUsage, parseArguments } from '../../client/cli/usage.ts'
+import { PAGE_SIZES } from '../../node/store/testing/damage.ts'
 import { oneOf, parseDirectory, wholeNumber } from '../harness/option-values.ts'
 import { projectRoot } from '../support/commands.ts'
 import { stopSignal } from '../support/stop-signal.ts'
@@ -15,6 +16,13 @@ const command = new Command('damage')
     wholeNumber(0, 2 ** 32),
   )
   .option('--nodes <count>', 'number of nodes: 1, 3 or 5', (text) => Number(oneOf(['1', '3', '5'])(text)), 3)
+  .option(
+    '--page-bytes <size>',
+    `page size of the data files: ${PAGE_SIZES.join(', ')}`,
+    (text) => Number(oneOf(PAGE_SIZES.map(String))(text)),
+    4096,
+  )
+  .option('--metadata', "aim at the data file's header and free list")
   .option('--checkout <directory>', 'run the servers of another built checkout', parseDirectory)
   .allowExcessArguments(false)
   .action(() => {})

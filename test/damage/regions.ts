@@ -35,7 +35,7 @@ export function readFiles(directory: string): Files {
 
 // The layout of LMDB's pages on 64-bit little-endian machines. The names in comments are those in mdb.c.
 const PAGE = { flags: 18, pointerBytes: 20, header: 24, isBranch: 1 } // MDB_page_header
-const META = { pageBytes: 48, freeRoot: 88, catalogRoot: 136, commit: 152, end: 168 } // MDB_meta
+const META = { mapBytes: 40, pageBytes: 48, freeRoot: 88, catalogRoot: 136, lastPage: 144, commit: 152, end: 168 } // MDB_meta
 const NODE = { flags: 4, keyBytes: 6, header: 8, isOverflow: 1, isTable: 2, overflowBytes: 24 } // MDB_node
 const TABLE_ROOT = 40 // MDB_db
 
@@ -75,6 +75,12 @@ export function tableRegions(files: Files): readonly Region[] {
       add('key', key, value - key)
       add('value', value, flags & NODE.isOverflow ? NODE.overflowBytes : bytes.readUInt32LE(node))
       if (flags & NODE.isOverflow) add('overflow', numberAt(value) * pageBytes, PAGE.header + bytes.readUInt32LE(node))
+      if (table === 'free list' && !(flags & NODE.isOverflow)) {
+        // Damage to the lowest byte turns a page number into another plausible one.
+        const end = Math.min(value + bytes.readUInt32LE(node), page + pageBytes)
+        for (let start = value + 8; start < end; start += 8)
+          regions.push({ file: DATA_FILE, start, end: start + 1, part: 'free page number' })
+      }
       if (flags & NODE.isTable && table === 'catalog') {
         visit(numberAt(value + TABLE_ROOT), bytes.toString('latin1', key, value).replaceAll('\0', ''), false)
       }
@@ -82,6 +88,8 @@ export function tableRegions(files: Files): readonly Region[] {
   }
   const meta = numberAt(META.commit) > numberAt(pageBytes + META.commit) ? 0 : pageBytes
   regions.push({ file: DATA_FILE, start: meta, end: meta + META.end, part: 'meta page' })
+  for (const field of [META.mapBytes, META.pageBytes, META.freeRoot, META.catalogRoot, META.lastPage, META.commit])
+    regions.push({ file: DATA_FILE, start: meta + field, end: meta + field + 4, part: 'meta field' })
   visit(numberAt(meta + META.freeRoot), 'free list', true)
   visit(numberAt(meta + META.catalogRoot), 'catalog', true)
   return regions
