@@ -1,7 +1,7 @@
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { afterEach, beforeEach, expect, it } from 'vitest'
+import { afterEach, beforeEach, expect, it, onTestFinished } from 'vitest'
 import { Random } from '../../../test/support/random.ts'
 import { rounds } from '../../../test/support/rounds.ts'
 import { markDamaged, openLmdbStore, type Store } from '../index.ts'
@@ -48,11 +48,22 @@ async function verifyAfterRestart(): Promise<void> {
   expect([...store.view.scan('', '')]).toHaveLength(model.size)
 }
 
-it.each(PAGE_SIZES)(
-  'stores random mixes of key and value sizes in a file with pages of %i bytes',
-  async (pageBytes) => {
+/** Changes lmdb's default page size for one test. lmdb's native code also finds options that are inherited. */
+function imitateMachine(pageBytes: number): void {
+  Object.defineProperty(Object.prototype, 'pageSize', { value: pageBytes, writable: true, configurable: true })
+  onTestFinished(() => void Reflect.deleteProperty(Object.prototype, 'pageSize'))
+}
+
+it.each([
+  ...PAGE_SIZES.map((size) => ['a new', size] as const),
+  ['an existing', 16_384] as const,
+  ['an existing', 65_536] as const,
+])(
+  'stores random mixes of key and value sizes in %s file, on a machine with pages of %i bytes',
+  async (file, pageBytes) => {
     const random = new Random(9806)
-    await createDataFile(directory, pageBytes)
+    imitateMachine(pageBytes)
+    if (file === 'an existing') await createDataFile(directory, pageBytes)
     await open()
     for (let mix = 0; mix < rounds(60, 8); mix += 1) {
       // Splits are most uneven where a run of small rows meets a run of rows that are about a sixteenth of a page.
@@ -72,7 +83,7 @@ it.each(PAGE_SIZES)(
       }
     }
     await verifyAfterRestart()
-    expect(rewrites).toEqual(pageBytes === 4096 ? [] : [['makes lmdb fail', false]])
+    expect(rewrites).toEqual(file === 'a new' ? [] : [['makes lmdb fail', false]])
     expect(pageSizeIn(directory)).toBe(4096)
   },
 )
