@@ -6,6 +6,7 @@ import { DamagedRowError, StoreError } from '../errors.ts'
 import { isDeadRow } from '../rows.ts'
 import { STATE_KEY } from '../state.ts'
 import { TABLES } from '../tables.ts'
+import { PAGE_BYTES } from './meta.ts'
 import type { OnConversion } from './progress.ts'
 import type { Convert, LmdbTables } from './tables.ts'
 
@@ -62,9 +63,10 @@ const MIB = 2 ** 20
  * the operation in the error message.
  *
  * The size of the copy can only be estimated, because conversion adds checksums but also packs the pages more densely.
+ * With smaller pages, a value of just over half a page needs a whole page.
  */
-export function checkSpaceForCopy(tables: Pick<LmdbTables, 'place' | 'bytes'>, what: string): void {
-  const needed = Math.ceil((tables.bytes().used * 1.2) / MIB) + 16
+export function checkSpaceForCopy(tables: Pick<LmdbTables, 'place' | 'pageBytes' | 'bytes'>, what: string): void {
+  const needed = Math.ceil((tables.bytes().used * (tables.pageBytes === PAGE_BYTES ? 1.2 : 2)) / MIB) + 16
   const free = Math.floor(diskSpaceAt(tables.place).freeBytes / MIB)
   if (free >= needed) return
   throw new StoreError(

@@ -4,11 +4,12 @@ import { join } from 'node:path'
 import { expect, it, onTestFinished } from 'vitest'
 import { CRASH_RECORD_FILE, CrashRecord } from './crash-record.ts'
 
-/** Each word says where a run dies, except `closed`. */
+/** Each word says where a run dies, except that `closed` and `failed` runs close the record. */
 it.each([
   ['write write write', true],
   ['idle write write write', true],
   ['read read read read read', true],
+  ['failed failed failed', true],
   ['write write', false],
   ['write write idle write', false],
   ['write write closed write', false],
@@ -22,6 +23,8 @@ it.each([
   for (const place of runs.split(' ')) {
     const record = new CrashRecord(directory)
     const left = { write: await record.write(async () => look()), read: record.read(look), idle: look() }[place]
+    if (place === 'failed')
+      await expect(record.write(() => Promise.reject(new Error('Input/output error')))).rejects.toThrow()
     record.close()
     if (left !== undefined) writeFileSync(path, left)
   }

@@ -1,5 +1,6 @@
 import { closeSync, openSync, readFileSync, rmSync, writeSync } from 'node:fs'
 import { join } from 'node:path'
+import { reasonOf } from '../../shared/reason.ts'
 import { OWNER_ONLY_FILE } from '../directory.ts'
 
 /** Contains one character for each of the latest runs that did not close the store, including the current run. */
@@ -30,6 +31,8 @@ export class CrashRecord {
   #descriptor: number | null
   /** The number of calls in progress. Reads can overlap with a commit. */
   #calls = 0
+  /** Whether the disk has failed a write. The node then exits, which counts as dying inside lmdb. */
+  #hasFailed = false
 
   constructor(directory: string) {
     this.#path = join(directory, CRASH_RECORD_FILE)
@@ -46,6 +49,9 @@ export class CrashRecord {
     this.#count(1)
     try {
       return await operation()
+    } catch (thrown) {
+      this.#hasFailed ||= reasonOf(thrown).includes('Input/output error')
+      throw thrown
     } finally {
       this.#count(-1)
     }
@@ -64,15 +70,18 @@ export class CrashRecord {
 
   #count(change: number): void {
     this.#calls += change
-    const [descriptor, text] = [this.#descriptor, this.#earlier + (this.#calls > 0 ? INSIDE_LMDB : ELSEWHERE)]
+    const [descriptor, text] = [
+      this.#descriptor,
+      this.#earlier + (this.#calls > 0 || this.#hasFailed ? INSIDE_LMDB : ELSEWHERE),
+    ]
     if (descriptor !== null) bestEffort(() => writeSync(descriptor, text, 0, 'latin1'))
   }
 
-  /** Deletes the record, because this run has finished. */
+  /** Deletes the record, unless a write has failed. */
   close(): void {
     if (this.#descriptor !== null) closeSync(this.#descriptor)
     this.#descriptor = null
-    bestEffort(() => rmSync(this.#path))
+    if (!this.#hasFailed) bestEffort(() => rmSync(this.#path))
   }
 }
 

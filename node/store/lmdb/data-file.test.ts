@@ -21,6 +21,7 @@ import {
 } from '../testing/damage.ts'
 import { PageFile } from './pages.ts'
 import { Salvage } from './salvage.ts'
+import { LmdbTables } from './tables.ts'
 
 const KEYS = Array.from({ length: 400 }, (_, n) => `key-${1000 + n}`)
 const textOf = (key: string): string => `${key.replace('key', 'value')}${'.'.repeat(pageBytes / 40)}`
@@ -302,9 +303,25 @@ describe.each(PAGE_SIZES)('with pages of %i bytes', (size) => {
   it('keeps the file if the disk fails to read many pages', async () => {
     await write({ large: `the start${'.'.repeat(70 * size)}the end` })
     const opening = openWithBadSectors((file) => [file.indexOf('the start'), file.indexOf('the end')])
-    await expect(opening).rejects.toThrow(/cannot read 7\d pages/)
+    await expect(opening).rejects.toThrow('does not read the data file reliably')
     await open()
     expect(store.view.get('large')?.slot).toBe(2)
+  })
+
+  it('keeps the file if a sector is unreadable only for a moment', async () => {
+    await store.close()
+    using fault = failReads(
+      join(directory, 'data.mdb'),
+      ...changeFile(directory, (file) => sectorAt(file.indexOf('value-1200'))),
+    )
+    const { append } = LmdbTables.prototype
+    using _ = vi.spyOn(LmdbTables.prototype, 'append').mockImplementation(function (this: LmdbTables, rows) {
+      fault[Symbol.dispose]()
+      append.call(this, rows)
+    })
+    await expect(open()).rejects.toThrow('does not read the data file reliably')
+    await open()
+    expect(damagedKeys()).toEqual([])
   })
 
   it.each(['data.mdb', 'journal-1'])('reports an unreadable header of %s as damage', async (name) => {

@@ -6,6 +6,14 @@ import { isBadSector } from '../errors.ts'
 //
 // lmdb alternates between the two pages when it commits. The page with the higher commit number is current.
 
+/**
+ * The page size of new data files. An existing file keeps its page size until it is copied.
+ *
+ * lmdb would use the machine's page size, but often fails to split larger pages. With this size, only a rare kind of
+ * branch page is affected, and `rewrite` recovers from that. See "Page size" in docs/internals/formats.md.
+ */
+export const PAGE_BYTES = 4096
+
 /** Releases up to 0.3.0 created files with the machine's page size. */
 const PAGE_SIZES = [4096, 8192, 16_384, 32_768, 65_536] as const
 const SAMPLED_PAGES = 1024

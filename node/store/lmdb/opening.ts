@@ -8,18 +8,11 @@ import { StoreError, unreadable } from '../errors.ts'
 import type { Table } from '../tables.ts'
 import { beginCopy, finishCopy, installCopy, isCompactionDue, removeCopy } from './compaction.ts'
 import { checkSpaceForCopy, conversionOf } from './conversion.ts'
+import { PAGE_BYTES } from './meta.ts'
 import type { OnCompaction, OnConversion } from './progress.ts'
 import { type Convert, type LmdbSnapshot, LmdbTables, type Root, type StoredRows } from './tables.ts'
 
 const BINARY = { encoding: 'binary', keyEncoding: 'binary' } as const
-
-/**
- * The page size of new data files. An existing file keeps its page size until it is copied.
- *
- * lmdb would use the machine's page size, but often fails to split larger pages. With this size, only a rare kind of
- * branch page is affected, and `rewrite` recovers from that. See "Page size" in docs/internals/formats.md.
- */
-const PAGE_BYTES = 4096
 
 /**
  * Opens the tables of the lmdb environment in `directory`. If the data file has an older format or many free pages, it

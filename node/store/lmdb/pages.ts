@@ -32,6 +32,7 @@ const TREE_BYTES = 48
 /** The offsets at which a tree's record stores its numbers of branch, leaf and overflow pages. */
 const PAGE_COUNTS = [8, 16, 24]
 const DEPTH_MAX = 32
+const BAD_SECTORS_MAX = 64
 
 interface Page {
   readonly number: number
@@ -62,8 +63,8 @@ const flagsOf = (bytes: Buffer, node: number): number => bytes.readUInt16LE(node
 /** Reads an lmdb data file that may be damaged. The file must not change while this object is in use. */
 export class PageFile {
   readonly pageBytes: number
-  /** The pages at which the disk has failed a read so far. */
-  readonly unreadable = new Set<number>()
+  /** The position and length of each read that the disk has failed. */
+  readonly #failedReads = new Map<number, number>()
   readonly #descriptor: number
   readonly #meta: Meta | null
   readonly #pages: number
@@ -82,6 +83,17 @@ export class PageFile {
   previous(): PageFile {
     const position = (this.#meta?.commit ?? 0n) % 2n === 0n ? this.pageBytes : 0
     return new PageFile(this.#descriptor, this.pageBytes, metaAt(this.#descriptor, position))
+  }
+
+  /**
+   * Whether the reads so far have failed as if the disk had been disconnected. Bad sectors are few, and stay unreadable
+   * while the rest of the file is readable.
+   */
+  hasSeenOutage(): boolean {
+    const failed = [...this.#failedReads]
+    const isReadable = (position: number, length: number) => read(this.#descriptor, position, length) !== null
+    if (failed.length === 0) return false
+    return failed.length > BAD_SECTORS_MAX || !isReadable(0, 1) || failed.some((range) => isReadable(...range))
   }
 
   /** An estimate of the space that the tables use. */
@@ -167,7 +179,7 @@ export class PageFile {
   }
 
   #read(position: number, length: number): Buffer | null {
-    return read(this.#descriptor, position, length, () => this.unreadable.add(Math.floor(position / this.pageBytes)))
+    return read(this.#descriptor, position, length, () => this.#failedReads.set(position, length))
   }
 
   #newWalk(): Walk {

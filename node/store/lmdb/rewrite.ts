@@ -10,8 +10,7 @@ import type { PageFile } from './pages.ts'
 /** The amount of data to search or copy in one turn of the event loop, which takes a few milliseconds. */
 const BYTES_PER_TURN = 128 * 1024
 
-/** If more pages are unreadable, the disk may only have been disconnected, so the old file must be kept. */
-const UNREADABLE_PAGES_MAX = 64
+const UNRELIABLE = 'The disk does not read the data file reliably, so a copy would lack good records.'
 
 /** For each block of the manifest, the rows that it lists. A number is the position of a row in the old file. */
 type Sources = Readonly<Record<Table, (number | Row)[][]>>
@@ -28,7 +27,10 @@ export async function rewrite(
   manifest: Manifest,
   unwritten: readonly FileChange[],
 ): Promise<void> {
-  checkSpaceForCopy({ place: directory, bytes: () => ({ used: pages.usedBytes, reusable: 0 }) }, 'rewriting the data')
+  checkSpaceForCopy(
+    { place: directory, pageBytes: pages.pageBytes, bytes: () => ({ used: pages.usedBytes, reusable: 0 }) },
+    'rewriting the data',
+  )
   const sources = await findSources(pages, manifest, unwritten)
   try {
     await writeCopy(directory, async (copy) => {
@@ -44,9 +46,7 @@ export async function rewrite(
       }
       copy.append(rows)
     })
-    if (pages.unreadable.size > UNREADABLE_PAGES_MAX) {
-      throw new Error(`The disk cannot read ${pages.unreadable.size} pages of the data file.`)
-    }
+    if (pages.hasSeenOutage()) throw new Error(UNRELIABLE)
     installCopy(directory)
   } finally {
     removeCopy(directory)
@@ -76,7 +76,8 @@ function* sortedRows(pages: PageFile, manifest: Manifest, sources: Sources): Gen
       const rows = new Map<string, Row>()
       for (const source of block) {
         const row = typeof source === 'number' ? pages.rowAt(source) : source
-        if (row !== null && isListed(manifest, table, row)) rows.set(latin1Of(row.key), row)
+        if (row === null || !isListed(manifest, table, row)) throw new Error(UNRELIABLE)
+        rows.set(latin1Of(row.key), row)
       }
       for (const row of [...rows.values()].sort((a, b) => Buffer.compare(a.key, b.key))) yield { table, ...row }
     }
