@@ -1,4 +1,5 @@
 import { salvageAdvice } from './backup.ts'
+import { isAuditFile } from './server/audit-log.ts'
 import type { Extensions } from './server/extensions.ts'
 import type { ServerLog } from './server/log.ts'
 import { postgresUrlOf, type Settings } from './settings/index.ts'
@@ -53,6 +54,7 @@ export async function openData(
     onCompaction: logCompaction(log),
     onSync,
     onDeleted,
+    isExpectedFile: (name: string) => isAuditFile(name, dataDirectory, settings.auditLog),
   }
   const replace = async (): Promise<string> => {
     await whenRebuildable()

@@ -188,6 +188,8 @@ export interface NodeStatus {
   readonly peers: readonly PeerStatus[]
   /** The status of the node's process. Null if unavailable, for example when several nodes share a process. */
   readonly process: ProcessStatus | null
+  /** When the audit log last lost lines, in ms since 1970. */
+  readonly auditLostMs?: number | undefined
   /** The cluster id; empty while the cluster is being formed. */
   readonly cluster: string
   /** The SHA-256 hash of all entries and sessions as of `slot`. Null unless the hash was requested. */

@@ -4,6 +4,13 @@ import type { Work } from './queue.ts'
 import type { Respond } from './requests.ts'
 import type { Execution } from './run.ts'
 
+type AuditedRespond = Respond & { readonly report?: (isUnknown: boolean) => void }
+
+/** Reports a write that may have committed, but whose `respond` will not be called. */
+export function auditUnknownOutcome(respond: AuditedRespond): void {
+  respond.report?.(true)
+}
+
 /** Wraps `respond` so that it reports a write to the audit log. A retry is answered without this wrapper. */
 export function withAudit(
   respond: Respond,
@@ -20,11 +27,13 @@ export function withAudit(
   const isStored = kind.type === 'call'
   const program = isStored ? kind.name : (work.program?.name ?? null)
   const keys = [...writes.keys()]
-  return (response, encoded) => {
+  const deleted = keys.filter((key) => writes.get(key)?.value === null)
+  const report = (isUnknown: boolean) => audit({ timeMs, revision, token, program, isStored, keys, deleted, isUnknown })
+  const audited: Respond = (response, encoded) => {
     // If this node loses the leadership after proposing the write, the next leader may still commit it.
     const isUnknown = response.type === 'redirect' && response.proposed
-    if (isUnknown || response.type === 'committed')
-      audit({ timeMs, revision, token, program, isStored, keys, isUnknown })
+    if (isUnknown || response.type === 'committed') report(isUnknown)
     respond(response, encoded)
   }
+  return Object.assign(audited, { report })
 }

@@ -155,6 +155,8 @@ export interface AuditedWrite {
   readonly program: string | null
   readonly isStored: boolean
   readonly keys: readonly string[]
+  /** The subset of `keys` that the transaction deleted. */
+  readonly deleted: readonly string[]
   /** Whether the leader was deposed before it learned the outcome. */
   readonly isUnknown: boolean
 }

@@ -6,6 +6,7 @@ import { ACCESS_KEY, type Tokens } from '../access/index.ts'
 import { SUMMARY_PREFIX } from '../codec/modules.ts'
 import { isOfKind } from '../codec/session-name.ts'
 import {
+  auditUnknownOutcome,
   DEFAULT_EXECUTOR_OPTIONS,
   type ExecutionContext,
   entryBytes,
@@ -24,6 +25,7 @@ import {
 import { prefixUpperBound, successorKey } from '../shared/sorted-keys.ts'
 import { decodeSession, encodeSession, type Session } from '../store/index.ts'
 import type { Connection, Row } from './connection.ts'
+import { failureKindOf } from './failures.ts'
 import { FetchedView, FetchSet, memberBelow, NotFetched } from './fetched-view.ts'
 import { predictReads, RepeatableIds } from './predict-reads.ts'
 import { encodeValue, endsRange, entryOf, splitArrays, toBytes, toName } from './rows.ts'
@@ -184,7 +186,13 @@ class Batch {
     const leaderState = new LeaderState(this.#view, 1, null, this.#options.nowMs)
     leaderState.established = true
     const left = await this.#execute(leaderState, works, tasks)
-    if (!this.#commitsEarly) await this.#writeAndCommit(leaderState)
+    try {
+      if (!this.#commitsEarly) await this.#writeAndCommit(leaderState)
+    } catch (error) {
+      if (failureKindOf(error) === 'lost')
+        for (const { respond } of leaderState.layers.building.responses) auditUnknownOutcome(respond)
+      throw error
+    }
     const responses = [
       ...leaderState.layers.building.responses,
       ...leaderState.reads.takeAll(),

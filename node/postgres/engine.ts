@@ -66,6 +66,8 @@ export interface EngineOptions extends ConnectorOptions {
   /** Logs failure details that were redacted from the response to the caller. */
   readonly logRedacted?: (failure: RedactedFailure) => void
   readonly audit?: ((write: AuditedWrite) => void) | undefined
+  /** Returns `auditLostMs` for the status. */
+  readonly auditLostMs?: () => number | undefined
   /** For tests: maximum number of requests in a batch. */
   readonly batchMax?: number
 }
@@ -226,6 +228,7 @@ export class PostgresEngine implements ApiHandler, AdminHandler, Gatekeeper {
     // Report a single-node cluster, which is how the engine appears to clients.
     return {
       version: VERSION,
+      auditLostMs: this.#options.auditLostMs?.(),
       id,
       address,
       role: 'leader',

@@ -41,6 +41,8 @@ export interface NodeOptions extends Omit<EngineOptions, 'id' | 'restored' | 'vi
   readonly onFatal: (why: string, error?: unknown, isRemoved?: boolean) => void
   /** Describes the process for the node's status. Omit it for nodes that share a process. */
   readonly describeProcess?: () => ProcessStatus
+  /** Returns `auditLostMs` for the status. */
+  readonly auditLostMs?: () => number | undefined
   /** Wall-clock time, ms since 1970. Defaults to the system clock. */
   readonly wallClockMs?: () => number
   /** Collects the node's metrics. If omitted, nothing is measured. */
@@ -222,7 +224,7 @@ export class Node implements ApiHandler {
   async status(wantsHash: boolean): Promise<NodeStatus> {
     const own = { id: this.id, address: this.#options.address }
     const status = await statusOf(this.engine, this.#store, own, wantsHash && !this.#hasFailed)
-    return { ...status, process: this.#options.describeProcess?.() ?? null }
+    return { ...status, process: this.#options.describeProcess?.() ?? null, auditLostMs: this.#options.auditLostMs?.() }
   }
 
   get gatekeeper(): Gatekeeper {

@@ -29,7 +29,7 @@ describe.each([
   ['json', /"lines":2,"why":"ENOSPC","msg":"log lines were dropped"/],
   ['pretty', /WARN: log lines were dropped {2}lines=2 {2}why=ENOSPC$/],
 ] as const)('a log in %s format', (logFormat, loss) => {
-  it('drops lines while the disk is full, then resumes on a new line and reports the loss', async () => {
+  it('drops lines while the disk is full, then completes the torn line and reports the loss', async () => {
     const file = new File()
     const log = await openLog({ address: '127.0.0.1:50051', logLevel: 'info', logFormat }, file.output)
     log.info('first')
@@ -39,7 +39,7 @@ describe.each([
     log.info('fourth')
     log.info('fifth')
     const lines = file.text.trimEnd().split('\n')
-    const sentences = [/first/, /^.{10}$/, /fourth/, loss, /fifth/]
+    const sentences = [/first/, /second/, /fourth/, loss, /fifth/]
     expect(lines).toEqual(sentences.map((sentence) => expect.stringMatching(sentence)))
   })
 })
@@ -57,6 +57,16 @@ describe('LogOutput', () => {
     file.room = 100
     file.output.write('read\n')
     expect(file.text).toBe('read\n')
+  })
+
+  it('keeps audit lines and log lines whole and in order while the pipe is full', async () => {
+    const file = new File()
+    Object.assign(file, { code: 'EAGAIN', room: 3 })
+    const appended = file.output.append('audit 1\naudit 2\n')
+    file.output.write('log\n')
+    file.room = 100
+    await appended
+    expect(file.text).toBe('audit 1\naudit 2\nlog\n')
   })
 
   it('silently drops lines after the reader has closed the pipe', () => {

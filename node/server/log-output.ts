@@ -1,4 +1,5 @@
 import { constants, fstatSync, openSync, writeSync } from 'node:fs'
+import { setTimeout as pause } from 'node:timers/promises'
 
 /**
  * Writes `bytes`, starting at `offset`, and returns the number of bytes written. Throws the system error on failure.
@@ -10,17 +11,26 @@ const WAIT_MS_MAX = 100
 const WAIT_MS = 5
 /** The delay between attempts to report the number of dropped log lines. */
 const REPORT_RETRY_MS = 1_000
+/** A pipe accepts a write of up to this size either completely or not at all. */
+const ATOMIC_BYTES_MAX = 4_096
+/** How many log lines can wait while the audit log is using the output. */
+const QUEUED_LINES_MAX = 10_000
 
 /**
  * The destination of log lines. Each line is either written synchronously or dropped, so that a full disk, a closed
- * pipe or a hung reader cannot stop a healthy node.
+ * pipe or a hung reader cannot stop a healthy node. A partly written line is completed before the next line begins.
  */
 export class LogOutput {
   /** Called when output recovers, with the number of dropped lines and the reason for the last failed write. */
   onResumed: (lost: number, why: string) => void = () => {}
+  /** When a line was last dropped, in ms since 1970; 0 if none was. */
+  droppedMs = 0
   readonly #writeBytes: WriteBytes
   #lost = 0
   #lastErrorCode = ''
+  /** The bytes that remain to be written. Each buffer ends with a line break. */
+  #queue: Buffer[] = []
+  #isAppending = false
   /** Whether the last line was written only in part. */
   #hasPartialLine = false
   /** Whether the last write failed. If so, the next write does not wait for a slow reader. */
@@ -32,9 +42,23 @@ export class LogOutput {
   }
 
   write(line: string): void {
-    if (!this.#tryWrite(line)) this.#lost += 1
-    else if (this.#lost > 0) this.#reportDropped()
+    if (!this.#tryWrite(line)) {
+      this.#lost += 1
+      this.droppedMs = Date.now()
+    } else if (this.#lost > 0) this.#reportDropped()
     if (this.#lost > 0) this.#timer ??= setTimeout(() => this.#reportDropped(), REPORT_RETRY_MS).unref()
+  }
+
+  /** Writes audit lines, waiting in the background while the pipe is full. Log lines queue after them meanwhile. */
+  async append(text: string): Promise<void> {
+    this.#queue.push(Buffer.from(text))
+    this.#isAppending = true
+    while (!this.#drain(this.#writeBytes) && this.#lastErrorCode === 'EAGAIN')
+      await pause(WAIT_MS, null, { ref: false })
+    this.#isAppending = false
+    if (this.#queue.length === 0) return
+    this.#discardWholeLines()
+    throw new Error(this.#lastErrorCode)
   }
 
   /** Reports how many lines were dropped. Retries later if the report is dropped too. */
@@ -48,15 +72,31 @@ export class LogOutput {
   }
 
   #tryWrite(line: string): boolean {
-    const bytes = Buffer.from(this.#hasPartialLine ? `\n${line}` : line)
-    let written = 0
+    if (this.#queue.length >= QUEUED_LINES_MAX) return false
+    this.#queue.push(Buffer.from(line))
+    if (this.#isAppending || this.#drain((bytes, offset) => this.#writeSome(bytes, offset))) return true
+    this.#discardWholeLines()
+    return false
+  }
+
+  #discardWholeLines(): void {
+    const [first] = this.#queue
+    this.#queue = first && this.#hasPartialLine ? [first.subarray(0, first.indexOf('\n') + 1)] : []
+  }
+
+  /** Writes the queue, and returns false if a write fails. */
+  #drain(write: WriteBytes): boolean {
     try {
-      while (written < bytes.length) written += this.#writeSome(bytes, written)
-      this.#hasPartialLine = false
+      for (let bytes = this.#queue[0]; bytes !== undefined; bytes = this.#queue[0]) {
+        const end = bytes.lastIndexOf('\n', ATOMIC_BYTES_MAX - 1) + 1 || bytes.indexOf('\n') + 1 || bytes.length
+        const written = write(bytes.subarray(0, end), 0)
+        this.#hasPartialLine = written < end
+        if (written < bytes.length) this.#queue[0] = bytes.subarray(written)
+        else this.#queue.shift()
+      }
       this.#hasFailed = false
       return true
     } catch (thrown) {
-      this.#hasPartialLine ||= written > 0
       this.#hasFailed = true
       this.#lastErrorCode = (thrown as NodeJS.ErrnoException).code ?? String(thrown)
       return false
@@ -77,6 +117,13 @@ export class LogOutput {
 }
 
 const STANDARD_OUTPUT = 1
+let shared: LogOutput | undefined
+
+/** Returns the process's only writer to standard output. */
+export function standardOutput(): LogOutput {
+  shared ??= new LogOutput()
+  return shared
+}
 
 /**
  * Returns a non-blocking writer for standard output or another descriptor. Writes fail with `EAGAIN` if a pipe is full

@@ -67,6 +67,20 @@ test.each(['pretty', 'json'] as const)(
   },
 )
 
+test.each(['pretty', 'json'] as const)('no field can forge a line or name the logger (%s)', async (logFormat) => {
+  let text = ''
+  const output = new LogOutput((bytes) => {
+    text += bytes
+    return bytes.length
+  })
+  const log = await openLog({ address: 'a:1', logLevel: 'info', logFormat }, output, false)
+  const name = 'x\n\r\u0085\u2028\u202e'
+  log.info({ name, caller: name, type: 'Error', stack: name, rights: { read: [name] } }, name)
+  expect(text).toMatch(/^[ -~]+\n$/)
+  if (logFormat === 'json') expect(JSON.parse(text)).toMatchObject({ name })
+  else expect(text).toMatch(/\] INFO: x.* name="x/)
+})
+
 test('the journal is recognized by its device and inode numbers', () => {
   const file = openSync(import.meta.filename, 'r')
   const { dev, ino } = fstatSync(file)

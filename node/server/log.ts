@@ -2,7 +2,7 @@ import { type Logger, pino } from 'pino'
 import { escapeControlCharacters } from '../../proto/util/log-text.ts'
 import type { Log } from '../runtime/node.ts'
 import type { Settings } from '../settings/index.ts'
-import { LogOutput } from './log-output.ts'
+import { standardOutput } from './log-output.ts'
 import { isJournal, withPriority } from './service-manager.ts'
 
 export interface ServerLog extends Log {
@@ -30,10 +30,11 @@ const LEVEL = /^\{"level":(\d+)/
  */
 export async function openLog(
   { address, logLevel, logFormat }: Pick<Settings, 'address' | 'logLevel' | 'logFormat'>,
-  output = new LogOutput(),
+  output = standardOutput(),
   prioritized = isJournal(process.stdout.fd),
 ): Promise<Logger> {
-  const format = logFormat === 'json' ? (line: string) => line : await prettyFormat()
+  const format =
+    logFormat === 'json' ? (line: string) => `${escapeControlCharacters(line.trimEnd())}\n` : await prettyFormat()
   const prioritize = (line: string) => withPriority(Number(LEVEL.exec(line)?.[1]), format(line))
   const all = pino(
     { level: logLevel },
@@ -47,7 +48,8 @@ export async function openLog(
 async function prettyFormat(): Promise<(line: string) => string> {
   const { prettyFactory } = await import('pino-pretty')
   return prettyFactory({
-    ignore: 'pid,hostname',
+    // pino-pretty would print fields such as `name` and `caller` before the message, without escaping them.
+    include: 'time,level',
     hideObject: true,
     translateTime: 'SYS:yyyy-mm-dd HH:MM:ss.l',
     messageFormat: formatLogLine,

@@ -71,7 +71,7 @@ export class ServerRun {
    * `ended` is called when the server cannot continue. The caller must then exit the process or call `end`.
    */
   static async prepare(settings: Settings & Extensions, log: ServerLog, ended: OnEnd): Promise<ServerRun> {
-    const audit = settings.auditLog === undefined ? undefined : await openAuditLog(settings.auditLog, log)
+    const audit = await openAuditLog(settings, log)
     const run = new ServerRun(settings, log, ended, await openMetrics(settings, log))
     run.#audit = audit
     log.info({ version: VERSION, address: settings.address, data: describeDataLocation(settings) }, 'starting')
@@ -152,6 +152,7 @@ export class ServerRun {
       joins: settings.joins,
       core: settings.core,
       executor: { audit: this.#audit?.add },
+      auditLostMs: () => this.#audit?.lostMs || undefined,
       maxBytes: settings.maxBytes,
       history: settings.history,
       isPlacing: settings.isPlacing,
@@ -193,6 +194,7 @@ export class ServerRun {
     const { id } = node
     this.#id = id
     countClients = await clients.startListening({ ...listenOptions, id })
+    this.#audit?.begin()
     frontends.begin(clients)
     return { id, httpReady }
   }
@@ -210,6 +212,7 @@ export class ServerRun {
       address: this.#settings.address,
       warn: (warning) => log.warn({}, warning),
       audit: this.#audit?.add,
+      auditLostMs: () => this.#audit?.lostMs || undefined,
       logRedacted: (failure) => log.warn(failure, 'a stored program failed'),
       onError: (error) => log.error({ err: error }, 'a database transaction failed'),
     })
@@ -219,6 +222,7 @@ export class ServerRun {
     clients.serve(engine, engine)
     this.#metrics?.began({ node: engine, countStreams: clients.countStreams })
     await clients.startListening(listenOptions)
+    this.#audit?.begin()
     frontends.begin(clients)
     this.#stopNode = async () => {
       await frontends.close()
@@ -236,7 +240,7 @@ export class ServerRun {
    */
   stop(): Promise<void> {
     this.#metrics?.stops()
-    this.#stopping ??= this.#stopNode().finally(() => this.#audit?.flush())
+    this.#stopping ??= this.#stopNode().finally(() => this.#audit?.close())
     return this.#stopping
   }
 

@@ -22,6 +22,7 @@ export const FINDINGS = {
   'nodes-cut-off': 'attention',
   'node-behind': 'attention',
   'disk-nearly-full': 'attention',
+  'audit-incomplete': 'attention',
   'disk-slow': 'attention',
   'memory-low': 'attention',
   'connections-low': 'attention',

@@ -11,6 +11,8 @@ import { earlierStatus, type Rule, runningMembers } from './view.ts'
 const MEMORY_BYTES_MIN = 256 * 2 ** 20
 /** Warn when a node has used this fraction of its connection limit. */
 const CONNECTIONS_WARNING_FRACTION = 0.9
+/** How long a loss in the audit log is reported. */
+const AUDIT_LOSS_REPORT_MS = 24 * 3_600_000
 
 export const fullDisks: Rule = (view) =>
   runningMembers(view).flatMap(({ address, held }) => {
@@ -45,6 +47,21 @@ export const deletedFiles: Rule = (view) =>
       commands: isSaved ? [] : [clientLine([server.address], 'backup --survivors decree.backup')],
     })),
   )
+
+export const incompleteAuditLogs: Rule = (view) =>
+  view.servers.flatMap((server) => {
+    const lostMs = server.reached ? server.status.auditLostMs : undefined
+    if (lostMs === undefined || Date.now() - lostMs > AUDIT_LOSS_REPORT_MS) return []
+    return {
+      code: 'audit-incomplete',
+      nodes: [server.address],
+      observed: `${server.address} dropped audit lines, or restarted after a crash, at ${new Date(lostMs).toISOString()}.`,
+      effect: 'The data is safe, but the logs may not show who made some changes.',
+      remedy:
+        'Search the audit log for "lost", and the log of the node for "dropped". Free up disk space or repair the log ' +
+        'collector if necessary. This finding disappears 24 hours after the last loss.',
+    }
+  })
 
 export const wrongClocks: Rule = (view) =>
   view.servers.flatMap((server) =>

@@ -55,7 +55,7 @@ async function openDirectory(
   const lock = await lockDirectory(path)
   try {
     throwIfMarkedDamaged(path)
-    checkDirectoryContents(path)
+    checkDirectoryContents(path, options)
     restrictToOwner(path)
     await checkDigest(path)
     // An interrupted compaction may have filled the disk with a partial copy of the data file. Remove the copy before
@@ -77,6 +77,8 @@ export interface LmdbStoreOptions extends DurableStoreOptions, SegmentLogOptions
   readonly onSync: OnSync
   /** A disk sync counts as slow if it takes longer than this many ms. See `DiskSync`. */
   readonly slowSyncMs: number
+  /** Whether a file that is not the store's may be in a new data directory. */
+  readonly isExpectedFile: (name: string) => boolean
 }
 
 /**
@@ -228,7 +230,7 @@ const IGNORED_FILES = new Set([
 ])
 
 /** Rejects a directory that contains other files but no Decree data, because the path is probably a mistake. */
-function checkDirectoryContents(path: string): void {
+function checkDirectoryContents(path: string, { isExpectedFile }: Partial<LmdbStoreOptions>): void {
   const names = readdirSync(path)
   if (names.includes(DATA_FILE)) return
   if (names.some(isSegmentFile)) {
@@ -237,7 +239,9 @@ function checkDirectoryContents(path: string): void {
       `the data directory ${path} contains a write-ahead log, but ${DATA_FILE} is missing.`,
     )
   }
-  const foreign = names.filter((name) => !IGNORED_FILES.has(name) && !isLockFile(name) && !isSpareFile(name))
+  const foreign = names.filter(
+    (name) => !IGNORED_FILES.has(name) && !isLockFile(name) && !isSpareFile(name) && !isExpectedFile?.(name),
+  )
   if (foreign.length === 0) return
   const some = foreign.slice(0, 3).join(', ')
   throw new StoreError(

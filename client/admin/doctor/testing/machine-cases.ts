@@ -35,6 +35,13 @@ export const MACHINE_CASES = {
       nodes: [B],
     },
   ],
+  'audit-incomplete': [
+    {
+      servers: healthy({ [B]: { auditLostMs: Date.now() - HOUR_MS }, [C]: { auditLostMs: Date.now() - 25 * HOUR_MS } }),
+      fragments: [`${B} dropped audit lines`],
+      nodes: [B],
+    },
+  ],
   'files-deleted': [
     {
       servers: healthy({ [B]: { process: { deletedFiles: { timeMs: 0, saved: true, why: '' } } } }),
