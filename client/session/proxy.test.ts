@@ -28,7 +28,7 @@ const until = (condition: () => void) => vi.waitFor(condition, { timeout: 20_000
  * Starts an HTTP/2 proxy that behaves like nginx. It answers pings instead of forwarding them. It also treats all of
  * the client's messages on a stream as one request body, whose size is limited to `bodyBytesMax`.
  */
-async function proxyTo(node: FakeServer) {
+async function proxyTo(node: FakeServer, headerTableSize = 4_096) {
   const upstream = connect(`http://${node.address}`).on('error', () => undefined)
   const streams = new Set<ServerHttp2Stream>()
   const frozen = new Set<ServerHttp2Stream>()
@@ -68,7 +68,9 @@ async function proxyTo(node: FakeServer) {
     stream.respond({ ':status': httpStatus, 'content-type': 'text/html' })
     stream.resume().end('<html>rejected</html>')
   }
-  const server = createServer().on('connection', (socket: Socket) => sockets.push(socket))
+  const server = createServer({ settings: { headerTableSize } }).on('connection', (socket: Socket) =>
+    sockets.push(socket),
+  )
   server.on('stream', (outer: ServerHttp2Stream, headers: OutgoingHttpHeaders) => {
     proxy.opened += 1
     downstream = outer.session
@@ -117,6 +119,11 @@ async function connectThroughProxy() {
 const fakeIntervals = () => vi.useFakeTimers({ toFake: ['setInterval', 'clearInterval'] })
 
 describe('a node behind a proxy', () => {
+  it.each([0, 1_024])('is reached if the header table has %i bytes', async (bytes) => {
+    const db = await join((await proxyTo(await serve(), bytes)).address)
+    expect(await db.run('put "a" 1;')).toMatchObject({ status: 'committed' })
+  })
+
   it('is abandoned if it hangs, and the call is retried with the same sequence number', async () => {
     fakeIntervals()
     const { node, proxy, db } = await connectThroughProxy()

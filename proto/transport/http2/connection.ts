@@ -130,7 +130,7 @@ export class Http2Connection implements StreamConnection {
   readonly #table: HeaderTable
   /**
    * Whether our header blocks start by announcing the size of the HPACK dynamic table. We never use that table, but
-   * HPACK still requires the announcement if the client lowers the table's size limit.
+   * HPACK still requires the announcement if the peer lowers the table's size limit. Direct connections omit it.
    */
   #sendsTableSizeUpdate = false
   #socket: Socket | null = null
@@ -414,17 +414,17 @@ export class Http2Connection implements StreamConnection {
 
   #handleSettings(payload: Buffer): void {
     const before = this.#streamWindow
+    const wasReady = this.isReady
+    if (!wasReady) this.isDirect = payload.equals(OPENINGS.server.subarray(FRAME_HEADER_BYTES))
     for (let at = 0; at < payload.length; at += 6) {
       const [id, value] = [payload.readUInt16BE(at), payload.readUInt32BE(at + 2)]
       checkSetting(id, value)
       if (id === INITIAL_WINDOW_SIZE) this.#streamWindow = value
       if (id === HEADER_TABLE_SIZE && value < DEFAULT_TABLE_BYTES)
-        this.#sendsTableSizeUpdate = this.#profile !== DIRECT_PROFILE
+        this.#sendsTableSizeUpdate = this.#isServer ? this.#profile !== DIRECT_PROFILE : !this.isDirect
     }
     for (const { window } of this.#streams.values()) checkWindow(window + this.#streamWindow - before)
     this.#reply(frame(SETTINGS, ACK, 0))
-    const wasReady = this.isReady
-    if (!wasReady) this.isDirect = payload.equals(OPENINGS.server.subarray(FRAME_HEADER_BYTES))
     this.isReady = true
     this.#adjustWindows(this.#streamWindow - before)
     if (!wasReady) this.#events.ready?.()
