@@ -404,6 +404,14 @@ describe("imports the output of other stores' clients", () => {
     })
   })
 
+  test('decodes Consul entries without flags, or warns if they are ambiguous', async () => {
+    const bare = '[{"key":"a","value":"aGk="}]'
+    const decoded = { status: 0, messages: '', exported: '{"key":"a","value":"hi"}\n' }
+    expect((await importFile('kv.json', bare)).messages).toContain('--format consul')
+    expect(await importFile('kv.json', bare, '--format', 'consul')).toEqual(decoded)
+    expect(await importFile('kv.json', '[{"Key":"a","Value":"aGk=","ModifyIndex":8}]')).toEqual(decoded)
+  })
+
   test("does not decode records that only resemble Consul's", async () => {
     const record = '[{"key":"a","flags":0,"value":"hello"}]'
     expect((await importFile('kv.json', record)).exported).toBe('{"key":"a","value":{"flags":0,"value":"hello"}}\n')

@@ -2,7 +2,7 @@ import { extname } from 'node:path'
 import { abbreviate } from '../../../lang/diagnostics/abbreviate.ts'
 import { type JsonPart, JsonSplitter, type Shape } from '../../../lang/json/splitter.ts'
 import { UsageError } from '../usage.ts'
-import { isConsulEntry } from './consul.ts'
+import { hasConsulField, isConsulEntry, resembleConsulEntries } from './consul.ts'
 import type { ImportFormat, ReadOptions } from './options.ts'
 import { EXPIRES, KEY, VALUE } from './record.ts'
 import { findHeader, type TableHeader } from './table-head.ts'
@@ -11,8 +11,8 @@ import { findHeader, type TableHeader } from './table-head.ts'
 export type Layout =
   | { readonly type: 'table'; readonly head: TableHeader }
   | { readonly type: 'lines' }
-  /** `isConsul` is true if the elements are in Consul's export format. */
-  | { readonly type: 'json'; readonly shape: Shape; readonly isConsul: boolean }
+  /** `isConsul` is true if the elements are in Consul's export format, and `mayBeConsul` if that is ambiguous. */
+  | { readonly type: 'json'; readonly shape: Shape; readonly isConsul: boolean; readonly mayBeConsul?: boolean }
   | { readonly type: 'etcd' }
 
 const EXTENSIONS: Readonly<Record<string, ImportFormat>> = {
@@ -44,19 +44,22 @@ export function layoutOf(sample: string, name: string, { format: named, key }: R
     throw new UsageError(`${name} is not JSON: it begins with ${JSON.stringify(abbreviate(start))}; ${remedy}.`)
   }
   if (format === 'etcd' || ETCD.test(text)) return { type: 'etcd' }
-  if (format === 'consul' || (named === undefined && key === undefined && isFromConsul(text))) {
+  const records = named === undefined && key === undefined ? elementsOf(text) : []
+  const [first = {}] = records
+  if (format === 'consul' || (isConsulEntry(first) && hasConsulField(first))) {
     return { type: 'json', shape: 'array', isConsul: true }
   }
-  return isJsonLines(text, format) ? { type: 'lines' } : { type: 'json', shape: shapeOf(text, key), isConsul: false }
+  if (isJsonLines(text, format)) return { type: 'lines' }
+  return { type: 'json', shape: shapeOf(text, key), isConsul: false, mayBeConsul: resembleConsulEntries(records) }
 }
 
 /** Matches the start of `etcdctl get -w json` output, whether `count` or `header` is the first field. */
 const ETCD = /^\{\s*("count"\s*:\s*"?\d+"?\s*,\s*)?"header"\s*:\s*\{\s*"cluster_id"/
 
-/** Whether the first element of an array is a Consul entry. */
-function isFromConsul(text: string): boolean {
-  const [first]: readonly (JsonPart | undefined)[] = text.startsWith('[') ? new JsonSplitter('array').push(text) : []
-  return first !== undefined && isComplete(first.text) && isConsulEntry(Object(JSON.parse(first.text)))
+/** Returns the first elements of an array, or nothing if the text is not an array. */
+function elementsOf(text: string): readonly object[] {
+  const parts = text.startsWith('[') ? new JsonSplitter('array').push(text).slice(0, SAMPLE_LINES) : []
+  return parts.map((part) => (isComplete(part.text) ? Object(JSON.parse(part.text)) : {}))
 }
 
 /** Whether the text looks like JSON Lines. Malformed lines are tolerated as long as most lines are valid JSON. */

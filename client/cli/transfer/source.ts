@@ -79,6 +79,8 @@ export function createSource(files: readonly string[], stdin: Readable, options:
         case 'lines':
           return readLines(all, name, note, options.key)
         case 'json':
+          if (layout.mayBeConsul)
+            note('field', 'value', 'looks like base64, and is stored as it is; to decode it, use --format consul')
           return readJson(all, name, layout, note, options.key)
         case 'etcd':
           return readEtcd(all, name, note)
