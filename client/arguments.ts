@@ -32,8 +32,20 @@ export function validateCallOptions(options: unknown, what: string): void {
 }
 
 /** Throws if a write is given the option `dryRun`. Ignoring it would commit what the caller only wanted to try. */
-export function rejectDryRun(options: object | undefined): void {
+export function rejectDryRun(options: unknown): void {
   if (Object(options).dryRun) throw invalid('only run, call and migrate have the option dryRun')
+  rejectMisspelledDryRun(options)
+}
+
+/** Matches `dryRun` and its near misses, such as `dry_run`, `isDryRun`, `dry` and `dyrRun`. */
+export const DRY_RUN_NAME = /^[-_]*(is[-_]?)?(dry|d[ryi]{1,3}[-_ ]?[run]{2,4}s?)$/i
+
+/** Throws if a near miss of `dryRun` is set. Other unknown options are ignored, because applications may pass them. */
+export function rejectMisspelledDryRun(options: unknown): void {
+  if (!isRecord(options)) return
+  for (const name in options)
+    if (name !== 'dryRun' && DRY_RUN_NAME.test(name) && options[name])
+      throw invalid(`there is no option ${name}; did you mean dryRun, an option of run, call and migrate?`)
 }
 
 /** Throws unless the timeout is a positive number. `Infinity` is allowed, and disables the timeout. */

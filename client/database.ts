@@ -1,4 +1,11 @@
-import { checkFlag, invalid, rejectDryRun, validateCallOptions } from './arguments.ts'
+import {
+  checkFlag,
+  DRY_RUN_NAME,
+  invalid,
+  rejectDryRun,
+  rejectMisspelledDryRun,
+  validateCallOptions,
+} from './arguments.ts'
 import { type Change, type ChangeOf, Changes } from './change/queue.ts'
 import { Collection } from './collection/collection.ts'
 import type { Schema } from './collection/schema.ts'
@@ -131,7 +138,7 @@ export class Database implements AsyncDisposable {
     if (typeof text !== 'string') {
       return Promise.reject(invalid('a program must be text or a template'))
     }
-    if (!isText && Object(third).dryRun)
+    if (!isText && third && Object.entries(third).some(([name, value]) => value && DRY_RUN_NAME.test(name)))
       return Promise.reject(invalid('with a template, the options are the second argument'))
     const parameters = isText ? (second as Parameters | undefined) : program.parameters
     const options = isText ? third : (second as RunOptions | undefined)
@@ -531,6 +538,7 @@ export class Database implements AsyncDisposable {
   async #run(text: string, parameters?: Parameters, options?: RunOptions): Promise<Result> {
     validateCallOptions(options, OPTIONS)
     rejectAt(options, 'run')
+    rejectMisspelledDryRun(options)
     const { reads = true, noteWarnings = this.#noteWarnings } = options ?? {}
     checkFlag(reads, 'reads')
     checkFlag(noteWarnings, 'noteWarnings')

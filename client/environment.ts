@@ -1,7 +1,7 @@
 import { nearestName, suggestion } from '../lang/diagnostics/suggestion.ts'
 import type { TlsOptions } from '../proto/transport/tls/credentials.ts'
 import { type AccessOptions, credentialsOf } from './access.ts'
-import { checkObject, invalid } from './arguments.ts'
+import { checkObject, invalid, rejectDryRun } from './arguments.ts'
 
 /** The environment variables that the `client` command reads. `connect` reads only the connection settings. */
 export const VARIABLES = {
@@ -71,7 +71,7 @@ export function withServers<T extends AccessOptions & { readonly servers: string
 ): T {
   const [options] = args.length === 0 ? [{}] : args
   if (typeof options === 'string' || Array.isArray(options)) return { servers: options } as unknown as T
-  checkObject(options, what)
+  rejectDryRun(checkObject(options, what))
   if ('servers' in (options as object)) return options as T
   const unknown = Object.keys(options as object).find((name) => !OPTIONS_WITHOUT_SERVERS.has(name))
   if (unknown !== undefined)

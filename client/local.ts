@@ -3,7 +3,7 @@ import '../proto/transport/load-grpc.ts'
 import { join } from 'node:path'
 import { createMemoryNetwork, type DataLocation, type Log, type Network, type Storage } from '../node/runtime/local.ts'
 import { hostOf } from '../proto/transport/address.ts'
-import { describeArgument, invalid, validateCallOptions } from './arguments.ts'
+import { describeArgument, invalid, rejectDryRun, validateCallOptions } from './arguments.ts'
 import { addressesIn, addressOf, SINGLE_NODE_ADDRESS, storedMembers } from './in-process/addresses.ts'
 import { type EmbeddedDatabase, openOwned } from './in-process/channel.ts'
 import type { Cluster } from './in-process/cluster.ts'
@@ -74,6 +74,7 @@ const ROTATE_MS = 5_000
  */
 export async function startCluster(options: ClusterOptions = {}): Promise<Cluster> {
   validateCallOptions(options, 'the options')
+  rejectDryRun(options)
   const { nodes = 3, directory, storage, rotateMs = ROTATE_MS, timeoutMs = START_MS, log = SILENT } = options
   if (!Number.isInteger(nodes) || nodes < 1 || nodes > NODES_MAX) {
     throw invalid(`nodes is ${describeArgument(nodes)}; it must be a whole number from 1 to ${NODES_MAX}`)
@@ -120,6 +121,7 @@ function placeIn({ storage, directory }: ClusterOptions, address: string): DataL
  */
 export async function openLocal(options: LocalOptions = {}): Promise<EmbeddedDatabase> {
   validateCallOptions(options, 'the options')
+  rejectDryRun(options)
   rejectDirectoryWithStorage(options)
   checkComponents({ storage: options.storage })
   const { directory, storage, noteWarnings } = options

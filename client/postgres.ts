@@ -1,7 +1,7 @@
 import '../proto/transport/load-grpc.ts'
 
 import { modulesInProcess } from './admin/modules/transports.ts'
-import { checkObject, invalid, validateCallOptions } from './arguments.ts'
+import { checkObject, invalid, rejectDryRun, validateCallOptions } from './arguments.ts'
 import { type EmbeddedDatabase, openOwned } from './in-process/channel.ts'
 import { LIMITS } from './limits.ts'
 import { dialEngine, openEngine } from './postgres-engine.ts'
@@ -41,6 +41,7 @@ const ADDRESS = 'postgres:5432'
 export async function connectPostgres(url: string, options: PostgresOptions = {}): Promise<EmbeddedDatabase> {
   const GIVEN = 'the options'
   validateCallOptions(checkObject(options, GIVEN), GIVEN)
+  rejectDryRun(options)
   if (typeof url !== 'string') throw invalid('the address of a PostgreSQL server must be a string')
   const { schema, noteWarnings, timeoutMs = LIMITS.timeoutMs, warn = () => {} } = options
   const engine = await openEngine({ url, schema, connectMs: timeoutMs, warn })

@@ -11,7 +11,7 @@ import { tokenFrom } from '../access.ts'
 import { createMigrator } from '../admin/migration/migrate.ts'
 import type { AdminModules } from '../admin/modules/modules.ts'
 import { modulesInProcess } from '../admin/modules/transports.ts'
-import { describeArgument, invalid, validateCallOptions } from '../arguments.ts'
+import { describeArgument, invalid, rejectDryRun, validateCallOptions } from '../arguments.ts'
 import { type ConnectOptions, connectSession } from '../connect.ts'
 import { Database } from '../database.ts'
 import { DecreeError } from '../errors.ts'
@@ -104,6 +104,7 @@ export class LocalCluster implements Cluster {
 
   async leader(options: { readonly timeoutMs?: number } = {}): Promise<LocalNode> {
     validateCallOptions(options, 'the options')
+    rejectDryRun(options)
     return this.#waitForLeader(deadlineOf(options, LIMITS.timeoutMs))
   }
 
@@ -150,6 +151,7 @@ export class LocalCluster implements Cluster {
 
   async add(options: { readonly timeoutMs?: number } = {}): Promise<LocalNode> {
     validateCallOptions(options, 'the options')
+    rejectDryRun(options)
     return this.#enqueueChange(async () => {
       if (this.#nodes.size >= NODES_MAX) {
         throw invalid(`the cluster already has ${NODES_MAX} nodes, which is the maximum`)
@@ -174,6 +176,7 @@ export class LocalCluster implements Cluster {
 
   async remove(node: ClusterNode, options: { readonly timeoutMs?: number } = {}): Promise<void> {
     validateCallOptions(options, 'the options')
+    rejectDryRun(options)
     return this.#enqueueChange(async () => {
       if (!(node instanceof LocalNode) || this.#nodes.get(node.address) !== node) {
         const name = node instanceof LocalNode ? node.address : 'the argument of remove'

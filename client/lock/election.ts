@@ -1,4 +1,4 @@
-import { validateCallOptions } from '../arguments.ts'
+import { rejectDryRun, validateCallOptions } from '../arguments.ts'
 import { withCallerStack } from '../caller-stack.ts'
 import { DecreeError } from '../errors.ts'
 import type { Input, Value } from '../value.ts'
@@ -37,6 +37,7 @@ export async function* leaders(
 ): AsyncGenerator<Leader | null, void, undefined> {
   checkName(name)
   validateCallOptions(options, 'the options')
+  rejectDryRun(options)
   const leader = prefixOf(options) + keyOf(name)
   const { signal } = options
   const waiting = { timeoutMs: Number.POSITIVE_INFINITY, signal }

@@ -1,4 +1,4 @@
-import { invalid, validateCallOptions } from '../arguments.ts'
+import { invalid, rejectDryRun, validateCallOptions } from '../arguments.ts'
 import { DecreeError } from '../errors.ts'
 import { checkTtl } from '../program/ttl.ts'
 import { checkText } from '../value.ts'
@@ -40,6 +40,7 @@ export type ResolvedLockOptions = ReturnType<typeof resolveLockOptions>
 export function resolveLockOptions(name: unknown, options: LockOptions = {}) {
   checkName(name)
   validateCallOptions(options, 'the options')
+  rejectDryRun(options)
   const { ttlMs = DEFAULT_TTL_MS, timeoutMs, signal } = options
   checkTtl(ttlMs, TTL_MS_MIN)
   return { ttlMs, timeoutMs, signal, prefix: prefixOf(options) }

@@ -1,6 +1,6 @@
 import { compareKeys } from '../../lang/values.ts'
 import { unshared } from '../../proto/wire/encode.ts'
-import { invalid, validateCallOptions } from '../arguments.ts'
+import { invalid, rejectDryRun, validateCallOptions } from '../arguments.ts'
 import { addCallerStack, withCallerStack } from '../caller-stack.ts'
 import { Codec } from '../collection/codec.ts'
 import type { Collection } from '../collection/collection.ts'
@@ -75,6 +75,7 @@ export class Attempt implements Transaction {
   put(key: string, value: Input, options?: TtlOption): void {
     this.#check(key)
     validateCallOptions(options, 'the options')
+    rejectDryRun(options)
     checkTtlOption(options)
     const replaced = this.#writes.latest.get(key) ?? this.#readCache.get(key)
     this.#writes.add(key, encodeInPlaceOf(replaced?.value, value, '$value'), options?.ttlMs)

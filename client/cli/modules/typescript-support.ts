@@ -1,3 +1,5 @@
+import { DRY_RUN_NAME } from '../../arguments.ts'
+
 // The fixed code in a generated file. It is copied instead of imported, so that the file works with every version of the
 // library. It reaches globals through `globalThis`, because a module can have a name such as `Error`.
 
@@ -32,6 +34,11 @@ function $value<T>(program: string, result: decree.CallResult<T>, hasValue = tru
   throw new ${prefix}ResultError(\`\${program} committed, but its result was too large to be kept for a retry\`)
 }`
 }
+
+/** Rejects `dryRun` among the options of a module's client, whose calls would otherwise commit. */
+export const DRY_RUN_CHECK = `  if (globalThis.Object.entries($other).some(([name, value]) => value && ${DRY_RUN_NAME}.test(name))) {
+    throw new globalThis.TypeError('a generated client has no option dryRun; pass it to db.call')
+  }`
 
 /** The check for `--int number`. The library returns a bigint only for an int outside the safe range. */
 export function safeIntsCode(prefix: string): string {

@@ -178,3 +178,7 @@ test('the compiler accepts generated code and correct calls, and rejects wrong o
     formatDiagnostics(files.flatMap((file) => ts.getPreEmitDiagnostics(program, program.getSourceFile(file)))),
   ).toEqual([])
 })
+
+test.each(['dryRun', 'dry_run'])('a generated client rejects the option %s', (name) => {
+  expect(() => load(BANK).bankClient!({ call: vi.fn() }, { [name]: true })).toThrow('no option dryRun')
+})

@@ -3,7 +3,7 @@ import type { ExportedProgram, Module } from '../../../lang/module/module.ts'
 import type { ModulePart } from '../../../lang/module/outline.ts'
 import { isWord } from '../../../lang/module/signature.ts'
 import { renaming } from './names.ts'
-import { errorsCode, PROGRAM_CODE, safeIntsCode } from './typescript-support.ts'
+import { DRY_RUN_CHECK, errorsCode, PROGRAM_CODE, safeIntsCode } from './typescript-support.ts'
 
 /**
  * Names that an exported function cannot have. The list includes `then`, because `import()` would treat a module with
@@ -79,7 +79,8 @@ export function typeScriptOf({ name, doc, types, programs, parts }: Module, { in
   const $calls = ${functionName}($db, $options)
 ${object(methods.map(({ forValue }) => forValue))}
 }`,
-    `${docComment(doc)}export function ${functionName}(db: Pick<decree.Database, 'call'>, { stored }: decree.ModuleOptions = {}) {
+    `${docComment(doc)}export function ${functionName}(db: Pick<decree.Database, 'call'>, { stored, ...$other }: decree.ModuleOptions = {}) {
+${DRY_RUN_CHECK}
 ${object(methods.map(({ forResult }) => forResult))}
 }`,
     `export type ${prefix}AbortCode =\n${indent([...parts.flatMap(abortCodeLines), '| never'].join('\n'))}`,
