@@ -1,6 +1,6 @@
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest'
 import { z } from 'zod'
-import { program } from '../../client/index.ts'
+import { connect, program } from '../../client/index.ts'
 import { type EmbeddedDatabase, openLocal, startCluster } from '../../client/local.ts'
 import { connectPostgres } from '../../client/postgres.ts'
 import { runClient } from '../../client/testing/run-client.ts'
@@ -21,7 +21,7 @@ afterAll(() => postgres.stop())
 describe.each([
   ['an embedded store', () => openLocal()],
   ['PostgreSQL', () => connectPostgres(postgres.url(), { schema: `s${++schemas}` })],
-])('%s', (_, open) => {
+])('%s', (engine, open) => {
   /** Opens a store with the keys `n/100`, `n/101` and so on. */
   async function filled(count: number, value: string | number = 1): Promise<EmbeddedDatabase> {
     const db = await open()
@@ -58,6 +58,40 @@ describe.each([
     const db = await filled(40)
     expect(await db.migrate('', migration('delete k; put ("n/z" + k) v * 100;'))).toMatchObject({ keys: 40 })
     expect(await sumOf(db)).toBe(4_000)
+  })
+
+  it('a migration skips and counts new keys on both sides of its position, even if they are overwritten', async () => {
+    const db = await filled(300)
+    const move = 'delete k; put ("n/z" + k) v * 100;'
+    await expect(db.migrate('n/', migration(`if k == "n/148" { abort 0; } ${move}`))).rejects.toThrow('n/148')
+    await db.run('put "n/zn/100" 100; put "n/399" 2; put "n/0" 0; put "n/200a" 0; delete "n/355";')
+    await db.put('n/200a', 1)
+    expect(await db.migrate('n/', migration(move))).toMatchObject({ keys: 299, skipped: 301 })
+    expect([await sumOf(db), await db.count('migration/')]).toEqual([30_001, 1])
+  })
+
+  it('a migration that 0.3.0 began converts no key twice', async () => {
+    const db = await filled(1)
+    const state = { prefix: 'n/', hash: '', after: 'n/0', finished: false, keys: 1, skipped: 0, madePermanent: 0 }
+    await db.run('put $at 0; put $at set($state, "start", revision $at);', { at: 'migration/m', state })
+    await db.put('n/z', 100)
+    await db.put('n/z', 100)
+    if (engine === 'PostgreSQL') {
+      await expect(db.migrate('n/', TIMES_100)).rejects.toThrow('may be converted already')
+      await db.run('delete "n/z"; put "n/z" 100;')
+    }
+    expect(await db.migrate('n/', TIMES_100)).toMatchObject({ keys: 2, skipped: 1 })
+    expect(await sumOf(db)).toBe(200)
+  })
+
+  it.each([
+    ['v = 2;', true],
+    ['if v == 2 { put k 3; }', true],
+    ['if k == "n/159" { put "index" k; }', undefined],
+  ])('a migration reports whether %s wrote nothing', async (body, expected) => {
+    const db = await filled(60)
+    const { keys, wroteNothing } = await db.migrate('n/', migration(body))
+    expect([keys, wroteNothing, await db.count('index')]).toEqual([60, expected, expected ? 0 : 1])
   })
 
   it('a call sees what the calls for earlier keys have written', async () => {
@@ -195,4 +229,23 @@ it('a write that has no dry run rejects the option', async () => {
     await expect(write()).rejects.toThrow('dryRun')
   await expect(Reflect.apply(db.run, db, [program`put "a" 1;`, {}, DRY])).rejects.toThrow('second argument')
   await expect(admin.tokens.add(JSON.parse('{"name": "shop", "read": "shop/"}'))).rejects.toThrow('must be lists')
+})
+
+it('a misspelled or misplaced dryRun is rejected, and other unknown options are not', async () => {
+  await using db = await openLocal()
+  for (const name of ['dry_run', 'dry-run', 'dryrun', 'DRY_RUN', 'isDryRun', 'dry', 'dyrRun']) {
+    const options = { [name]: true }
+    await expect(db.run('put "a" 1;', {}, options)).rejects.toThrow('dryRun')
+    await expect(db.call('m.f', {}, options)).rejects.toThrow('dryRun')
+    await expect(db.put('a', 1, options)).rejects.toThrow('dryRun')
+    await expect(db.migrate('', TIMES_100, options)).rejects.toThrow('dryRun')
+  }
+  const misplaced: object = DRY
+  await expect(openLocal(misplaced)).rejects.toThrow('dryRun')
+  await expect(connect({ servers: [], ...misplaced })).rejects.toThrow('dryRun')
+  await expect(db.lock('a', misplaced)).rejects.toThrow('dryRun')
+  await expect(db.transact((tx) => tx.put('a', 1, misplaced))).rejects.toThrow('dryRun')
+  expect(await db.count('')).toBe(0)
+  const harmless: object = { dry_run: false, dryer: true, run: true }
+  expect(await db.run('put "a" 1;', {}, harmless)).toMatchObject({ status: 'committed' })
 })

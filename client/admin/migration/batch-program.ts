@@ -6,6 +6,7 @@ import { compileChecked, normalizeSource } from '../modules/modules.ts'
 
 /** The default prefix of the keys that record progress. Migrations never visit these keys. */
 export const PROGRESS_PREFIX = 'migration/'
+const LIST_SUFFIX = '#keys/'
 const BATCH = 'migrationBatch'
 
 /** The value of a migration's progress key. A batch receives the current state and returns the next one. */
@@ -21,28 +22,94 @@ export type MigrationState = {
   readonly keys: number
   readonly skipped: number
   readonly madePermanent: number
+  /** The current pass over the prefix. Version 0.3.0 only visits, and omits this field and the following ones. */
+  readonly pass?: 'list' | 'visit' | 'count'
+  /** The last key that was listed or counted. It is separate from `after`, from which version 0.3.0 would resume. */
+  readonly cursor?: string | null
+  /** The number of chunks in the list of keys, and the current chunk. Absent if there is no list. */
+  readonly chunks?: number
+  readonly chunk?: number
+  /** The number of new keys that the last pass has found. */
+  readonly counted?: number
+  /** The number of keys that were visited before the first batch in which the program wrote. */
+  readonly unwritten?: number
+}
+
+/** Returns the key of the chunk that the next batch writes or reads. `at` is the progress key. */
+export function chunkKey(at: string, { pass, chunks = 0, chunk = 0 }: MigrationState): string {
+  return at + LIST_SUFFIX + (pass === 'list' ? chunks : chunk)
 }
 
 /** Stops a batch if another copy of the migration has advanced. The caller continues from the returned state. */
 const CHECK_STATE = 'stored = get at; if stored != state { return stored; }'
 
+/**
+ * Without creation revisions, an overwritten key may be an old record or a converted one that has moved. Such a store
+ * therefore lists its keys before the first conversion, which does not depend on the order of revisions.
+ */
+const LIST = `
+  if state.pass == "list" {
+    if !needsList || state.after != null {
+      state.pass = "visit"; state.chunks = null;
+    } else {
+      names = {}; last = state.cursor; state.chunks = state.chunks ?? 0;
+      for pair in scan (state.prefix) after last limit size {
+        last = pair[0]; found += 1;
+        if !starts(last, listAt) { names[last] = true; }
+      }
+      if names != {} { put chunkAt {names: names, last: last}; state.chunks += 1; }
+      state.cursor = last;
+      if found < size { state.pass = "visit"; }
+    }
+    put at state;
+    return state;
+  }`
+
+/** Keys can also be created before the position of the visiting pass, so a last pass counts the new keys again. */
+const ADVANCE = `
+  if isCounting && isChunkDone { delete chunkAt; }
+  if state.finished && isCounting && state.counted > state.skipped { state.skipped = state.counted; }
+  if state.finished && !isCounting {
+    state.finished = false; state.pass = "count"; state.cursor = null; state.chunk = 0; state.counted = 0;
+  }
+  put at state;`
+
+const AMBIGUOUS =
+  'version 0.3.0 began this migration, so this key may be converted already; convert it if necessary, then delete it and write it again'
+
 /** The program reads each key again, because the call for an earlier key may have changed or deleted it. */
 const batchText = (name: string, isStored: boolean) => `
-export program ${BATCH}(at: string, state: any, hash: string, size: int) {
+export program ${BATCH}(at: string, state: any, hash: string, size: int, chunkAt: string) {
   ${isStored ? CHECK_STATE : ''}
-  last = state.after; start = state.start; found = 0; visited = 0;
+  start = state.start; found = 0; listAt = at + "${LIST_SUFFIX}"; state.hash = hash;
+  needsList = ${isStored ? 'entry(at).created == null' : 'false'};
+  ${isStored ? LIST : ''}
+  isListed = state.chunks != null && state.pass != "list"; isCounting = state.pass == "count";
+  chunk = null;
+  if isListed && (state.chunk ?? 0) < state.chunks {
+    chunk = get chunkAt;
+    if chunk == null { abort chunkAt + " was deleted"; }
+  }
+  last = state.after;
+  if isCounting { last = state.cursor; }
   for pair in scan (state.prefix) after last limit size {
+    if chunk != null && pair[0] > chunk.last { break; }
     last = pair[0]; found += 1; old = entry(last);
-    if old == null || last == at || starts(last, "${PROGRESS_PREFIX}") { continue; }
-    if start != null && (old.created ?? 0) > start { state.skipped += 1; continue; }
+    if old == null || last == at || starts(last, listAt) || starts(last, "${PROGRESS_PREFIX}") { continue; }
+    isNew = (start != null && (old.created ?? 0) > start) || (isListed && (chunk == null || chunk.names[last] == null));
+    if isCounting { if isNew { state.counted += 1; } continue; }
+    if isNew { state.skipped += 1; continue; }
+    if needsList && !isListed && old.created == null && old.revision > start { abort "${AMBIGUOUS}"; }
     ${name}(last, old.value);
-    visited += 1;
+    state.keys += 1;
     if (old.expires ?? old.owner) == null { continue; }
     current = entry(last);
     if current != null && (current.expires ?? current.owner) == null { state.madePermanent += 1; }
   }
-  state.after = last; state.keys += visited; state.finished = found < size; state.hash = hash;
-  ${isStored ? 'put at state;' : ''}
+  if isCounting { state.cursor = last; } else { state.after = last; }
+  state.finished = chunk == null && found < size; isChunkDone = chunk != null && found < size;
+  if isChunkDone { state.chunk = (state.chunk ?? 0) + 1; }
+  ${isStored ? ADVANCE : ''}
   return state;
 }`
 

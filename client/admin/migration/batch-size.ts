@@ -1,5 +1,9 @@
+import type { MigrationState } from './batch-program.ts'
+
 /** A slow batch does not shrink below this size, because a busy cluster makes every batch slow. */
 const KEYS_USUAL_MIN = 48
+/** The same bound for the passes that only list or count keys. */
+const READ_KEYS_USUAL_MIN = 256
 const KEYS_MAX = 1_000
 /** A batch may take this many times as long as the fastest one, whose time is mostly a round trip. */
 const SLOWDOWN_MAX = 1.5
@@ -9,9 +13,15 @@ const CAREFUL_STEP = 1.02
 
 /** Sizes a migration's batches so that they fit the limits, and delay other clients by only a few milliseconds. */
 export class BatchSize {
-  #keys = KEYS_USUAL_MIN
+  readonly #usualMin: number
+  #keys: number
   #step = STEP
   #fastestMs = Number.POSITIVE_INFINITY
+
+  constructor(pass: MigrationState['pass'] = 'visit') {
+    this.#usualMin = pass === 'visit' ? KEYS_USUAL_MIN : READ_KEYS_USUAL_MIN
+    this.#keys = this.#usualMin
+  }
 
   get keys(): number {
     return Math.floor(this.#keys)
@@ -19,7 +29,7 @@ export class BatchSize {
 
   succeeded(tookMs: number): void {
     this.#fastestMs = Math.min(this.#fastestMs, tookMs)
-    const isSlow = tookMs > SLOWDOWN_MAX * this.#fastestMs && this.#keys > KEYS_USUAL_MIN
+    const isSlow = tookMs > SLOWDOWN_MAX * this.#fastestMs && this.#keys > this.#usualMin
     this.#keys = isSlow ? this.#keys / this.#step : Math.min(KEYS_MAX, this.#keys * this.#step)
   }
 

@@ -1,6 +1,6 @@
 import { setTimeout as pause } from 'node:timers/promises'
 import type { KeyChange } from '../../../proto/gen/decree/v1/store.ts'
-import { checkFlag, checkObject, invalid } from '../../arguments.ts'
+import { checkFlag, checkObject, invalid, rejectMisspelledDryRun } from '../../arguments.ts'
 import { DecreeError, isCompileError, isProgramError } from '../../errors.ts'
 import { countKeys } from '../../history/entries.ts'
 import { formatValue } from '../../json/value.ts'
@@ -12,7 +12,7 @@ import type { CallOptions, ProgramResult } from '../../session/call.ts'
 import type { Session } from '../../session/session.ts'
 import { decodeValue, type Value } from '../../value.ts'
 import { cancellable } from '../cancellable.ts'
-import { type BatchProgram, compileBatch, type MigrationState, PROGRESS_PREFIX } from './batch-program.ts'
+import { type BatchProgram, chunkKey, compileBatch, type MigrationState, PROGRESS_PREFIX } from './batch-program.ts'
 import { BatchSize } from './batch-size.ts'
 
 /** Options of `migrate`. `timeoutMs` (default 60,000) applies to each transaction. */
@@ -33,6 +33,8 @@ export interface Migration {
   readonly skipped: number
   /** The number of keys from which the program removed an expiry time or owner. */
   readonly madePermanent: number
+  /** Present if the program has visited keys, but has not written anything. Absent for a dry run. */
+  readonly wroteNothing?: true
   /** Whether the migration had finished before this call, which therefore changed nothing. */
   readonly wasFinished: boolean
   /** Whether an earlier run used a different program text. */
@@ -72,6 +74,7 @@ const PAUSE_MS_MAX = 200
 const START = `
 if get $at == $found { put $at 0; put $at set($state, "start", revision $at); }
 return get $at;`
+const REPLACE_STATE = 'if get $at == $state { put $at $next; } return get $at;'
 const NEXT_KEY = 'for pair in scan $prefix after $after limit 1 { return pair[0]; }'
 
 /** Implements `Migrator`. `withSession` lends a connection for the duration of a call. */
@@ -82,6 +85,7 @@ export function createMigrator(
   return async (prefix, source, options = {}) => {
     checkObject(options, 'the options')
     const { dryRun = false, timeoutMs, signal } = options
+    rejectMisspelledDryRun(options)
     checkFlag(dryRun, 'dryRun')
     checkRange(prefix, {})
     const program = await compileBatch(source, dryRun)
@@ -113,7 +117,9 @@ async function migrate(
   let found = program.canWrite ? await readState() : null
   // A run with a mistyped prefix has visited no keys, and must not block the corrected command.
   if (found === null || (isState(found) && found.keys === 0 && found.prefix !== prefix))
-    found = program.isStored ? await evaluate(START, { at, found, state: first }) : first
+    found = program.isStored
+      ? await evaluate(START, { at, found, state: { ...first, pass: 'list', unwritten: 0 } })
+      : first
   let state = checkState(found, prefix, at)
 
   const writes = { count: 0, first: [] as DryRunWrite[] }
@@ -128,14 +134,35 @@ async function migrate(
     options.onCounted(state.keys + state.skipped + left)
   }
   const text = requestText(program.text, dryRun)
-  for (const size = new BatchSize(); ; ) {
-    const { keys, skipped, madePermanent, finished, after } = state
-    const progress = { keys, skipped, madePermanent, ...before }
+  const runBatch = async (size: number) => {
+    const send = (request: string) =>
+      resultOrFailure(
+        session.execute(
+          encodeProgram(request, { at, state, hash, size, chunkAt: chunkKey(at, state) }),
+          mayWrite(request),
+          waiting,
+        ),
+      )
+    if (!program.isStored || state.pass !== 'visit' || state.unwritten !== state.keys) return send(text)
+    // Only a dry run reveals whether the program writes. If it does not, the dry run counts as the visit.
+    const tried = await send(requestText(program.text, true)).catch((error: unknown) => {
+      // A token may write keys that it cannot read, but not in a dry run.
+      if (error instanceof DecreeError && error.code === 'not_allowed') return error
+      throw error
+    })
+    if (tried instanceof DecreeError || writesIn(tried)?.length !== 1) return send(text)
+    const next = checkState(await resultOf(tried), prefix, at)
+    const parameters = { at, state, next: { ...next, unwritten: next.keys } }
+    return session.execute(encodeProgram(REPLACE_STATE, parameters), true, waiting)
+  }
+  for (let size = new BatchSize(state.pass); ; ) {
+    const { keys, skipped, madePermanent, finished, after, pass } = state
+    const wroteNothing = !dryRun && keys > 0 && (!program.canWrite || state.unwritten === keys)
+    const progress = { keys, skipped, madePermanent, ...before, ...(wroteNothing && { wroteNothing }) }
     options.onProgress?.(progress)
     if (finished) return progress
     const beganMs = performance.now()
-    const batch = encodeProgram(text, { at, state, hash, size: size.keys })
-    const response = await resultOrFailure(session.execute(batch, mayWrite(text), waiting))
+    const response = await runBatch(size.keys)
     if (response instanceof DecreeError) {
       if (size.keys === 1)
         throw program.failureAt(String((await evaluate(NEXT_KEY, { prefix, after })) ?? at), response)
@@ -143,6 +170,7 @@ async function migrate(
     } else {
       state = checkState(await resultOf(response), prefix, at)
       size.succeeded(performance.now() - beganMs)
+      if (state.pass !== pass) size = new BatchSize(state.pass)
       const changes = writesIn(response) ?? []
       writes.count += changes.length
       for (const change of changes.slice(0, SHOWN_WRITES_MAX - writes.first.length)) {

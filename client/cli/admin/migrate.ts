@@ -65,11 +65,12 @@ function createDisplay(progress: Progress, { stderr }: Streams) {
   }
 }
 
-function summaryOf({ keys, skipped, madePermanent, wasFinished }: Migration, prefix: string): string {
+function summaryOf({ keys, skipped, madePermanent, wasFinished, wroteNothing }: Migration, prefix: string): string {
   const visited = `${countText(keys, 'key')} of ${quoted(prefix)} visited`
   if (wasFinished) return `nothing to do: the migration has already finished, with ${visited}`
   return [
     visited,
+    ...(wroteNothing ? ['the program wrote nothing'] : []),
     ...(skipped > 0 ? [`${countText(skipped, 'newer key')} skipped`] : []),
     ...(madePermanent > 0 ? [`${countText(madePermanent, 'key')} made permanent`] : []),
   ].join('; ')
