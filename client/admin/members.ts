@@ -76,10 +76,13 @@ export async function changeMembers(
   if (target !== null && isDone(route.leader, target)) return resultOf(already, servers)
   if (warning !== null && !(await confirm(warning))) throw new AdminRejection(warning)
 
+  // Only retries are conditional, so that a command can cancel or follow a change that is still advancing.
+  let attempts = 0
+  const nextRequest = () => (attempts++ === 0 ? request : { ...request, unchangedSince: route.leader.membersVersion })
   const ask = async (leader: string) => {
     const all = { ...access, servers: [leader, ...known] }
     try {
-      await callLeader(all, ADMIN_RETRY_MS_MAX, (client, ...rest) => client.changeMembers(request, ...rest))
+      await callLeader(all, ADMIN_RETRY_MS_MAX, (client, ...rest) => client.changeMembers(nextRequest(), ...rest))
     } catch (error) {
       // If a response is lost, we resend the request, and the leader may reject the duplicate. So ignore a rejection if
       // the change has taken effect.

@@ -1,7 +1,8 @@
+import { randomInt } from 'node:crypto'
 import type { TokensResponse } from '../../proto/gen/decree/v1/store.ts'
 import { hasToken } from '../../proto/transport/channel.ts'
 import { hashOfSecret, newSecret } from '../../proto/util/secret.ts'
-import { checkObject, invalid } from '../arguments.ts'
+import { checkObject, invalid, rejectDryRun } from '../arguments.ts'
 import { DecreeError } from '../errors.ts'
 import type { ClusterAccess } from './fetch-status.ts'
 import { ADMIN_RETRY_MS_MAX, AdminRejection, type AdminRpc, callLeader } from './leader-client.ts'
@@ -60,6 +61,9 @@ export function tokensIn({ tokens }: TokensResponse): readonly Token[] {
   }))
 }
 
+/** Returns an id by which the cluster recognizes the retries of a token change. */
+export const newRequestId = (): number => randomInt(2 ** 48 - 1)
+
 /** Builds the request that adds a token. The secret is generated here, and the servers store only a hash of it. */
 export function additionOf({ name, expires = null, ...rights }: NewToken) {
   if (expires !== null && !(expires instanceof Date && expires.getTime() > 0)) {
@@ -67,7 +71,7 @@ export function additionOf({ name, expires = null, ...rights }: NewToken) {
   }
   const secret = newSecret()
   const token = { name, ...encodeRights(rights), expiresMs: expires?.getTime() ?? 0, createdMs: 0 }
-  return { secret, request: { token, hash: hashOfSecret(secret) } }
+  return { secret, request: { token, hash: hashOfSecret(secret), requestId: newRequestId() } }
 }
 
 /** Builds the request that replaces the rights of one of the listed tokens. */
@@ -75,10 +79,11 @@ export function updateOf({ tokens }: TokensResponse, name: string, rights: Token
   checkObject(rights, 'the rights')
   const expected = tokens.find((token) => token.name === name)
   if (expected === undefined) throw invalid(`there is no token ${JSON.stringify(name)}.`)
-  return { token: { ...expected, ...encodeRights(rights) }, expected }
+  return { token: { ...expected, ...encodeRights(rights) }, expected, requestId: newRequestId() }
 }
 
-function encodeRights({ read = [], write = [], call = [], admin = false }: TokenRights) {
+function encodeRights({ read = [], write = [], call = [], admin = false, ...other }: TokenRights) {
+  rejectDryRun(other)
   // A string would be spread into its characters, each of which is a much wider prefix.
   if ([read, write, call].some((list) => list.length > 1 && typeof list === 'string'))
     throw invalid('read, write and call must be lists')
@@ -123,7 +128,7 @@ export async function addToken(
       throw error
     })
   })
-  return { name, secret, isFirst: tokens.length === 1, unmatchedGrants }
+  return { name, secret, isFirst: tokens.every((each) => each.name === name), unmatchedGrants }
 }
 
 async function findUnmatchedGrants(
@@ -153,7 +158,8 @@ export function unmatchedIn(
 }
 
 export async function revokeToken(access: ClusterAccess, name: string, patienceMs = ADMIN_RETRY_MS_MAX): Promise<void> {
-  await callLeader(access, patienceMs, (client, ...rest) => client.revokeToken({ name }, ...rest))
+  const request = { name, requestId: newRequestId() }
+  await callLeader(access, patienceMs, (client, ...rest) => client.revokeToken(request, ...rest))
 }
 
 const UNITS_MS: Readonly<Record<string, number>> = { m: 60_000, h: 3_600_000, d: 86_400_000 }

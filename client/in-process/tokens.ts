@@ -3,7 +3,7 @@ import type { AdminTokens } from '../admin/administer.ts'
 import { cancellable } from '../admin/cancellable.ts'
 import { ADMIN_RETRY_MS_MAX, checkAdminResponse, retryTemporaryFailures } from '../admin/leader-client.ts'
 import type { AdminModules } from '../admin/modules/modules.ts'
-import { additionOf, tokensIn, unmatchedIn, updateOf } from '../admin/tokens.ts'
+import { additionOf, newRequestId, tokensIn, unmatchedIn, updateOf } from '../admin/tokens.ts'
 import { invalid, rejectDryRun } from '../arguments.ts'
 import type { CallOptions } from '../session/call.ts'
 
@@ -30,7 +30,7 @@ export function tokensInProcess(leader: (timeoutMs: number) => Promise<LocalNode
         checked(() => decodeTokenRequest(request)),
         options,
       )
-      return { name: token.name, secret, isFirst: tokens.length === 1, unmatchedGrants }
+      return { name: token.name, secret, isFirst: tokens.every(({ name }) => name === token.name), unmatchedGrants }
     },
     async update(name, rights, options) {
       const request = updateOf(await send({ type: 'list' }, options), name, rights)
@@ -41,7 +41,7 @@ export function tokensInProcess(leader: (timeoutMs: number) => Promise<LocalNode
       )
       return { unmatchedGrants }
     },
-    revoke: async (name, options) => void (await send({ type: 'revoke', name }, options)),
+    revoke: async (name, options) => void (await send({ type: 'revoke', name, requestId: newRequestId() }, options)),
   }
 }
 

@@ -14,12 +14,15 @@ export interface KnownToken extends Token {
 /** The access tokens of a cluster. They include at least one admin token. */
 export class Tokens {
   readonly all: readonly KnownToken[]
+  /** The ids of the latest changes, oldest first. */
+  readonly requestIds: readonly number[]
   readonly #byHash: ReadonlyMap<string, KnownToken>
   /** Like `#byHash`, but for callers on the etcd port, who are also subject to etcd's access rules for leases. */
   readonly #forEtcd: ReadonlyMap<string, KnownToken>
   readonly #forLeases: ReadonlyMap<string, KnownToken>
 
-  constructor(tokens: readonly Token[]) {
+  constructor(tokens: readonly Token[], requestIds: readonly number[] = []) {
+    this.requestIds = requestIds
     this.all = tokens.map((token) => ({ ...token, guard: guardOf(token) }))
     this.#byHash = new Map(this.all.map((token) => [token.hash, token]))
     const adapted = (adapt: (guard: TokenGuard) => TokenGuard) =>
@@ -40,13 +43,15 @@ export class Tokens {
   static decode(value: Value): Tokens {
     const list = opened(value)
     if (!Array.isArray(list)) throw new Error('the access token entry does not contain a list')
-    return new Tokens(list.map(opened).map(decodeToken))
+    const tokens = list.map(opened)
+    const ids = tokens[0] instanceof Map ? opened(tokens[0].get('requests') ?? null) : null
+    return new Tokens(tokens.map(decodeToken), Array.isArray(ids) ? ids.map(Number) : [])
   }
 
   /** Returns the value to store under `ACCESS_KEY`. */
   encode(): Value {
     return this.all.map(
-      ({ name, hash, read, write, call = [], isAdmin, expiresMs, createdMs }) =>
+      ({ name, hash, read, write, call = [], isAdmin, expiresMs, createdMs }, index) =>
         // Fields are in name order, because maps are stored sorted.
         new Map<string, Value>([
           ['admin', isAdmin],
@@ -56,6 +61,8 @@ export class Tokens {
           ['hash', hash],
           ['name', name],
           ['read', read],
+          // The ids are a field of the first token, where versions up to 0.3.0 ignore them.
+          ...(index === 0 && this.requestIds.length > 0 ? [['requests', this.requestIds.map(BigInt)] as const] : []),
           ['write', write],
         ]),
     )

@@ -67,8 +67,8 @@ export function serveAdmin(server: Server, handler: AdminHandler): void {
       const wanted = decodeOrReject(() => decodeTokenUpdate(request), send)
       if (wanted !== null) reply(handler.changeTokens(wanted, callerOf(metadata)), send)
     },
-    revokeToken: ({ request: { name }, metadata }, send) =>
-      reply(handler.changeTokens({ type: 'revoke', name }, callerOf(metadata)), send),
+    revokeToken: ({ request, metadata }, send) =>
+      reply(handler.changeTokens({ type: 'revoke', ...request }, callerOf(metadata)), send),
     listTokens: ({ metadata }, send) => reply(handler.changeTokens({ type: 'list' }, callerOf(metadata)), send),
     deployModule: ({ request, metadata }, send) =>
       reply(handler.manageModules({ type: 'deploy', ...request }, callerOf(metadata)), send),
@@ -106,31 +106,35 @@ function reply<T>(response: Promise<T>, send: sendUnaryData<T>): void {
   )
 }
 
-function decodeMemberRequest({ add, replaces, remove }: ChangeMembersRequest): MemberRequest {
+function decodeMemberRequest({ add, replaces, remove, unchangedSince }: ChangeMembersRequest): MemberRequest {
   if (add === undefined && remove === '') throw new Error('the request specifies no member to add or remove.')
-  if (add === undefined) return { type: 'remove', address: remove }
+  if (add === undefined) return { type: 'remove', address: remove, unchangedSince }
   if (add.address === '') throw new Error('the new member has no address.')
   const member = { id: decodeNodeId(add.id, 'id of the new member'), address: add.address }
-  return { type: 'add', member, replaces: replaces === '' ? null : replaces }
+  return { type: 'add', member, replaces: replaces === '' ? null : replaces, unchangedSince }
 }
 
 /**
  * Validates and decodes a request to add a token. Throws an Error with a one-sentence message if the token is invalid.
  */
-export function decodeTokenRequest({ token, hash }: AddTokenRequest): TokenRequest {
+export function decodeTokenRequest({ token, hash, requestId }: AddTokenRequest): TokenRequest {
   if (token === undefined || hash.length !== HASH_BYTES) throw new Error('the request contains no token or token hash.')
   const { name, expiresMs } = token
   if (!TOKEN_NAME_PATTERN.test(name)) {
     throw new Error('the name of a token must consist of 1 to 64 letters, digits and characters of ".@:+-_".')
   }
   const identity = { name, hash: Buffer.from(hash).toString('base64url') }
-  return { type: 'add', token: { ...identity, ...decodeRights(token), expiresMs: expiresMs === 0 ? null : expiresMs } }
+  return {
+    type: 'add',
+    requestId,
+    token: { ...identity, ...decodeRights(token), expiresMs: expiresMs === 0 ? null : expiresMs },
+  }
 }
 
 /** Like `decodeTokenRequest`, for a change of rights. */
-export function decodeTokenUpdate({ token, expected }: UpdateTokenRequest): TokenRequest {
+export function decodeTokenUpdate({ token, expected, requestId }: UpdateTokenRequest): TokenRequest {
   if (token === undefined || expected === undefined) throw new Error('the request needs the new and the old rights.')
-  return { type: 'update', name: token.name, rights: decodeRights(token), expected: decodeRights(expected) }
+  return { type: 'update', requestId, name: token.name, rights: decodeRights(token), expected: decodeRights(expected) }
 }
 
 function decodeRights({ read, write, call, admin }: AccessToken): Rights {

@@ -19,6 +19,8 @@ export const FULL_MODULE_PREFIX = `${MODULE_KEY_PREFIX}:`
  *
  * Older releases would silently drop this permission. To prevent that, any decree, snapshot or backup that contains the
  * marker is written in a format that those releases reject.
+ *
+ * Releases up to 0.3.0 ignore the value, so it also records the latest removals of modules (see `removalsIn`).
  */
 export const GRANTS_KEY = `${MODULE_KEY_PREFIX} grants`
 

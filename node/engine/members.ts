@@ -1,10 +1,14 @@
 import { type Config, type Core, type Member, type NodeId, withAddress, withChange } from '../core/index.ts'
 
 /** A request to change the membership. It comes from an operator or from the affected node. */
-export type MemberRequest =
-  /** Adds a member. `replaces` is the address of the member being replaced, if any. */
+export type MemberRequest = {
+  /** The membership version that the operator saw. It keeps a retry from undoing a later change. */
+  readonly unchangedSince?: number | undefined
+} & /** Adds a member. `replaces` is the address of the member being replaced, if any. */
+(
   | { readonly type: 'add'; readonly member: Member; readonly replaces: string | null }
   | { readonly type: 'remove'; readonly address: string }
+)
 
 /** The response to a `MemberRequest`. */
 export type MemberResponse =
@@ -29,7 +33,11 @@ export function decideMemberChange(core: Core, request: MemberRequest, nowMs: nu
     return reject(`${names} ${runs} of Decree, which cannot change members. Upgrade all nodes first.`)
   }
   if (phase.requested !== null) return reject('another change is about to begin.', true)
-  return request.type === 'add' ? decideAdd(config, request, nowMs) : decideRemove(core, config, request.address, nowMs)
+  const response =
+    request.type === 'add' ? decideAdd(config, request, nowMs) : decideRemove(core, config, request.address, nowMs)
+  const isStale = config.version > (request.unchangedSince ?? config.version)
+  if (!isStale || response.type !== 'accepted' || response.config === null) return response
+  return reject('the members have changed in the meantime. Check them, and repeat the command if necessary.')
 }
 
 /**

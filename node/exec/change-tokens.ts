@@ -4,6 +4,7 @@ import { checkAdminAccess } from './access.ts'
 import { checkFeature } from './features.ts'
 import type { ChangeContext } from './host.ts'
 import type { LeaderState } from './leader-state.ts'
+import { removalsIn } from './manage-modules.ts'
 import { overloadedFailure } from './rejections.ts'
 import { type Failure, failed, type Respond, type Response, type TokenRequest } from './requests.ts'
 import { checkNotRestoring } from './restore.ts'
@@ -16,6 +17,8 @@ type Context = Omit<ChangeContext, 'shortage'>
  * change, and is read in full whenever a token is used for the first time.
  */
 const TOKENS_BYTES_MAX = 256 * 1024
+/** The number of changes whose retries are recognized. Clients retry for about ten seconds. */
+const REQUEST_IDS_MAX = 256
 /** The retry delay that we suggest to the client when the current batch has no room for the token list. */
 const RETRY_DELAY_MS = 50
 
@@ -23,8 +26,7 @@ const RETRY_DELAY_MS = 50
  * Lists, adds, updates or revokes tokens, and responds with the resulting token list (see `Tokens.encode`). A change applies to
  * all requests executed afterwards.
  *
- * Adding an existing token (same name and hash) is a no-op. Revoking a token a second time fails with
- * `invalid_argument`.
+ * Repeating a `requestId`, or adding an existing token (same name and hash), is a no-op.
  */
 export function changeTokens(
   leaderState: LeaderState,
@@ -39,7 +41,9 @@ export function changeTokens(
   const rejection = checkAdminAccess(tokens, caller, context)
   if (rejection !== null) return respondWhenChosen(rejection)
   const all: readonly Token[] = tokens?.all ?? []
-  if (request.type === 'list') return respondWhenChosen(tokenListResponse(tokens, layers.revision))
+  const [{ requestId }, applied] = [request, tokens?.requestIds ?? []]
+  const isRetry = requestId !== undefined && applied.includes(requestId)
+  if (request.type === 'list' || isRetry) return respondWhenChosen(tokenListResponse(tokens, layers.revision))
   const restoring = checkNotRestoring(leaderState)
   if (restoring !== null) return respondWhenChosen(restoring)
   const changed =
@@ -49,9 +53,10 @@ export function changeTokens(
   const addsGrants = changed.some((token) => (token.call ?? []).length > 0 && !all.includes(token))
   const unsupported = addsGrants ? checkFeature('modules', layers.view, context.memberBelow) : null
   if (unsupported !== null) return respondWhenChosen(unsupported)
-  const next = new Tokens(changed)
+  const next = new Tokens(changed, applied.concat(requestId ?? []).slice(-REQUEST_IDS_MAX))
   const value = next.encode()
-  const bytes = entryBytes(ACCESS_KEY, value) + (addsGrants ? entryBytes(GRANTS_KEY, true) : 0)
+  const removals = addsGrants ? removalsIn(layers) : []
+  const bytes = entryBytes(ACCESS_KEY, value) + (addsGrants ? entryBytes(GRANTS_KEY, removals) : 0)
   if (bytes > TOKENS_BYTES_MAX)
     return respondWhenChosen(failed('limit_exceeded', 'there are too many tokens; revoke some first.'))
   const { building } = layers
@@ -63,7 +68,7 @@ export function changeTokens(
   building.bytes += bytes
   building.count += 1
   layers.put(ACCESS_KEY, { revision: building.revision, version, value })
-  if (addsGrants) layers.put(GRANTS_KEY, { revision: building.revision, version: 0, value: true })
+  if (addsGrants) layers.put(GRANTS_KEY, { revision: building.revision, version: 0, value: removals })
   leaderState.tokens = next
   building.responses.push({ respond, response: tokenListResponse(next, building.revision) })
 }

@@ -1,5 +1,6 @@
 import { hash } from 'node:crypto'
 import { limits, type Value } from '../../lang/index.ts'
+import { opened } from '../../lang/value.ts'
 import type { DeployModuleRequest, RemoveModuleRequest, StoredModule } from '../../proto/gen/decree/v1/store.ts'
 import { TYPES_KEY } from '../../proto/wire/entries-format.ts'
 import { MODULE_LIMITS, type ModuleRequest, NO_MODULE } from '../../proto/wire/modules.ts'
@@ -8,6 +9,7 @@ import {
   decodeModule,
   encodeModule,
   FULL_MODULE_PREFIX,
+  GRANTS_KEY,
   keysOfModule,
   SUMMARY_PREFIX,
   summaryOf,
@@ -21,6 +23,9 @@ import { overloadedFailure } from './rejections.ts'
 import { type Failure, failed, type Respond, type Result } from './requests.ts'
 import { checkNotRestoring } from './restore.ts'
 import { entryBytes } from './size.ts'
+
+/** The number of removals that a retried deployment cannot undo. */
+const REMOVALS_MAX = 64
 
 /** New values for the two entries that store a module: its summary and its full contents. Null deletes an entry. */
 interface Change {
@@ -48,8 +53,18 @@ export function manageModules(
   if (decision.type !== 'change') return reads.add(respond, decision, layers.newestUnchosen)
   const { name, summary, whole, isTyped } = decision
   const [summaryKey, wholeKey] = keysOfModule(name)
+  const removals =
+    summary === null
+      ? [
+          ...removalsIn(layers).filter(([removed]) => removed !== name),
+          [name, BigInt(layers.building.revision + 1)],
+        ].slice(-REMOVALS_MAX)
+      : null
   const bytes =
-    entryBytes(summaryKey, summary) + entryBytes(wholeKey, whole) + (isTyped ? entryBytes(TYPES_KEY, true) : 0)
+    (removals ? entryBytes(GRANTS_KEY, removals) : 0) +
+    entryBytes(summaryKey, summary) +
+    entryBytes(wholeKey, whole) +
+    (isTyped ? entryBytes(TYPES_KEY, true) : 0)
   const { building } = layers
   if (building.bytes + bytes > context.batchBytesMax) return reads.add(respond, BATCH_FULL, layers.newestUnchosen)
   building.revision += 1
@@ -58,6 +73,7 @@ export function manageModules(
   layers.put(summaryKey, { revision: building.revision, version: 0, value: summary })
   layers.put(wholeKey, { revision: building.revision, version: 0, value: whole })
   if (isTyped) layers.put(TYPES_KEY, { revision: building.revision, version: 0, value: true })
+  if (removals) layers.put(GRANTS_KEY, { revision: building.revision, version: 0, value: removals })
   leaderState.modules.delete(name)
   building.responses.push({ respond, response: listing(layers, [summary]) })
 }
@@ -111,6 +127,15 @@ function remove(layers: Layers, { name, expectedHash, unchangedSince }: RemoveMo
   return rejection ?? { type: 'change', name, summary: null, whole: null }
 }
 
+/** Returns the names and revisions of the latest removals, oldest first. */
+export function removalsIn(layers: Layers): readonly (readonly [string, bigint])[] {
+  const { value = null, revision = 0 } = (layers.isLost(GRANTS_KEY) ? undefined : layers.get(GRANTS_KEY)) ?? {}
+  const list = opened(value)
+  const pairs = Array.isArray(list) ? list.map(opened).filter((pair) => Array.isArray(pair)) : []
+  // An entry that was copied from another store can contain revisions that this store has not reached.
+  return pairs.map(([name, at]) => [String(name), BigInt(Math.min(Number(at), revision))])
+}
+
 function currentSummary(layers: Layers, name: string): StoredModule | null {
   const value = layers.get(SUMMARY_PREFIX + name)?.value ?? null
   return value === null ? null : decodeModule(value)
@@ -148,7 +173,9 @@ function checkLimit(what: string, amount: number, max: number): Failure | null {
 
 /** Keeps a retried or delayed request from undoing a rollback, which restores the hash that the request expects. */
 function checkUnchanged(layers: Layers, name: string, since: number | undefined): Failure | null {
-  if (since === undefined || (layers.get(SUMMARY_PREFIX + name)?.revision ?? 0) <= since) return null
+  const changedAt =
+    layers.get(SUMMARY_PREFIX + name)?.revision ?? removalsIn(layers).find(([removed]) => removed === name)?.[1] ?? 0
+  if (since === undefined || changedAt <= since) return null
   return failed(
     'invalid_argument',
     `another request changed the module ${name} in the meantime, and its change stays in effect.`,

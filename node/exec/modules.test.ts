@@ -88,7 +88,7 @@ describe('deployment', () => {
     expect(await modulesOf({ type: 'list' })).toEqual([{ ...stored, source: '', programs }])
     await remove()
     expect(await modulesOf({ type: 'get', name: 'bank' })).toEqual([])
-    expect([...leader.view.scan('', '')]).toEqual([])
+    expect(Array.from(leader.view.scan('', ''), ([key]) => key)).toEqual([GRANTS_KEY])
   })
 
   it('checks the expected hash, and accepts a retry', async () => {

@@ -108,9 +108,13 @@ export const RETRY_RESPONSE: Response = { type: 'redirect', leader: null, propos
 export type Respond = (response: Response, encoded?: Uint8Array) => void
 
 /** An operation on access tokens. */
-export type TokenRequest =
+export type TokenRequest = {
+  /** Identifies a change, so that a retry is not applied again. */
+  readonly requestId?: number | undefined
+} & (
   | { readonly type: 'list' }
   | { readonly type: 'add'; readonly token: Omit<Token, 'createdMs'> }
-  /** `expected` keeps a delayed retry from undoing a later change. */
+  /** `expected` keeps the update from overwriting a concurrent change. */
   | { readonly type: 'update'; readonly name: string; readonly rights: Rights; readonly expected: Rights }
   | { readonly type: 'revoke'; readonly name: string }
+)

@@ -1,7 +1,7 @@
 import { hash } from 'node:crypto'
 import { isDeepStrictEqual } from 'node:util'
 import type { Value } from '../../lang/index.ts'
-import { callerWith } from '../../node/access/index.ts'
+import { callerWith, Tokens } from '../../node/access/index.ts'
 import { type Request, type Response, sessionOfClaim, withScopedSession } from '../../node/exec/index.ts'
 import { claimedSession, ID_REUSED } from '../../node/exec/requests.ts'
 import type { StoredModule } from '../../proto/gen/decree/v1/store.ts'
@@ -60,6 +60,7 @@ export class ModuleCallers {
   readonly #mayResend: boolean
   readonly #calls: ModuleCall[] = []
   #confirmed: Rules
+  #revocations = 0
 
   /**
    * `mayRepeat` allows calls to be resent. Pass false if clock skew could make the cluster forget a call's result too
@@ -100,7 +101,24 @@ export class ModuleCallers {
     const choice = this.#random.fraction()
     if (choice < 0.65) this.#operator.manageModules(deploymentOf(this.#random.pick(VERSIONS)), next)
     else if (choice < 0.8) this.#operator.manageModules({ type: 'remove', name: 'app' }, next)
-    else this.#operator.changeTokens({ type: 'revoke', name: 'service' }, () => this.#grant(next))
+    else this.#replaceToken(next)
+  }
+
+  /** Revokes the token and adds it again, and then delivers a late copy of the revocation. */
+  #replaceToken(done: () => void): void {
+    const request = { type: 'revoke', name: 'service', requestId: ++this.#revocations } as const
+    const repeat = (): void => {
+      for (const machine of this.#world.machines) {
+        machine.changeTokens(request, ADMIN, (response) => {
+          if (response.type !== 'committed') return
+          const ids = Tokens.decode(response.value).requestIds.filter((id) => id === request.requestId)
+          if (ids.length > 1) throw new Failure('modules', 'a revocation was applied twice')
+          this.#world.witness.record('late revocation ignored')
+        })
+      }
+      done()
+    }
+    this.#operator.changeTokens(request, () => this.#grant(repeat))
   }
 
   /** After a rollback, delivers a deployment that was prepared when the restored version was first deployed. */

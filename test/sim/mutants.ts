@@ -951,6 +951,7 @@ export const MUTANTS: readonly Mutant[] = [
     'layers.get(ACCESS_KEY)',
     'layers.view.get(ACCESS_KEY)',
   ),
+  mutant('a late revocation is applied again', 'node/exec/change-tokens.ts', 'applied.includes(requestId)', 'false'),
   {
     ...mutant(
       'a late deployment undoes the rollback of a module',

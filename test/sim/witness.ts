@@ -100,6 +100,7 @@ export const WITNESSES = [
   'failure of a stored program redacted',
   'stored program with a named type',
   'late deployment rejected after a rollback',
+  'late revocation ignored',
   'call retried after its module was removed',
   'call retried after its program became read-only',
   'call retried after its grant was revoked',
