@@ -68,12 +68,10 @@ export interface StreamConnection {
   forget(stream: Stream, wasReset: boolean): void
 }
 
-/** Queued output: either data, which is subject to flow control, or complete frames. */
-interface Unsent {
-  bytes: Uint8Array
-  readonly kind: 'data' | 'frames' | 'last frames'
-  readonly written?: WriteCallback | undefined
-}
+/** Queued output. Only data is subject to flow control. Frames are encoded late, once the peer's settings are known. */
+type Unsent =
+  | { readonly kind: 'data'; bytes: Uint8Array; readonly written?: WriteCallback | undefined }
+  | { readonly kind: 'frames' | 'last frames'; readonly encode: () => Uint8Array; readonly written?: undefined }
 
 /** Send the peer a WINDOW_UPDATE each time this many bytes have been read. */
 const CREDIT_BYTES = STREAM_WINDOW_BYTES / 8
@@ -119,7 +117,7 @@ export class Stream {
   }
 
   sendHeaders(headers: Headers): void {
-    this.#enqueue({ bytes: headersFrames(this.id, this.#connection.encodeHeaders(headers), 0), kind: 'frames' })
+    this.#enqueue({ encode: () => headersFrames(this.id, this.#connection.encodeHeaders(headers), 0), kind: 'frames' })
   }
 
   /**
@@ -149,11 +147,11 @@ export class Stream {
    * call.
    */
   end(trailers?: Headers): void {
-    const bytes =
+    const encode = () =>
       trailers === undefined
         ? frame(DATA, END_STREAM, this.id)
         : headersFrames(this.id, this.#connection.encodeHeaders(trailers), END_STREAM)
-    this.#enqueue({ bytes, kind: 'last frames' })
+    this.#enqueue({ encode, kind: 'last frames' })
     if (this.#localState === 'open') this.#localState = 'ending'
     if (trailers !== undefined || this.#events.isRaw) this.#stopReading()
   }
@@ -236,7 +234,7 @@ export class Stream {
         if (!isWhole) continue
       } else {
         this.isKnown = true
-        this.#connection.write(next.bytes)
+        this.#connection.write(next.encode())
       }
       this.#unsent.shift()
       if (next.kind !== 'last frames') continue
