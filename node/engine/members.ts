@@ -4,11 +4,12 @@ import { type Config, type Core, type Member, type NodeId, withAddress, withChan
 export type MemberRequest = {
   /** The membership version that the operator saw. It keeps a retry from undoing a later change. */
   readonly unchangedSince?: number | undefined
-} & /** Adds a member. `replaces` is the address of the member being replaced, if any. */
-(
+} & RequestedChange
+
+type RequestedChange =
+  /** Adds a member. `replaces` is the address of the member being replaced, if any. */
   | { readonly type: 'add'; readonly member: Member; readonly replaces: string | null }
   | { readonly type: 'remove'; readonly address: string }
-)
 
 /** The response to a `MemberRequest`. */
 export type MemberResponse =

@@ -47,7 +47,6 @@ it("calls, locks and watches continue while the connection's token is rotated re
   await db.close()
 })
 
-// These tests demonstrate a limitation that docs/operating/access.md describes.
 describe('a retry after a lost response', () => {
   const names = async () => (await admin.tokens.list()).map(({ name }) => name)
 
@@ -62,20 +61,20 @@ describe('a retry after a lost response', () => {
     onTestFinished(() => spy.mockRestore())
   }
 
-  it('restores a token that was revoked in the meantime', async () => {
+  it('does not restore a token that was revoked in the meantime', async () => {
     const revoke = vi.fn(() => admin.tokens.revoke('app'))
     loseNextResponse(revoke)
     await admin.tokens.add({ name: 'app' })
     expect(revoke).toHaveResolved()
-    expect(await names()).toContain('app')
+    expect(await names()).not.toContain('app')
   })
 
-  it('revokes a token that was added under the same name in the meantime', async () => {
+  it('does not revoke a token that was added under the same name in the meantime', async () => {
     const add = vi.fn(() => admin.tokens.add({ name: 'app' }))
     await add()
     loseNextResponse(add)
     await admin.tokens.revoke('app')
     expect(add).toHaveResolvedTimes(2)
-    expect(await names()).toEqual(['ops'])
+    expect(await names()).toEqual(['ops', 'app'])
   })
 })
