@@ -174,8 +174,8 @@ function logRewrites(log: ServerLog): Pick<DataFileEvents, 'onRewrite' | 'onRewr
     },
     onRewriteSkipped: (failure) =>
       log.error(
-        { why: reasonOf(failure) },
-        'the node keeps dying while it uses its data file, and cannot rewrite the file; if other members have the data, start it with --join and an empty data directory',
+        { why: reasonOf(failure), remedy: 'if other members have the data, start with --join and an empty directory' },
+        'the node keeps dying while it uses its data file, and cannot rewrite the file',
       ),
   }
 }
