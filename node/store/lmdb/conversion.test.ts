@@ -100,7 +100,7 @@ describe('a data directory in an older format', () => {
   })
 
   it('is rejected if there is not enough disk space for the copy', () => {
-    const tables = { place: directory, bytes: () => ({ used: 2 ** 60, reusable: 0 }) }
+    const tables = { place: directory, pageBytes: 4096, bytes: () => ({ used: 2 ** 60, reusable: 0 }) }
     expect(() => checkSpaceForCopy(tables, 'converting the data')).toThrow(
       /^converting the data in \S+ needs \d+ MiB of free space, but only \d+ MiB are available; free up space there\.$/,
     )
