@@ -51,7 +51,7 @@ async function prettyFormat(): Promise<(line: string) => string> {
     // pino-pretty would print fields such as `name` and `caller` before the message, without escaping them.
     include: 'time,level',
     hideObject: true,
-    translateTime: 'SYS:yyyy-mm-dd HH:MM:ss.l',
+    translateTime: 'SYS:yyyy-mm-dd HH:MM:ss.l o',
     messageFormat: formatLogLine,
   })
 }
