@@ -6,8 +6,7 @@ import { type ChildProcess, spawn } from 'node:child_process'
 import { mkdtempSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { setTimeout as pause } from 'node:timers/promises'
-import { changeLagOf } from '../../client/admin/backup/recovery.ts'
-import { readSeries } from '../../client/admin/backup/series.ts'
+import { readSeries } from '../../client/admin/backup/freshness.ts'
 import type { Database } from '../../client/index.ts'
 import { memoryOf } from '../../node/runtime/process-memory.ts'
 import { closedLoop } from '../../test/harness/callers/closed-loop.ts'
@@ -105,7 +104,7 @@ function comparePeak(what: string, db: Database): Promise<void> {
 async function backup(cluster: ProcessCluster, db: Database): Promise<void> {
   const directory = mkdtempSync(join(cluster.directory, 'backups-'))
   const command = startClient(cluster, 'backup', '--every', '1h', '--continuous', directory)
-  const lagMs = async () => (await changeLagOf(readSeries(directory)))?.lagMs ?? Number.POSITIVE_INFINITY
+  const lagMs = async () => (await readSeries(directory)).changes?.lagMs ?? Number.POSITIVE_INFINITY
   try {
     await waitFor('the backup', async () => (await lagMs()) < 1_000)
     const lagsMs: number[] = []

@@ -73,7 +73,7 @@ export interface RestorePrefixOptions extends CallOptions, PrefixMode, RecoveryP
 }
 
 /** Options of `Admin.backup`. */
-export interface BackupOptions extends Omit<RestoreOptions, 'at'> {
+export interface BackupOptions extends Omit<RestoreOptions, keyof RecoveryPoint> {
   /**
    * Allows backing up a cluster that has no majority. The backup comes from the most up-to-date node and may be missing
    * the latest writes. Default false.

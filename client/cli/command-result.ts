@@ -15,6 +15,9 @@ const ERASE = '\r\u001b[K'
 /** Interval in ms between progress lines when standard error is not a terminal. */
 const PROGRESS_INTERVAL_MS = 10_000
 
+/** The exit status of a command whose result is, or may be, incomplete. */
+export const INCOMPLETE_STATUS = 5
+
 export interface Progress {
   readonly show: (text: string) => void
   readonly clear: () => void

@@ -43,13 +43,14 @@ const EXAMPLES: Readonly<Record<string, readonly string[]>> = {
   'cert client': ['shop'],
   backup: ['monday.backup', '--every 1h --continuous backups'],
   restore: ['monday.backup', 'monday.backup user/ --check', 'backups user/ --at 2026-12-28T14:02:59Z --exact'],
-  changes: ['user/1 --from backups'],
+  backups: ['backups --verify'],
+  changes: ['user/1 --from backups', 'user/ --prefix --from backups --since 2026-12-28T14:00Z'],
   copy: ['./app-data 10.0.0.1'],
   completion: ['bash > ~/.local/share/bash-completion/completions/decree-client', 'fish | source'],
   help: ['member add'],
 }
 
-const OFFLINE_COMMANDS = ['cert', 'changes', 'check', 'completion', 'explain', 'format', 'help', 'types']
+const OFFLINE_COMMANDS = ['backups', 'cert', 'changes', 'check', 'completion', 'explain', 'format', 'help', 'types']
 
 /**
  * Whether the command connects to a server. Commands that do not connect skip loading credentials, so they work even if

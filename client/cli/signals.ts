@@ -16,3 +16,19 @@ export function removeOnSignal(path: string): () => void {
   for (const signal of SIGNALS) process.on(signal, end)
   return release
 }
+
+/**
+ * Lets `run` finish its work before a signal terminates the process. If `run` fails, its error propagates instead.
+ * Further signals are ignored, because wrappers such as npm repeat them, so `run` must limit the time that it takes.
+ */
+export async function finishOnSignal(run: (stop: AbortSignal) => Promise<void>): Promise<void> {
+  const stop = new AbortController()
+  const abort = (signal: NodeJS.Signals): void => stop.abort(signal)
+  for (const signal of SIGNALS) process.on(signal, abort)
+  try {
+    await run(stop.signal)
+  } finally {
+    for (const signal of SIGNALS) process.off(signal, abort)
+  }
+  if (stop.signal.aborted) process.kill(process.pid, stop.signal.reason)
+}

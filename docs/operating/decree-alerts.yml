@@ -129,3 +129,10 @@ groups:
           severity: warning
         annotations:
           summary: "The latest backup in {{ $labels.directory }} is {{ $value | humanizeDuration }} old."
+
+      - alert: DecreeBackupBehind
+        expr: time() - decree_backup_recorded_timestamp_seconds > 60
+        labels:
+          severity: warning
+        annotations:
+          summary: "The continuous backup in {{ $labels.directory }} is {{ $value | humanizeDuration }} behind."

@@ -62,7 +62,7 @@ it(
         const at = new Date()
         return waitFor(
           'the backup',
-          () => openBackupAt(backups, { at }).then(({ close }) => close().then(() => true)),
+          () => openBackupAt(backups, { at, confirm: () => true }).then(({ close }) => close().then(() => true)),
           90_000,
         )
       }
@@ -95,9 +95,7 @@ it(
       }
       await Promise.all([closedLoop(3, transfer), disturb()])
       await caughtUp()
-      // The error for a point that is not covered lists the available ranges.
-      const ranges = () => openBackupAt(backups, { at: new Date(0) }).then(() => '', String)
-      await waitFor('a single range', async () => (await ranges()).match(/^available:/gm)?.length === 1)
+      expect((await runClient(['backups', backups])).stdout).not.toMatch(/^gap/m)
       await killAndWait(backup)
       truths.sort((a, b) => a.revision - b.revision)
 
@@ -108,7 +106,7 @@ it(
           n % 2 === 0 ? ['--before', String(wanted.revision)] : ['--at', new Date(wanted.timeMs).toISOString()]
         const directory = mkdtempSync(join(cluster.directory, 'restored-'))
         const output = JSON.parse(
-          (await runClient(['restore', backups, ...point, '--directory', directory, '--json'])).stdout,
+          (await runClient(['restore', backups, ...point, '--directory', directory, '--json', '--yes'])).stdout,
         )
         expect(output).toEqual({
           status: 'done',

@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { setImmediate } from 'node:timers/promises'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
-import { backupMetricsText } from '../../client/admin/backup/series.ts'
+import { backupMetricsText } from '../../client/admin/backup/freshness.ts'
 import { STATUS } from '../../node/api/testing/fixture.ts'
 import { createExporter, type Measurements } from '../../node/metrics/exporter.ts'
 import type { Reading } from '../../node/metrics/reading.ts'
@@ -105,6 +105,11 @@ const SCENARIOS: readonly Scenario[] = [
     status: { faults: [{ key: 'k', other: null }] },
   },
   { name: 'backups that have stopped', alerts: ['DecreeBackupOld'], others: backupMetricsText('/backups', 0, 60_000) },
+  {
+    name: 'a recording that has stopped',
+    alerts: ['DecreeBackupBehind'],
+    others: backupMetricsText('/backups', 0, 86_400_000, 0),
+  },
   { name: 'a wrong clock', alerts: ['DecreeClockOff'], status: { clockAheadMs: 3_000 } },
   {
     name: 'an expiring certificate',

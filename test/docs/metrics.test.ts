@@ -1,7 +1,7 @@
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { beforeAll, describe, expect, it } from 'vitest'
-import { backupMetricsText } from '../../client/admin/backup/series.ts'
+import { backupMetricsText } from '../../client/admin/backup/freshness.ts'
 import { createExporter } from '../../node/metrics/exporter.ts'
 import { ROOT, readPage, tableRows } from './blocks.ts'
 
@@ -18,7 +18,7 @@ const BUILT_IN_METRIC = /^decree_(process|nodejs)_/
 /** The type of each node metric, by name. */
 let types: ReadonlyMap<string, string>
 /** The metrics that `client backup --every` writes to a file. */
-const BACKUP_METRICS = typesIn(backupMetricsText('/backups', 0, 0))
+const BACKUP_METRICS = typesIn(backupMetricsText('/backups', 0, 0, 0))
 
 beforeAll(async () => {
   const text = await (await createExporter()).text(null)

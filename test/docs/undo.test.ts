@@ -44,7 +44,10 @@ it('the commands in "Undo a mistake" find out who deleted a prefix, and bring it
   const good = new Date()
 
   expect(await run(mistake)).toMatch(/the revision before this change was \d+/)
-  const revision = await waitFor('the deletion', async () => /revision (\d+) {2}deleted/.exec(await run(when))?.[1])
+  const revision = await waitFor(
+    'the deletion',
+    async () => /revision (\d+) {2}"account\/ann" {2}deleted/.exec(await run(when))?.[1],
+  )
   const line = await waitFor('the audit log', async () => JSON.parse(await run(who.replace('2345678', revision))))
   expect(line).toMatchObject({ token: 'cleanup', keys: ['account/ann'] })
   expect(await run(undo.replace('2026-12-28T14:02:59Z', good.toISOString()))).toMatch(/1 entry .* revision \d+/)

@@ -2,8 +2,8 @@ import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSyn
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
-import { backUpRegularly } from '../../client/admin/backup/regular.ts'
-import { backupName, readSeries } from '../../client/admin/backup/series.ts'
+import { readSeries } from '../../client/admin/backup/freshness.ts'
+import { backupName } from '../../client/admin/backup/series.ts'
 import { countPrefix, deletePrefix } from '../../client/admin/prefix/delete.ts'
 import { administer } from '../../client/admin.ts'
 import { connectSession } from '../../client/connect.ts'
@@ -12,7 +12,7 @@ import { createRequester, type Request } from '../../client/program/requests.ts'
 import { type Server, startServer } from '../../client/server.ts'
 import { runClient } from '../../client/testing/run-client.ts'
 import { freeAddresses } from '../../proto/testing/addresses.ts'
-import { PLAIN_CREDENTIALS } from '../../proto/transport/channel.ts'
+import { startWriter } from '../support/backup-writer.ts'
 
 /** The shortest usable interval, because the timestamp in a backup's name has a resolution of one second. */
 const BACKUP_INTERVAL_MS = 1_000
@@ -24,10 +24,7 @@ it('scheduled backups replace older ones and resume after a failure, and doctor 
   const start = () =>
     startServer({ myIp: address, nodeIps: [address], dataDir: join(directory, 'data'), logLevel: 'silent' })
   const backups = join(directory, 'backups')
-  const access = { servers: [address], credentials: PLAIN_CREDENTIALS }
   mkdirSync(backups)
-  const made = backUpRegularly(async () => access, backups, { everyMs: BACKUP_INTERVAL_MS, keep: 1 })
-  const next = async () => (await made.next()).value
   const codes = async () => (await administer([address]).doctor({ backups })).findings.map(({ code }) => code)
   const files = () => readdirSync(backups).filter((name) => name.endsWith('.gz'))
 
@@ -38,11 +35,14 @@ it('scheduled backups replace older ones and resume after a failure, and doctor 
     await db.close()
     expect(await codes()).toContain('backup-old')
     writeFileSync(join(backups, 'decree-20261221T030000Z.gz.partial-0123abcd'), '')
+    await using writer = startWriter(address, backups, { everyMs: BACKUP_INTERVAL_MS, keep: 1 })
+    const { next } = writer
     const first = await next()
     expect(first).toMatchObject({ entries: 1, deleted: 0 })
     // The partial file above simulates a backup process that was killed. The new backup must have deleted that file.
     expect(readdirSync(backups).sort()).toEqual([
       expect.stringMatching(/^decree-\d{8}T\d{6}Z\.gz$/),
+      expect.stringMatching(/^decree-backup\.lock-/),
       'decree-backup.prom',
     ])
     expect(readFileSync(join(backups, 'decree-backup.prom'), 'utf8')).toMatch(
@@ -68,7 +68,6 @@ it('the last backup before a data loss is kept, and a future-dated backup does n
   const directory = mkdtempSync(join(tmpdir(), 'decree-backups-'))
   const [address = ''] = await freeAddresses(1)
   const start = () => startServer({ myIp: address, nodeIps: [address], memory: true, logLevel: 'silent' })
-  const access = { servers: [address], credentials: PLAIN_CREDENTIALS }
   const nowMs = Date.now()
   // Date the backups 400 days in the past, so that all of them are old enough to be deleted.
   const nameOf = (hour: number) => backupName(nowMs - 400 * 24 * HOUR_MS + hour * HOUR_MS)
@@ -89,9 +88,15 @@ it('the last backup before a data loss is kept, and a future-dated backup does n
     await save(nameOf(3), 'put "c" 1;')
     writeFileSync(join(directory, nameOf(-1)), 'unreadable')
     await save(future, 'delete "b"; delete "c";')
-    expect(readSeries(directory)).toMatchObject({ latestMs: expect.toSatisfy((ms: number) => ms < nowMs), future: 1 })
-    const { value } = await backUpRegularly(async () => access, directory, { everyMs: HOUR_MS, keep: 1 }).next()
-    expect(value).toMatchObject({ deleted: 2, warning: expect.stringContaining(`${nameOf(3)} (3 entries)`) })
+    expect(await readSeries(directory)).toMatchObject({
+      latestMs: expect.toSatisfy((ms: number) => ms < nowMs),
+      future: 1,
+    })
+    await using writer = startWriter(address, directory, { keep: 1 })
+    expect(await writer.next()).toMatchObject({
+      deleted: 2,
+      warning: expect.stringContaining(`${nameOf(3)} (3 entries)`),
+    })
     expect(readdirSync(directory)).toEqual(
       expect.arrayContaining([nameOf(-1), nameOf(1), nameOf(2), nameOf(3), future]),
     )

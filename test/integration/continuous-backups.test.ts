@@ -1,16 +1,18 @@
-import { cpSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { cpSync, mkdtempSync, readdirSync, readFileSync, renameSync, rmSync, statSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest'
 import { credentialsOf } from '../../client/access.ts'
 import { ChangeWriter } from '../../client/admin/backup/change-file.ts'
 import { ChangeRecorder, Gap } from '../../client/admin/backup/change-recorder.ts'
-import { ContinuousBackup } from '../../client/admin/backup/continuous.ts'
-import { openChanges } from '../../client/admin/backup/recovery.ts'
-import { backupName, changeFiles } from '../../client/admin/backup/series.ts'
+import { readDirectory } from '../../client/admin/backup/directory.ts'
+import { readSeries } from '../../client/admin/backup/freshness.ts'
+import { findEnd } from '../../client/admin/backup/periods.ts'
+import { backupName } from '../../client/admin/backup/series.ts'
 import { administer } from '../../client/admin.ts'
 import { runClient } from '../../client/testing/run-client.ts'
 import { WatchBatch } from '../../proto/gen/decree/v1/store.ts'
+import { startWriter } from '../support/backup-writer.ts'
 import { type NodeWithFrontends, startWithFrontends } from '../support/frontends.ts'
 import { waitFor } from '../support/wait.ts'
 
@@ -23,19 +25,30 @@ const accessTo = (address: string, token?: string) => ({ servers: [address], cre
 const revisions: string[] = []
 let node: NodeWithFrontends
 
+const record = (directory: string, options = {}) =>
+  startWriter(node.address, directory, { continuous: true, ...options })
+const endOf = async (directory: string) => (await findEnd(await readDirectory(directory)))!
+const list = async (...args: string[]) => JSON.parse((await runClient(['backups', ...args, '--json'])).stdout)
+
+function copyOfBackups(): string {
+  const directory = newDirectory()
+  cpSync(backups, directory, { recursive: true })
+  return directory
+}
+
 beforeAll(async () => {
   node = await startWithFrontends()
-  const open = () => new ContinuousBackup(async () => accessTo(node.address), backups)
-  const write = async (ms: number) => {
+  const recorder = await ChangeRecorder.open(accessTo(node.address))
+  const write = async () => {
     const { revision } = await node.db.put('k', revisions.length)
     revisions.push(String(revision))
-    await waitFor(
-      'the change',
-      async () => (await openChanges(backups, ms)).reader.skipToEnd().coverage.revision >= revision,
-    )
+    await recorder.finish()
   }
-  const [first, resumed] = [open(), open()]
-  const backUp = (ms: number) => first.startWith(ms, () => node.admin.backup(join(backups, backupName(ms))))
+  const backUp = async (ms: number) => {
+    const file = join(backups, backupName(ms))
+    const made = await node.admin.backup(file)
+    recorder.record(`${file}.changes-1`, { ...made, timeMs: made.time.getTime() })
+  }
   // A watch cannot resume from revision 0, so the first backup must follow a write.
   await node.db.put('a', 0)
   await backUp(FIRST_MS)
@@ -43,14 +56,13 @@ beforeAll(async () => {
     ['a', 1],
     ['z', 2],
   ])
-  await write(FIRST_MS)
-  await write(FIRST_MS)
+  await write()
+  await write()
   await backUp(SECOND_MS)
-  await write(SECOND_MS)
-  first.close()
-  expect(await resumed.recordFor(100, SECOND_MS).next()).toMatchObject({ done: true })
-  await write(SECOND_MS)
-  resumed.close()
+  await write()
+  recorder.record(join(backups, `${backupName(SECOND_MS)}.changes-2`))
+  await write()
+  await recorder.close()
 })
 
 afterAll(async () => {
@@ -70,52 +82,126 @@ it('get, scan, export and changes read the recorded states', async () => {
   expect((await read('changes', 'k')).match(/revision .*/g)).toEqual(revisions.map((at, n) => `revision ${at}  ${n}`))
 })
 
-it.each(['before', 'after'])('a restart just %s a full backup leaves no gap', async (when) => {
-  const directory = newDirectory()
-  const open = () => new ContinuousBackup(async () => accessTo(node.address), directory)
-  const backUp = (ms: number) => node.admin.backup(join(directory, backupName(ms)))
-  const [first, restarted] = [open(), open()]
-  onTestFinished(() => restarted.close())
-  await first.startWith(FIRST_MS, () => backUp(FIRST_MS))
-  await waitFor('a change file', () => changeFiles(directory, FIRST_MS).length > 0)
-  first.close()
-  const { revision } = await node.db.put('missed', when)
-  // The backup must be later than the end of the change file.
-  const { timeMs } = (await openChanges(directory, FIRST_MS)).reader.skipToEnd().coverage
-  await waitFor(
-    'a later write',
-    async () => Number((await node.db.run('put "missed" 0; return now();')).value) > timeMs,
+it('changes lists the keys with a prefix, from a point on', async () => {
+  const changes = async (...args: string[]) =>
+    (await runClient(['changes', '', '--prefix', '--from', backups, ...args])).stdout.match(/".*/g)
+  expect(await changes()).toEqual(['"a"  1', '"z"  2', '"k"  0', '"k"  1', '"k"  2', '"k"  3'])
+  expect(await changes('--since', revisions[3]!)).toEqual(['"k"  3'])
+})
+
+it('backups and changes report a gap', async () => {
+  const directory = copyOfBackups()
+  rmSync(join(directory, `${backupName(FIRST_MS)}.changes-1`))
+  expect((await runClient(['backups', directory])).stdout.match(/^\w+/gm)?.join(' ')).toBe(
+    'cluster backup backup exact gap exact',
   )
-  await (when === 'before' ? restarted.startWith(SECOND_MS, () => backUp(SECOND_MS)) : backUp(SECOND_MS))
-  const reports: unknown[] = []
-  await waitFor('the missed change', async () => {
-    for await (const error of restarted.recordFor(100, SECOND_MS)) reports.push(error)
-    return (await openChanges(directory, FIRST_MS)).reader.skipToEnd().coverage.revision >= revision
+  const args = ['changes', 'k', '--from', directory]
+  expect(await runClient(args)).toMatchObject({
+    status: 5,
+    stderr: expect.stringContaining('no changes were recorded'),
   })
+  expect(await runClient([...args, '--since', revisions[2]!])).toMatchObject({ status: 0 })
+})
+
+it('the headers determine the order of the files, whatever their names', async () => {
+  const directory = copyOfBackups()
+  renameSync(join(directory, backupName(FIRST_MS)), join(directory, backupName(2 * SECOND_MS)))
+  expect((await runClient(['get', 'k', '--from', directory])).stdout).toBe('3\n')
+  expect((await getAt(directory, 0)).stdout).toBe('0\n')
+})
+
+it.each(['before', 'after'])('a restart just %s a full backup leaves no gap', async (when) => {
+  const directory = copyOfBackups()
+  const { revision } = await node.db.put('missed', when)
+  await node.db.put('missed', 0)
+  if (when === 'after') await node.admin.backup(join(directory, backupName(Date.now())))
+  await using writer = record(directory)
+  if (when === 'before') expect(await writer.next()).toHaveProperty('file')
+  await writer.stop()
   const { stdout } = await runClient(['get', 'missed', '--from', directory, '--at', String(revision)])
-  expect([stdout, reports]).toEqual([when, []])
+  expect([stdout, writer.events]).toEqual([when, []])
+})
+
+it('the recording continues across full backups and their deletion, and a stop saves the last write', async () => {
+  const directory = newDirectory()
+  await using writer = record(directory, { everyMs: 1_000, keep: 2 })
+  let count = 0
+  while (writer.events.length < 3) await node.db.put('count', ++count)
+  await writer.stop()
+  expect(writer.events.filter((event) => event instanceof Error)).toEqual([])
+  expect(await list(directory, '--verify')).toMatchObject({ periods: [{ kind: 'exact' }], problems: [] })
+  expect((await runClient(['get', 'count', '--from', directory])).stdout).toBe(`${count}\n`)
+  const metrics = join(directory, 'decree-backup.prom')
+  expect(readFileSync(metrics, 'utf8')).toMatch(/^decree_backup_recorded_timestamp_seconds.* \d{10}/m)
+  expect(statSync(metrics).mode & 0o777).toBe(0o644)
+})
+
+it('the writer rejects a second one, and starts over if its files are deleted', async () => {
+  const directory = newDirectory()
+  await using writer = record(directory)
+  await writer.next()
+  await expect(record(directory).done).rejects.toThrow('in use')
+  for (const name of readdirSync(directory)) rmSync(join(directory, name), { force: true })
+  expect(String(await writer.next())).toContain('moved, deleted')
+  await waitFor('a new backup', () => endOf(directory))
+  await expect(record(directory).done).rejects.toThrow('in use')
+})
+
+it('a full restore warns about tokens that were revoked later', async () => {
+  const [directory, other] = [newDirectory(), await startWithFrontends()]
+  onTestFinished(other.stop)
+  const { secret: token } = await other.admin.tokens.add({ name: 'ops', admin: true })
+  const { tokens } = administer({ servers: other.address, token })
+  await tokens.add({ name: 'leaked', read: [''] })
+  await using writer = startWriter(other.address, directory, { continuous: true, token })
+  await writer.next()
+  await tokens.revoke('leaked')
+  await writer.stop()
+  const { path, origin } = (await endOf(directory)).chain
+  const restore = async (...args: string[]) =>
+    (await runClient(['restore', ...args, '--directory', newDirectory()])).stdout
+  expect(await restore(directory, '--at', String(origin.revision))).toContain('revoked later: "leaked";')
+  expect(await restore(path)).toContain('revoked later: "leaked";')
+  expect(await restore(directory)).toMatch(/^1 entry restored.*\n$/)
 })
 
 const edit = (change: (bytes: Buffer) => Uint8Array) => (path: string) =>
   writeFileSync(path, change(readFileSync(path)))
 
-function replaceWithForeign(path: string): void {
+it.each([
+  ['missing', rmSync, 'done'],
+  ['truncated', edit((bytes) => bytes.subarray(0, -20)), 'damaged'],
+])('the previous backup stands in for a %s one', async (_, harm, status) => {
+  const directory = copyOfBackups()
+  harm(join(directory, backupName(SECOND_MS)))
+  expect((await getAt(directory, 3)).stdout).toBe('3\n')
+  expect(await list(directory, '--verify')).toMatchObject({ status, periods: [{ kind: 'exact' }] })
+})
+
+it.each([40, -1])('damage at byte %i of the last file does not pass for the end of the recording', async (at) => {
+  const directory = copyOfBackups()
+  edit((bytes) => bytes.with(at, ~bytes.at(at)!))(join(directory, `${backupName(SECOND_MS)}.changes-2`))
+  expect((await runClient(['get', 'k', '--from', directory])).stderr).toContain('is damaged')
+  expect((await readSeries(directory)).changes?.problem).toContain('is damaged')
+  await record(directory).stop()
+  expect((await endOf(directory)).problem).toBeUndefined()
+})
+
+async function replaceWithForeign(path: string): Promise<void> {
   rmSync(path)
   const writer = new ChangeWriter(path, { cluster: 'other', revision: 0, timeMs: 0 })
-  writer.append([], { revision: 999, timeMs: 0 })
-  writer.close()
+  await writer.append([], { revision: 999, timeMs: 0 })
+  await writer.close()
 }
 
-it.each<[string, string, (path: string) => void, string]>([
+it.each<[string, string, (path: string) => void | Promise<void>, string]>([
   ['torn', '.changes-2', edit((bytes) => bytes.subarray(0, bytes.indexOf('"}') + 12)), 'does not cover'],
   ['damaged', '.changes-2', edit((bytes) => bytes.map((byte, at) => (at === 40 ? ~byte : byte))), 'is damaged'],
   ['foreign', '.changes-2', replaceWithForeign, 'another cluster'],
   ['missing', '.changes-1', rmSync, 'the file before it is missing'],
-  ['missing', '', rmSync, 'cannot be read'],
 ])('a %s file (%s) limits the range, and a restore beyond it writes nothing', async (_, suffix, harm, why) => {
-  const directory = newDirectory()
-  cpSync(backups, directory, { recursive: true })
-  harm(join(directory, backupName(SECOND_MS) + suffix))
+  const directory = copyOfBackups()
+  await harm(join(directory, backupName(SECOND_MS) + suffix))
   await node.db.put('k', 'live')
   const { status, stderr } = await runClient([
     '--server-ip',
@@ -146,7 +232,7 @@ it('a different cluster needs a new backup, and only an administrator may record
   onTestFinished(other.stop)
   const failureOf = async (token?: string) => {
     const recorder = await ChangeRecorder.open(accessTo(other.address, token))
-    recorder.record(join(newDirectory(), 'changes'), 'another', { revision: 1, timeMs: 0 })
+    recorder.record(join(newDirectory(), 'changes'), { cluster: 'another', revision: 1, timeMs: 0 })
     return waitFor('a failure', () => recorder.failure)
   }
   expect(await failureOf()).toBeInstanceOf(Gap)
@@ -160,7 +246,8 @@ it('the backup of an empty replacement cluster does not hide the lost cluster', 
   onTestFinished(other.stop)
   cpSync(backups, directory, { recursive: true })
   await other.admin.backup(join(directory, backupName(Date.now() + 1_000)))
-  const { timeMs } = [...(await openChanges(directory, SECOND_MS)).reader.batches()].at(-1)!
+  const last = await runClient(['changes', 'k', '--from', backups, '--since', revisions[3]!, '--json'])
+  const timeMs = Date.parse(JSON.parse(last.stdout).time)
   // The millisecond of the last write is not covered yet, because further writes could share it.
   const justBefore = new Date(timeMs - 1).toISOString()
   expect((await runClient(['get', 'k', '--from', directory, '--at', justBefore])).stdout).toBe('2\n')
@@ -169,19 +256,31 @@ it('the backup of an empty replacement cluster does not hide the lost cluster', 
   expect((await runClient(['get', 'k', '--from', directory])).stderr).toContain('several clusters')
 })
 
-it('an exact restore asks before it falls back to a much earlier state', async () => {
+it('every use of an approximate state needs consent', async () => {
   const directory = newDirectory()
   const file = join(directory, backupName(FIRST_MS))
   const { cluster, revision, time } = await node.admin.backup(file)
-  const later = { revision: revision + 100, timeMs: time.getTime() + 3_600_000 }
+  const later = { revision: revision + 100, timeMs: time.getTime() + 100 }
   const changes = [
     { key: 'k', value: undefined, revision: later.revision, version: 0, expiresMs: 0, created: 0, owner: '' },
   ]
   const writer = new ChangeWriter(`${file}.changes-1`, { cluster, revision, timeMs: time.getTime() })
-  writer.append([{ ...WatchBatch.decode(new Uint8Array()), ...later, changes, merged: true }], later)
-  writer.close()
+  await writer.append([{ ...WatchBatch.decode(new Uint8Array()), ...later, changes, merged: true }], later)
+  await writer.close()
   await node.db.put('k', 'newer')
   const args = ['--server-ip', node.address, 'restore', directory, 'k', '--exact', '--before', String(later.revision)]
   expect((await runClient(args)).stderr).toContain(`no closer state than that of ${time.toISOString()}`)
   expect(await node.db.get('k')).toBe('newer')
+  const at = new Date(later.timeMs - 1)
+  await expect(node.admin.restorePrefix(directory, 'k', { at })).rejects.toThrow('recorded as one')
+  for (const command of [
+    ['get', 'k', '--from'],
+    ['export', '--from'],
+    ['restore', '--directory', newDirectory()],
+  ]) {
+    const use = (...more: string[]) => runClient([...command, directory, '--at', at.toISOString(), ...more])
+    expect(await use()).toMatchObject({ status: 1, stdout: '', stderr: expect.stringContaining('add --yes') })
+    expect(await use('--yes')).toMatchObject({ status: 0, stderr: expect.stringContaining('recorded as one') })
+  }
+  expect((await list(directory)).periods).toMatchObject([{ kind: 'exact' }, { kind: 'approximate' }, { kind: 'exact' }])
 })

@@ -10,7 +10,6 @@ import { withLeader } from '../leader-client.ts'
 import { timeAheadMs } from '../remarks.ts'
 import { systemReason } from '../words.ts'
 import { formatEntry, formatHead, formatTrailer } from './format.ts'
-import type { BackupFile } from './reader.ts'
 import { openBackupAt, type RecoveryPoint } from './recovery.ts'
 import {
   checkFitsPostgres,
@@ -19,6 +18,7 @@ import {
   restoreBackup,
   type SendRestoreChunk,
 } from './restore.ts'
+import { warnOfRevokedTokens } from './revoked-tokens.ts'
 import { findSources, findSurvivors, firstReachable, receiveBackup } from './source.ts'
 import { writeWholeFile } from './whole-file.ts'
 
@@ -44,6 +44,8 @@ export interface Backup {
 /** A completed restore. `revision` and `time` identify the state if it came from a directory of backups. */
 export interface Restored extends Partial<Pick<Backup, 'revision' | 'time'>> {
   readonly entries: number
+  /** Set if the backup contains access tokens that its directory shows to have been revoked later. */
+  readonly warning?: string
 }
 
 /** How a backup is saved. */
@@ -115,14 +117,14 @@ export async function restoreInto(
   {
     timeoutMs,
     onProgress,
-    at,
+    ...point
   }: { readonly timeoutMs?: number | undefined } & Pick<SaveOptions, 'onProgress'> & RecoveryPoint = {},
 ): Promise<Restored> {
   const servers = await fetchClusterStatus(access)
-  const backup = await openBackupAt(path, { at })
   return withLeader(access, (leader) =>
     restoreFile(
-      backup,
+      path,
+      point,
       createRestoreSender(leader, timeoutMs),
       onProgress,
       timeAheadMs(servers),
@@ -132,23 +134,26 @@ export async function restoreInto(
 }
 
 /**
- * Restores a backup and closes it, sending each chunk through `send`. If the target uses PostgreSQL (`isPostgres`),
+ * Restores a backup file or a state in a directory, sending each chunk through `send`. If the target uses PostgreSQL (`isPostgres`),
  * we first check that PostgreSQL can store the entries.
  */
 export async function restoreFile(
-  backup: BackupFile,
+  path: string,
+  point: RecoveryPoint,
   send: SendRestoreChunk,
   onProgress: OnEntries = () => {},
   aheadMs = 0,
   isPostgres = false,
 ): Promise<Restored> {
+  const backup = await openBackupAt(path, point)
   try {
+    const warning = await warnOfRevokedTokens(path, backup)
     if (isPostgres && backup.head.tracked) await checkFitsPostgres(backup.read())
     await restoreBackup(backup, send, onProgress, aheadMs)
+    return { entries: backup.trailer.entries, ...backup.recovered, ...(warning && { warning }) }
   } finally {
     await backup.close()
   }
-  return { entries: backup.trailer.entries, ...backup.recovered }
 }
 
 /**

@@ -1,20 +1,34 @@
-import { appendFileSync, closeSync, fdatasyncSync, openSync, readSync, rmSync } from 'node:fs'
+import { type FileHandle, open, rm, stat } from 'node:fs/promises'
 import { dirname } from 'node:path'
 import { crc32 } from 'node:zlib'
 import { type KeyChange, type WatchBatch, WatchResponse } from '../../../proto/gen/decree/v1/store.ts'
+import { invalid } from '../../arguments.ts'
 import { systemReason } from '../words.ts'
 import type { BackupHead } from './format.ts'
-import { syncDirectory } from './whole-file.ts'
+import { syncDirectoryAsync, undefinedIfMissing } from './whole-file.ts'
 
 // The files of a continuous backup. See "Change files" in docs/internals/formats.md.
 
 const FORMAT = 1
 const HEADER_BYTES = 28
 const CHECKED_BYTES = HEADER_BYTES - 4
+const READ_BYTES = 64 * 1024
 
 /** A backup and its change files contain every change up to this revision, and every change up to this time. */
 export type Coverage = Pick<BackupHead, 'revision' | 'timeMs'>
-type Origin = Coverage & Pick<BackupHead, 'cluster'>
+/** The state that a backup contains, or after which a change file begins. */
+export type Origin = Coverage & Pick<BackupHead, 'cluster'>
+
+export interface ChangeFile {
+  readonly path: string
+  readonly origin: Origin
+}
+
+export const compareCoverage = (a: Coverage, b: Coverage): number => a.revision - b.revision || a.timeMs - b.timeMs
+
+export function furthest(a: Coverage, b: Coverage): Coverage {
+  return { revision: Math.max(a.revision, b.revision), timeMs: Math.max(a.timeMs, b.timeMs) }
+}
 
 /** The changes that lead to the state at `revision`. None of them is later than `timeMs`. */
 export interface ChangeBatch extends Coverage {
@@ -22,40 +36,45 @@ export interface ChangeBatch extends Coverage {
   readonly changes: readonly KeyChange[]
   /** Whether the batch may combine several transactions. */
   readonly merged: boolean
+  /** What was covered before this batch. */
+  readonly since: Coverage
 }
 
 const titleOf = (cluster: string): Buffer => Buffer.from(JSON.stringify({ decree: 'changes', format: FORMAT, cluster }))
 
-/** Writes a new change file. Writing blocks, so a slow disk slows down the watch instead of filling the memory. */
-export class ChangeWriter {
-  readonly #path: string
-  readonly #origin: Origin
-  #descriptor: number | undefined
+/** Writes a new change file. Calls must not overlap. */
+export class ChangeWriter implements ChangeFile {
+  readonly path: string
+  readonly origin: Origin
+  #handle: FileHandle | undefined
   #checksum = 0
+  #bytes = 0
   #hasContent = false
 
   constructor(path: string, origin: Origin) {
-    this.#path = path
-    this.#origin = origin
+    this.path = path
+    this.origin = origin
   }
 
-  /** Appends parts of batches and syncs them. The first call creates the file. Throws file system errors. */
-  append(batches: WatchBatch[], coverage: Coverage): void {
-    if (this.#descriptor === undefined) {
-      this.#descriptor = openSync(this.#path, 'ax', 0o600)
-      appendFileSync(this.#descriptor, this.#frame(titleOf(this.#origin.cluster), this.#origin))
-      syncDirectory(dirname(this.#path))
+  /** Appends parts of batches and syncs them. The first call creates the file. After an error, only `close` is allowed. */
+  async append(batches: WatchBatch[], coverage: Coverage): Promise<void> {
+    if (this.#handle === undefined) {
+      this.#handle = await open(this.path, 'ax', 0o600)
+      await this.#handle.appendFile(this.#frame(titleOf(this.origin.cluster), this.origin))
+      await syncDirectoryAsync(dirname(this.path))
     }
-    appendFileSync(this.#descriptor, this.#frame(WatchResponse.encode({ batches, revision: 0 }).finish(), coverage))
-    fdatasyncSync(this.#descriptor)
+    await this.#handle.appendFile(this.#frame(WatchResponse.encode({ batches, revision: 0 }).finish(), coverage))
+    await this.#handle.datasync()
     this.#hasContent = true
+    const found = await stat(this.path).catch(undefinedIfMissing)
+    if (found?.size !== this.#bytes) throw new Error('it was moved, deleted or changed')
   }
 
-  close(): void {
-    if (this.#descriptor === undefined) return
-    closeSync(this.#descriptor)
+  async close(): Promise<void> {
+    if (this.#handle === undefined) return
+    await this.#handle.close()
     // On a full disk, every retry would otherwise leave another file behind.
-    if (!this.#hasContent) rmSync(this.#path, { force: true })
+    if (!this.#hasContent) await rm(this.path, { force: true })
   }
 
   #frame(body: Uint8Array, { revision, timeMs }: Coverage): Buffer {
@@ -66,79 +85,112 @@ export class ChangeWriter {
     header.writeDoubleLE(timeMs, 16)
     this.#checksum = crc32(header.subarray(0, CHECKED_BYTES), this.#checksum)
     header.writeUInt32LE(this.#checksum, CHECKED_BYTES)
+    this.#bytes += HEADER_BYTES + body.length
     return Buffer.concat([header, body])
   }
 }
 
-/** Reads the change files that follow one backup, once, up to their end or their first problem. */
-export class ChangeReader {
-  /** What the backup and the frames read so far contain. */
-  coverage: Coverage
-  /** Why the reader stopped early, if it did. A torn end of a file is not a problem. */
-  problem: string | undefined
-  readonly #cluster: string
-  readonly #paths: readonly string[]
+/** Reads a change file's header. Returns undefined if it is torn, and throws a `DecreeError` if it is unreadable. */
+export async function readOrigin(path: string): Promise<Origin | undefined> {
+  try {
+    for await (const { body, revision, timeMs } of framesIn(path)) {
+      const cluster = String(JSON.parse(body.toString()).cluster)
+      if (!body.equals(titleOf(cluster))) throw new Error('it is from a newer release')
+      return { cluster, revision, timeMs }
+    }
+    return undefined
+  } catch (error) {
+    throw invalid(`${path} cannot be used: ${systemReason(error)}`)
+  }
+}
 
-  constructor({ cluster, revision, timeMs }: Origin, paths: readonly string[]) {
+/** Reads the changes after a backup, once. The files must be sorted by origin, and may overlap. */
+export class ChangeReader {
+  /** What the backup and the batches read so far contain. */
+  coverage: Coverage
+  /** The faults found so far. A torn end of a file is not a fault. */
+  readonly problems: string[] = []
+  /** The fault that ends the coverage, unless another file has continued from there. */
+  blocker: string | undefined
+  readonly #files: readonly ChangeFile[]
+
+  constructor({ revision, timeMs }: Coverage, files: readonly ChangeFile[]) {
     this.coverage = { revision, timeMs }
-    this.#cluster = cluster
-    this.#paths = paths
+    this.#files = files
   }
 
   /** Verifies the files without decoding the changes. */
-  skipToEnd(): this {
-    for (const path of this.#paths) for (const _ of this.#bodiesIn(path));
+  async skipToEnd(): Promise<this> {
+    for (const file of this.#files) for await (const _ of this.#bodiesIn(file));
     return this
   }
 
-  *batches(): Generator<ChangeBatch> {
-    for (const path of this.#paths) {
-      // Files overlap if two commands have used the directory at the same time.
-      const known = this.coverage.revision
+  async *batches(): AsyncGenerator<ChangeBatch> {
+    for (const file of this.#files) {
       let changes: KeyChange[] = []
-      for (const body of this.#bodiesIn(path)) {
+      for await (const body of this.#bodiesIn(file)) {
         for (const { revision, timeMs = 0, merged, more, again, changes: part } of WatchResponse.decode(body).batches) {
           if (again) changes = []
           for (const change of part) changes.push(change)
           if (more) continue
-          if (revision > known && changes.length > 0) yield { revision, timeMs, merged, changes }
+          const since = this.coverage
+          if (revision > since.revision && changes.length > 0) {
+            this.coverage = furthest(since, { revision, timeMs: timeCoveredBy({ merged, timeMs }) })
+            yield { revision, timeMs, merged, changes, since }
+          }
           changes = []
         }
       }
     }
   }
 
-  *#bodiesIn(path: string): Generator<Buffer> {
-    if (this.problem !== undefined) return
+  async *#bodiesIn({ path, origin }: ChangeFile): AsyncGenerator<Buffer> {
     try {
-      for (const { isFirst, body, revision, timeMs } of framesIn(path)) {
-        const known = this.coverage
-        if (isFirst && !body.equals(titleOf(this.#cluster)))
-          throw new Error('it is from another cluster or a newer release')
-        if (isFirst && revision > known.revision) throw new Error('the file before it is missing or truncated')
-        if (!isFirst) yield body
-        this.coverage = { revision: Math.max(known.revision, revision), timeMs: Math.max(known.timeMs, timeMs) }
+      if (origin.revision > this.coverage.revision) throw new Error('the file before it is missing or truncated')
+      for await (const frame of framesIn(path)) {
+        if (!frame.isFirst) yield frame.body
+        if (compareCoverage(frame, this.coverage) > 0) this.blocker = undefined
+        this.coverage = furthest(this.coverage, frame)
       }
     } catch (error) {
-      this.problem = `${path} cannot be used: ${systemReason(error)}`
+      this.problems.push(`${path} cannot be used: ${systemReason(error)}`)
+      this.blocker ??= this.problems.at(-1)
     }
   }
 }
 
-function* framesIn(path: string): Generator<Coverage & { readonly isFirst: boolean; readonly body: Buffer }> {
-  const descriptor = openSync(path, 'r')
-  const header = Buffer.alloc(HEADER_BYTES)
+/** Further transactions may follow in the same millisecond, and the time of a merged batch is only an upper bound. */
+export function timeCoveredBy({ merged, timeMs = 0 }: Pick<WatchBatch, 'merged' | 'timeMs'>): number {
+  return merged ? 0 : timeMs - 1
+}
+
+async function* framesIn(
+  path: string,
+): AsyncGenerator<Coverage & { readonly isFirst: boolean; readonly body: Buffer }> {
+  const file = await open(path, 'r')
+  let unread = Buffer.alloc(0)
+  const take = async (bytes: number): Promise<Buffer | undefined> => {
+    while (unread.length < bytes) {
+      const { buffer, bytesRead } = await file.read({ buffer: Buffer.allocUnsafe(Math.max(READ_BYTES, bytes)) })
+      if (bytesRead === 0) return undefined
+      unread = Buffer.concat([unread, buffer.subarray(0, bytesRead)])
+    }
+    const taken = unread.subarray(0, bytes)
+    unread = unread.subarray(bytes)
+    return taken
+  }
   try {
-    for (let [at, checksum] = [0, 0]; readSync(descriptor, header) === HEADER_BYTES; ) {
+    let [at, checksum] = [0, 0]
+    for (let header = await take(HEADER_BYTES); header !== undefined; header = await take(HEADER_BYTES)) {
       checksum = crc32(header.subarray(0, CHECKED_BYTES), checksum)
       if (checksum !== header.readUInt32LE(CHECKED_BYTES)) throw new Error(`it is damaged at byte ${at}`)
-      const body = Buffer.allocUnsafe(header.readUInt32LE(0))
-      if (readSync(descriptor, body) < body.length) return
+      const body = await take(header.readUInt32LE(0))
+      if (body === undefined) return
       if (crc32(body) !== header.readUInt32LE(4)) throw new Error(`it is damaged after byte ${at}`)
       yield { isFirst: at === 0, body, revision: header.readDoubleLE(8), timeMs: header.readDoubleLE(16) }
       at += HEADER_BYTES + body.length
     }
   } finally {
-    closeSync(descriptor)
+    await file.close()
   }
 }

@@ -1,3 +1,4 @@
+import { setTimeout as pause } from 'node:timers/promises'
 import { WatchBatch } from '../../../proto/gen/decree/v1/store.ts'
 import { ALL_ENTRIES } from '../../../proto/wire/entries-format.ts'
 import { invalid } from '../../arguments.ts'
@@ -10,11 +11,14 @@ import { type Feed, type FeedConsumer, openFeed } from '../../watch/feed.ts'
 import { asInt } from '../../wire/parts.ts'
 import type { ClusterAccess } from '../fetch-status.ts'
 import { systemReason } from '../words.ts'
-import { ChangeWriter, type Coverage } from './change-file.ts'
+import { ChangeWriter, type Coverage, type Origin, timeCoveredBy } from './change-file.ts'
 
-/** Changes are written at this interval, or as soon as they reach `PENDING_BYTES_MAX`. */
+/** Changes are written at this interval or when they reach `FLUSH_BYTES`, unless a write is still in progress. */
 const FLUSH_MS = 500
-const PENDING_BYTES_MAX = 1024 * 1024
+const FLUSH_BYTES = 1024 * 1024
+/** The recorder fails if this much is waiting for a slow disk. */
+const PENDING_BYTES_MAX = 64 * 1024 * 1024
+const FINISH_POLL_MS = 10
 const CHANGE_BYTES = 200
 /** The recorder fails if no server has accepted its watch for this long. */
 const UNSERVED_MS_MAX = 10_000
@@ -26,19 +30,25 @@ export class Gap extends DecreeError {
   }
 }
 
-/** Watches all entries of a cluster, and appends their changes to one file. */
+/** Watches all entries of a cluster, and appends their changes to one file at a time. */
 export class ChangeRecorder implements FeedConsumer {
   readonly prefix = ALL_ENTRIES
   after = 0
   cluster: string | undefined
   /** Why the recorder has stopped, if it has. */
   failure: DecreeError | undefined
-  /** Whether the file has reached the cluster's current revision at least once. */
-  hasCaughtUp = false
+  /** The cluster time up to which this recorder has synced all changes. */
+  savedMs: number | undefined
+  /** Whether `finish` has succeeded. */
+  isFinished = false
   readonly #session: Session
   readonly #feed: Feed
-  readonly #watches: number[] = []
-  #file: { readonly path: string; readonly cluster: string; readonly writer: ChangeWriter } | undefined
+  readonly #retainingWatch: number
+  #watch = 0
+  #file: ChangeWriter | undefined
+  /** The last of the queued file operations, or undefined if the disk is idle. */
+  #writing: Promise<void> | undefined
+  #hasWriteFailed = false
   #pending: WatchBatch[] = []
   #pendingBytes = 0
   #coveredMs = 0
@@ -67,38 +77,39 @@ export class ChangeRecorder implements FeedConsumer {
     // Any watch makes the nodes retain changes, so use a prefix that matches next to nothing.
     const ignored = { received: () => {}, progressed: () => {}, interrupted: () => {} }
     const end = (error: DecreeError) => this.end(error)
-    this.#watches.push(this.#feed.add({ prefix: '\u0001\u0001', after: 0, cluster: undefined, ...ignored, end }))
+    this.#retainingWatch = this.#feed.add({ prefix: '\u0001\u0001', after: 0, cluster: undefined, ...ignored, end })
   }
 
-  /** Starts to write the changes after `from` to a new file. */
-  record(path: string, cluster: string, from: Coverage): void {
+  /** Starts a new file with the changes after `from`. By default, the file continues the previous one. */
+  record(path: string, from?: Origin): void {
     if (this.failure !== undefined) return
-    this.#file = { path, cluster, writer: new ChangeWriter(path, { ...from, cluster }) }
-    this.cluster = cluster
-    this.after = from.revision
-    this.#coveredMs = from.timeMs
-    const id = this.#feed.add(this)
-    this.#watches.push(id)
-    this.#flushTimer = setInterval(() => {
-      this.#feed.credit(id)
+    this.#closeFile()
+    const origin = from ?? { cluster: this.cluster ?? '', revision: this.after, timeMs: this.#coveredMs }
+    this.#file = new ChangeWriter(path, origin)
+    this.cluster = origin.cluster
+    this.after = origin.revision
+    this.#coveredMs = origin.timeMs
+    this.#watch = this.#feed.add(this)
+    this.#flushTimer ??= setInterval(() => {
+      this.#feed.credit(this.#watch)
       if (this.#isServed) this.#readClock()
-      if (this.#isServed || this.#pending.length > 0) this.#flush()
+      if (this.#writing === undefined) this.#flush()
     }, FLUSH_MS)
   }
 
   received(part: WatchBatch): void {
-    const { revision, timeMs, changes, merged, reset, more } = part
+    const { revision, changes, reset, more } = part
     // A watch from revision 0 always begins with a reset.
-    const isGap = reset && (this.after > 0 || changes.length > 0)
-    if (isGap || this.cluster !== this.#file?.cluster)
+    const isGap = reset && (this.after > 0 || revision > 0 || changes.length > 0)
+    if (isGap || this.cluster !== this.#file?.origin.cluster)
       return this.end(new Gap('the cluster was replaced, or no longer has all changes since the previous one'))
     this.#isServed = true
     this.#pending.push(part)
     for (const { key, value } of changes) this.#pendingBytes += CHANGE_BYTES + key.length + (value?.length ?? 0)
     if (!more) this.progressed(revision)
-    // Further transactions may follow in the same millisecond.
-    if (!merged && timeMs !== undefined) this.#coveredMs = Math.max(this.#coveredMs, timeMs - 1)
-    if (this.#pendingBytes >= PENDING_BYTES_MAX) this.#flush()
+    this.#coveredMs = Math.max(this.#coveredMs, timeCoveredBy(part))
+    if (this.#pendingBytes >= FLUSH_BYTES && this.#writing === undefined) this.#flush()
+    if (this.#pendingBytes > PENDING_BYTES_MAX) this.end(new Gap('the directory is too slow for the changes'))
   }
 
   progressed(revision: number): void {
@@ -111,47 +122,92 @@ export class ChangeRecorder implements FeedConsumer {
     this.#isServed = false
   }
 
-  /** Whether the recorder has received every change up to this cluster time. */
-  covers(timeMs: number): boolean {
-    return this.#coveredMs >= timeMs
+  /** Saves every change that was committed before this call, or sets `failure`. */
+  async finish(): Promise<void> {
+    const now = await this.#fetchReading()
+    while (this.failure === undefined && !(this.#isServed && this.after >= (now?.revision ?? 0)))
+      await pause(FINISH_POLL_MS)
+    if (this.failure !== undefined || now === undefined) return
+    this.#coveredMs = Math.max(this.#coveredMs, now.timeMs - 1)
+    this.#flush()
+    await this.#writing
+    this.isFinished = this.failure === undefined
   }
 
-  /** Writes the pending changes and disconnects. Idempotent. */
-  end(error: DecreeError = new DecreeError('closed', 'the backup has stopped')): void {
+  /** Disconnects, and waits until the changes received so far are written. */
+  async close(): Promise<void> {
+    this.end(new DecreeError('closed', 'the backup has stopped'))
+    await this.#writing
+  }
+
+  end(error: DecreeError): void {
     if (this.failure !== undefined) return
-    this.failure = error.message.includes('U+0000')
-      ? new DecreeError('version_mismatch', 'the servers are too old for continuous backups; upgrade them')
-      : error
+    // Before 0.3.0, nodes reject the watch's prefix as malformed.
+    this.failure =
+      error.code === 'protocol_error'
+        ? new DecreeError('version_mismatch', 'the servers are too old for continuous backups; upgrade them', {
+            cause: error,
+          })
+        : error
     clearInterval(this.#flushTimer)
     clearTimeout(this.#unservedTimer)
-    if (this.#pending.length > 0) this.#flush()
-    for (const id of this.#watches) this.#feed.remove(id)
+    this.#closeFile()
+    this.#feed.remove(this.#retainingWatch)
     this.#session.close()
-    this.#file?.writer.close()
+  }
+
+  #closeFile(): void {
+    this.#feed.remove(this.#watch)
+    // The file must reach the revision at which the next one begins.
+    if (this.#pending.length > 0 || this.failure === undefined) this.#flush()
+    this.#isServed = false
+    this.#enqueue((file) => file.close())
   }
 
   #readClock(): void {
     const reading = this.#reading
     if (reading === 'requested' || (reading?.revision ?? 0) > this.after) return
-    this.hasCaughtUp ||= reading !== undefined
     this.#coveredMs = Math.max(this.#coveredMs, (reading?.timeMs ?? 0) - 1)
     this.#reading = 'requested'
-    this.#session.execute(programOf('return now();', {}), false, { timeoutMs: Number.POSITIVE_INFINITY }).then(
-      (response) => {
-        this.#reading = { revision: Number(stateOf(response).at), timeMs: Number(asInt(response.value.value)) }
-      },
-      (error: unknown) => this.end(DecreeError.from(error)),
-    )
+    void this.#fetchReading().then((next) => {
+      this.#reading = next
+    })
+  }
+
+  async #fetchReading(): Promise<Coverage | undefined> {
+    try {
+      const response = await this.#session.execute(programOf('return now();', {}), false, {
+        timeoutMs: Number.POSITIVE_INFINITY,
+      })
+      return { revision: Number(stateOf(response).at), timeMs: Number(asInt(response.value.value)) }
+    } catch (error) {
+      this.end(DecreeError.from(error))
+      return undefined
+    }
   }
 
   #flush(): void {
-    const batches = this.#pending
+    if (!this.#isServed && this.#pending.length === 0) return
+    const [batches, coverage] = [this.#pending, { revision: this.after, timeMs: this.#coveredMs }]
     this.#pending = []
     this.#pendingBytes = 0
-    try {
-      this.#file?.writer.append(batches, { revision: this.after, timeMs: this.#coveredMs })
-    } catch (error) {
-      this.end(invalid(`${this.#file?.path} cannot be written: ${systemReason(error)}`))
-    }
+    this.#enqueue(async (file) => {
+      if (this.#hasWriteFailed) return
+      await file.append(batches, coverage)
+      this.savedMs = coverage.timeMs
+    })
+  }
+
+  #enqueue(operation: (file: ChangeWriter) => Promise<void>): void {
+    const file = this.#file
+    if (file === undefined) return
+    const writing = Promise.resolve(this.#writing).then(async () => {
+      await operation(file).catch((error: unknown) => {
+        this.#hasWriteFailed = true
+        this.end(invalid(`${file.path} cannot be written: ${systemReason(error)}`))
+      })
+      if (this.#writing === writing) this.#writing = undefined
+    })
+    this.#writing = writing
   }
 }

@@ -22,8 +22,6 @@ export interface BackupFile {
   readonly trailer: BackupTrailer
   /** Identifies the state if it was selected from a directory of backups. */
   readonly recovered?: { readonly revision: number; readonly time: Date }
-  /** Whether the requested point is in a long period whose transactions were recorded as one. */
-  readonly isMuchEarlier?: boolean
   /** Rereads and revalidates the entries, in key order. Throws the same errors as `openBackup`. */
   read(): AsyncIterable<readonly PatchEntry[]>
   close(): Promise<void>

@@ -1,104 +1,140 @@
 import { hash } from 'node:crypto'
 import { stat } from 'node:fs/promises'
-import { basename, dirname, join } from 'node:path'
+import { basename, dirname } from 'node:path'
 import { compareKeys } from '../../../lang/values.ts'
 import type { PatchEntry } from '../../../proto/gen/decree/v1/record.ts'
 import type { KeyChange } from '../../../proto/gen/decree/v1/store.ts'
 import { unshared } from '../../../proto/wire/encode.ts'
 import { describeArgument, invalid } from '../../arguments.ts'
 import { DecreeError } from '../../errors.ts'
-import { ChangeReader, type Coverage } from './change-file.ts'
-import type { BackupHead } from './format.ts'
-import { type BackupFile, openBackup, readBackupHead } from './reader.ts'
-import { backupName, changeFiles, recordedTimes, type Series } from './series.ts'
+import { type Coverage, furthest } from './change-file.ts'
+import { type Chain, type Directory, readDirectory } from './directory.ts'
+import { describeDirectory, findEnd, followChain, lastChains, type Period, periodText, pointText } from './periods.ts'
+import { type BackupFile, openBackup } from './reader.ts'
+import { parseName } from './series.ts'
 
 /** Selects a state in a directory of backups. */
 export interface RecoveryPoint {
   /** A time or a revision. No later change is included. Default: the latest state in the directory. */
   readonly at?: Date | bigint | number | undefined
+  /**
+   * Called if the transactions around `at` were recorded as one. Return true to use the nearest earlier state. By
+   * default, the call fails.
+   */
+  readonly confirm?: ((warning: string) => boolean | Promise<boolean>) | undefined
 }
 
-const PAGE_ENTRIES = 1_000
-/** The changes after one backup overlap with those after the next, and may be more detailed or reach further. */
-const ATTEMPTS_MAX = 2
-/** If the transactions of a longer period were recorded as one, the operator should know before restoring. */
-const UNRECORDED_MS_MAX = 10_000
+type Point = NonNullable<RecoveryPoint['at']>
 
-/** Opens the backup that is named after `ms` for reading its changes. Throws a `DecreeError` if it is unreadable. */
-export async function openChanges(directory: string, ms: number) {
-  const path = join(directory, backupName(ms))
-  const stored = await readBackupHead(path)
-  // A cluster without decrees has no time yet. Its backup must not stand for the time before it existed.
-  const head = { ...stored, timeMs: stored.timeMs || ms }
-  return { path, head, reader: new ChangeReader(head, changeFiles(directory, ms)) }
+const PAGE_ENTRIES = 1_000
+
+/** How far a state is after a point, in the point's unit. Negative if the state is earlier. */
+export function distanceFrom(point: Point, { revision, timeMs }: Coverage): number {
+  return (point instanceof Date ? timeMs : revision) - Number(point)
 }
 
 /** Opens a backup file, or one of the states in a directory of backups. Throws a `DecreeError` if that is impossible. */
-export async function openBackupAt(path: string, { at }: RecoveryPoint = {}): Promise<BackupFile> {
+export async function openBackupAt(path: string, point: RecoveryPoint = {}): Promise<BackupFile> {
+  const { at } = point
   if (at !== undefined && !(['object', 'bigint', 'number'].includes(typeof at) && Number.isSafeInteger(Number(at))))
     throw invalid(`at is ${describeArgument(at)}; it must be a Date or a revision`)
   // `openBackup` explains why a path cannot be read.
   const found = await stat(path).catch(() => undefined)
-  if (found?.isDirectory()) return recover(path, recordedTimes(path), at)
+  if (found?.isDirectory()) return recover(path, point)
   if (at === undefined) return openBackup(path)
   if (found === undefined) throw invalid(`${path} does not exist`)
-  const times = recordedTimes(dirname(path)).filter((ms) => backupName(ms) === basename(path))
-  if (times.length > 0) return recover(dirname(path), times, at)
+  const name = parseName(basename(path))
+  if (name?.number === 0) return recover(dirname(path), point, ({ namedMs }) => namedMs === name.namedMs)
   throw invalid(`a time or revision needs the directory of a continuous backup, or one of its backups, but not ${path}`)
 }
 
-/** Searches the backups that are named after `times`, newest first. */
-async function recover(directory: string, times: readonly number[], at: RecoveryPoint['at']): Promise<BackupFile> {
-  const limit = at === undefined ? Number.POSITIVE_INFINITY : Number(at)
-  const positionOf = ({ revision, timeMs }: Coverage): number => (at instanceof Date ? timeMs : revision)
-  const problems: string[] = []
-  // The directory may contain the backups of several clusters, whose revisions are unrelated.
-  const best = new Map<string, BackupFile>()
-  const attempts = new Map<string, number>()
-  for (const ms of times) {
+/** Opens a state of the chains that `isAllowed` selects in a directory. Throws a `DecreeError` if that is impossible. */
+export async function recover(
+  path: string,
+  { at, confirm }: RecoveryPoint,
+  isAllowed = (_chain: Chain) => true,
+): Promise<BackupFile> {
+  const wanted = at === undefined ? 'the latest state' : at instanceof Date ? at.toISOString() : `revision ${at}`
+  for (const suspects = new Set<string>(); ; ) {
+    const all = await readDirectory(path, (backup) => suspects.has(backup))
+    const { chain, changes, reached, period } = await selectState(
+      { ...all, chains: all.chains.filter(isAllowed) },
+      at,
+      wanted,
+    )
+    const base = await openBackup(chain.path).catch(DecreeError.from)
+    if (base instanceof DecreeError) {
+      if (suspects.has(chain.path)) throw base
+      // The change files can also lead from an earlier backup to the point.
+      suspects.add(chain.path)
+      continue
+    }
     try {
-      const { path, head, reader } = await openChanges(directory, ms)
-      const [known, attempt = 0] = [best.get(head.cluster), attempts.get(head.cluster)]
-      if (positionOf(head) > limit || attempt === ATTEMPTS_MAX) continue
-      attempts.set(head.cluster, attempt + 1)
-      const { changes, reached, next } = replay(reader, (batch) => positionOf(batch) <= limit)
-      if (reader.problem !== undefined) problems.push(reader.problem)
-      const isCovered = at === undefined ? problems.length === 0 : positionOf(next ?? reader.coverage) >= limit
-      if (!isCovered || reached.revision <= (known?.head.revision ?? -1)) continue
-      const isExact = next?.merged !== true || positionOf(reader.coverage) >= limit
-      const isMuchEarlier = !isExact && next.timeMs - reader.coverage.timeMs > UNRECORDED_MS_MAX
-      best.set(head.cluster, { ...(await withChanges(await openBackup(path), changes, reached)), isMuchEarlier })
-      await known?.close()
-      if (at !== undefined && isExact) attempts.set(head.cluster, ATTEMPTS_MAX)
+      if (period.kind !== 'exact') {
+        const warning = `The transactions from ${periodText(period)} were recorded as one. For ${wanted}, the backup has no closer state than that of ${pointText(reached)}.`
+        if (!(await confirm?.(warning))) throw invalid(warning)
+      }
+      return await withChanges(base, changes, reached)
     } catch (error) {
-      if (!(error instanceof DecreeError)) throw error
-      problems.push(error.message)
+      await base.close()
+      throw error
     }
   }
-  const [found] = best.values()
-  const isAmbiguous = (at === undefined ? attempts : best).size > 1
-  if (found !== undefined && !isAmbiguous) return found
-  for (const { close } of best.values()) await close()
-  const wanted = at === undefined ? 'the latest state' : at instanceof Date ? at.toISOString() : `revision ${at}`
-  const why = isAmbiguous
-    ? `has ${wanted} of several clusters; specify a time, or a backup file and a point`
-    : `does not cover ${wanted}`
-  throw invalid([`${directory} ${why}`, ...problems, ...(await describeRanges(directory))].join('\n'))
 }
 
-/** Collects the latest change to each key, up to the first batch that is not wanted, which is returned as `next`. */
-function replay(reader: ChangeReader, isWanted: (batch: Coverage) => boolean) {
-  const changes = new Map<string, KeyChange>()
-  let reached = reader.coverage
-  for (const batch of reader.batches()) {
-    if (!isWanted(batch)) return { changes, reached, next: batch }
-    for (const change of batch.changes) {
-      change.value &&= unshared(change.value)
-      changes.set(change.key, change)
-    }
-    reached = { revision: batch.revision, timeMs: Math.max(reached.timeMs, batch.timeMs) }
+async function selectState(directory: Directory, at: Point | undefined, wanted: string) {
+  // The revisions of different clusters are unrelated.
+  const clusters = new Set(directory.chains.map(({ origin }) => origin.cluster))
+  const end = at === undefined && clusters.size === 1 ? await findEnd(directory) : undefined
+  const states = end === undefined || end.problem ? [] : [await replayBest([end.chain], end.coverage.revision)]
+  if (at !== undefined) {
+    const earlier = directory.chains.filter(({ origin }) => distanceFrom(at, origin) <= 0)
+    for (const cluster of clusters)
+      states.push(await replayBest(lastChains(earlier.filter(({ origin }) => origin.cluster === cluster)), at))
   }
-  return { changes, reached, next: undefined }
+  const [state, other] = states.filter((each) => each !== undefined)
+  if (state !== undefined && other === undefined) return state
+  const why =
+    other !== undefined || (at === undefined && clusters.size > 1)
+      ? `has ${wanted} of several clusters; specify a time, or a backup file and a point`
+      : `does not cover ${wanted}`
+  const { periods, problems } = await describeDirectory(directory)
+  const ranges = periods.filter(({ kind }) => kind === 'exact').map((period) => `available: ${periodText(period)}`)
+  if (ranges.length === 0) ranges.push('available: nothing; specify the directory that `backup --every` writes to')
+  throw invalid([`${directory.path} ${why}`, ...new Set(problems.concat(end?.problem ?? [])), ...ranges].join('\n'))
+}
+
+/** The state at a point, as the latest change to each key since a backup. */
+interface Replay {
+  readonly chain: Chain
+  readonly changes: ReadonlyMap<string, KeyChange>
+  readonly reached: Coverage
+  /** The period that contains the point. */
+  readonly period: Period
+}
+
+/** Replays the chain that comes closest to the point. Returns undefined if no chain contains the point. */
+async function replayBest(chains: readonly Chain[], at: Point): Promise<Replay | undefined> {
+  let best: Replay | undefined
+  for (const chain of chains) {
+    const changes = new Map<string, KeyChange>()
+    let reached: Coverage = chain.origin
+    const { periods } = await followChain(chain, (batch) => {
+      if (distanceFrom(at, batch) > 0) return false
+      for (const change of batch.changes) {
+        change.value &&= unshared(change.value)
+        changes.set(change.key, change)
+      }
+      reached = furthest(reached, batch)
+      return true
+    })
+    const around = periods.filter(({ from, to }) => distanceFrom(at, from) <= 0 && distanceFrom(at, to) >= 0)
+    const period = around.find(({ kind }) => kind === 'exact') ?? around.at(-1)
+    if (period?.kind === 'exact') return { chain, changes, reached, period }
+    if (period !== undefined && reached.revision > (best?.reached.revision ?? -1))
+      best = { chain, changes, reached, period }
+  }
+  return best
 }
 
 /** Presents a backup and the changes after it as the backup that would have been made at `reached`. */
@@ -138,37 +174,4 @@ async function withChanges(
 
 function* pagesOf(entries: readonly PatchEntry[]): Generator<readonly PatchEntry[]> {
   for (let from = 0; from < entries.length; from += PAGE_ENTRIES) yield entries.slice(from, from + PAGE_ENTRIES)
-}
-
-/** Yields each backup's changes, oldest first, or the reason why the backup is unreadable. */
-export async function* allChanges(directory: string) {
-  for (const ms of recordedTimes(directory).toReversed()) yield await openChanges(directory, ms).catch(DecreeError.from)
-}
-
-async function describeRanges(directory: string): Promise<readonly string[]> {
-  const ranges: { readonly from: BackupHead; to: Coverage }[] = []
-  for await (const found of allChanges(directory)) {
-    if (found instanceof DecreeError) continue
-    const [from, to, last] = [found.head, found.reader.skipToEnd().coverage, ranges.at(-1)]
-    const isJoined =
-      last?.from.cluster === from.cluster && from.revision <= last.to.revision && from.timeMs <= last.to.timeMs
-    if (!isJoined) ranges.push({ from, to })
-    else if (to.timeMs > last.to.timeMs) last.to = to
-  }
-  const textOf = ({ timeMs, revision }: Coverage) => `${new Date(timeMs).toISOString()} (revision ${revision})`
-  if (ranges.length === 0) return ['available: nothing; specify the directory that `backup --every` writes to']
-  return ranges.map(({ from, to }) => `available: ${textOf(from)} to ${textOf(to)}`)
-}
-
-/** Measures how far a continuous backup is behind. Returns undefined if the backups are not continuous. */
-export async function changeLagOf({ directory, latestMs, isContinuous }: Series): Promise<Series['changes']> {
-  const recent = recordedTimes(directory)
-    .filter((ms) => latestMs !== null && ms <= latestMs)
-    .slice(0, 2)
-  const ms = recent.find((each) => changeFiles(directory, each).length > 0) ?? (isContinuous ? recent[0] : undefined)
-  if (ms === undefined) return undefined
-  const found = await openChanges(directory, ms).catch(DecreeError.from)
-  if (found instanceof DecreeError) return { lagMs: Date.now() - ms, problem: found.message }
-  const { coverage, problem } = found.reader.skipToEnd()
-  return { lagMs: Math.max(0, Date.now() - coverage.timeMs), problem }
 }

@@ -1,10 +1,10 @@
-import { readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs'
+import { readdirSync } from 'node:fs'
+import { readdir, rm } from 'node:fs/promises'
 import { join } from 'node:path'
 import { DecreeError } from '../../errors.ts'
 import { systemReason } from '../words.ts'
 
-// Each scheduled backup is stored in a file named after its timestamp. The backup directory also contains a metrics
-// file for the Prometheus node_exporter.
+// Each scheduled backup is stored in a file named after its timestamp.
 
 const DAY_MS = 86_400_000
 /** Tolerated clock skew between machines that share the directory. */
@@ -24,69 +24,20 @@ const NAME = /^decree-(\d{4})(\d\d)(\d\d)T(\d\d)(\d\d)(\d\d)Z\.gz$/
 const CHANGES = /\.changes-(\d+)$/
 /** Matches files left by a process that was killed while writing a backup. */
 const PARTIAL = /^decree-\d{8}T\d{6}Z\.gz\.partial-/
-/** The name of the metrics file. node_exporter collects files that end in `.prom`. */
-const METRICS_FILE = 'decree-backup.prom'
-/** A comment in the metrics file, which lets `doctor` notice that no changes are being recorded. */
-const CONTINUOUS = '# The backup is continuous.\n'
-
-export interface Series {
-  readonly directory: string
-  /**
-   * The time of the latest backup in ms since 1970, or null if there is no backup. Backups dated in the future are
-   * ignored.
-   */
-  readonly latestMs: number | null
-  /** The number of backups that are dated in the future. */
-  readonly future: number
-  /** The interval between backups, or null if no scheduled backup was made. */
-  readonly everyMs: number | null
-  /** Set if the latest backup was made with `--continuous`. */
-  readonly isContinuous?: true
-  /** For a continuous backup, the age of the latest recorded state, and the first problem in its files. */
-  readonly changes?: { readonly lagMs: number; readonly problem: string | undefined } | undefined
-}
 
 /** Returns the file name for a backup taken at time `ms`. A name looks like `decree-20261221T030000Z.gz`. */
 export function backupName(ms: number): string {
   return `decree-${new Date(ms).toISOString().replace(/[-:]|\.\d+/g, '')}.gz`
 }
 
-/**
- * Returns the timestamps of the backups in a directory, newest first. Throws a DecreeError if the directory cannot be
- * read.
- */
-export function backupTimes(directory: string): readonly number[] {
-  return timesIn(filesOf(directory))
-}
-
-/** Like `backupTimes`, but includes backups of which only the change files are left. */
-export function recordedTimes(directory: string): readonly number[] {
-  return [...new Set(timesIn(filesOf(directory).map((name) => name.replace(CHANGES, ''))))]
-}
-
-/** The paths of the files with the changes after a backup, in order. */
-export function changeFiles(directory: string, ms: number): readonly string[] {
-  const backup = backupName(ms)
-  const names = filesOf(directory).filter((name) => name !== backup && name.replace(CHANGES, '') === backup)
-  return names.sort((a, b) => numberOf(a) - numberOf(b)).map((name) => join(directory, name))
-}
-
-export function nextChangeFile(directory: string, ms: number): string {
-  return join(directory, `${backupName(ms)}.changes-${numberOf(changeFiles(directory, ms).at(-1)) + 1}`)
-}
-
-function numberOf(changeFile = ''): number {
-  return Number(CHANGES.exec(changeFile)?.[1] ?? 0)
-}
-
-function timesIn(names: readonly string[]): readonly number[] {
-  const times = names.flatMap((name) => {
-    const [, year, month, day, hour, minute, second] = NAME.exec(name) ?? []
-    const ms = Date.parse(`${year}-${month}-${day}T${hour}:${minute}:${second}Z`)
-    // Skip names with an invalid date, such as month 13. Decree did not create those files.
-    return Number.isNaN(ms) || backupName(ms) !== name ? [] : [ms]
-  })
-  return times.sort((a, b) => b - a)
+/** Parses the name of a change file, or of a backup, whose number is 0. Returns undefined for any other name. */
+export function parseName(name: string): { readonly namedMs: number; readonly number: number } | undefined {
+  const backup = name.replace(CHANGES, '')
+  const [, year, month, day, hour, minute, second] = NAME.exec(backup) ?? []
+  const namedMs = Date.parse(`${year}-${month}-${day}T${hour}:${minute}:${second}Z`)
+  // Skip names with an invalid date, such as month 13. Decree did not create those files.
+  if (Number.isNaN(namedMs) || backupName(namedMs) !== backup) return undefined
+  return { namedMs, number: Number(CHANGES.exec(name)?.[1] ?? 0) }
 }
 
 /**
@@ -97,8 +48,8 @@ export function isInFuture(ms: number, nowMs: number): boolean {
   return ms > nowMs + CLOCK_TOLERANCE_MS
 }
 
-export function removePartial(directory: string): void {
-  for (const name of filesOf(directory)) if (PARTIAL.test(name)) rmSync(join(directory, name), { force: true })
+export async function removePartial(directory: string): Promise<void> {
+  for (const name of await readdir(directory)) if (PARTIAL.test(name)) await rm(join(directory, name), { force: true })
 }
 
 /**
@@ -128,45 +79,6 @@ export function outdatedBackups(
     }
   }
   return times.filter((ms) => !kept.has(ms))
-}
-
-/** Metrics about the latest backup, in Prometheus' text format. */
-export function backupMetricsText(directory: string, latestMs: number, everyMs: number): string {
-  const label = `{directory=${JSON.stringify(directory)}}`
-  return [
-    '# HELP decree_backup_timestamp_seconds When the latest complete backup was made, in seconds since 1970.',
-    '# TYPE decree_backup_timestamp_seconds gauge',
-    `decree_backup_timestamp_seconds${label} ${Math.floor(latestMs / 1_000)}`,
-    '# HELP decree_backup_interval_seconds The time between two backups.',
-    '# TYPE decree_backup_interval_seconds gauge',
-    `decree_backup_interval_seconds${label} ${everyMs / 1_000}`,
-    '',
-  ].join('\n')
-}
-
-/** Writes the metrics file to the directory. Unlike the backups, the metrics file is world-readable. */
-export function writeMetricsFile(directory: string, latestMs: number, everyMs: number, isContinuous = false): void {
-  const path = join(directory, METRICS_FILE)
-  writeFileSync(`${path}.new`, backupMetricsText(directory, latestMs, everyMs) + (isContinuous ? CONTINUOUS : ''), {
-    mode: 0o644,
-  })
-  renameSync(`${path}.new`, path)
-}
-
-/** Summarizes the scheduled backups in a directory. Throws a DecreeError if the directory cannot be read. */
-export function readSeries(directory: string): Series {
-  const times = backupTimes(directory)
-  const past = times.filter((ms) => !isInFuture(ms, Date.now()))
-  const [latestMs = null] = past
-  const status = filesOf(directory).includes(METRICS_FILE) ? readFileSync(join(directory, METRICS_FILE), 'utf8') : ''
-  const seconds = /^decree_backup_interval_seconds.* (\d+)$/m.exec(status)?.[1]
-  return {
-    directory,
-    latestMs,
-    ...(status.includes(CONTINUOUS) && { isContinuous: true }),
-    future: times.length - past.length,
-    everyMs: seconds === undefined ? null : Number(seconds) * 1_000,
-  }
 }
 
 /** Lists the file names in a directory. Throws a DecreeError if the directory cannot be read. */

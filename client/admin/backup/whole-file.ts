@@ -1,6 +1,7 @@
 import { randomBytes } from 'node:crypto'
 import { once } from 'node:events'
-import { closeSync, createWriteStream, fsyncSync, openSync, realpathSync, renameSync, rmSync, statSync } from 'node:fs'
+import { closeSync, createWriteStream, fsyncSync, openSync, realpathSync, statSync } from 'node:fs'
+import { open, rename, rm } from 'node:fs/promises'
 import { platform } from 'node:os'
 import { dirname } from 'node:path'
 import type { Writable } from 'node:stream'
@@ -31,13 +32,13 @@ export async function writeWholeFile<T>(
     const result = await write(to)
     to.end()
     await closed
-    renameSync(partial, place)
-    syncDirectory(dirname(place))
+    await rename(partial, place)
+    await syncDirectoryAsync(dirname(place))
     return result
   } catch (error) {
     to.destroy()
     if (!to.closed) await new Promise<void>((resolve) => to.once('close', () => resolve()))
-    rmSync(partial, { force: true })
+    await rm(partial, { force: true })
     throw error
   } finally {
     release()
@@ -67,4 +68,16 @@ export function syncDirectory(path: string): void {
   } finally {
     closeSync(fd)
   }
+}
+
+/** Like `syncDirectory`, but does not block the process. */
+export async function syncDirectoryAsync(path: string): Promise<void> {
+  if (platform() === 'win32') return
+  const directory = await open(path, 'r')
+  await directory.sync().finally(() => directory.close())
+}
+
+/** Handles the rejection of a file operation. Rethrows the error unless the file does not exist. */
+export function undefinedIfMissing(error: NodeJS.ErrnoException): undefined {
+  if (error.code !== 'ENOENT') throw error
 }

@@ -1,6 +1,5 @@
 import { setTimeout as pause } from 'node:timers/promises'
-import { changeLagOf } from '../backup/recovery.ts'
-import { readSeries } from '../backup/series.ts'
+import { readSeries } from '../backup/freshness.ts'
 import type { ClusterAccess, FetchStatusOptions, ServerStatus } from '../fetch-status.ts'
 import { assessHealth } from '../health.ts'
 import { fetchStatusAwaitingLeader } from '../leader-client.ts'
@@ -42,8 +41,7 @@ export async function examine(
   access: ClusterAccess,
   { backups: directory, ...options }: FetchStatusOptions & { readonly backups?: string | undefined } = {},
 ): Promise<Examination> {
-  const series = directory === undefined ? undefined : readSeries(directory)
-  const backups = series && { ...series, changes: await changeLagOf(series) }
+  const backups = directory === undefined ? undefined : await readSeries(directory)
   const lag = backups?.changes && { backupLagMs: backups.changes.lagMs }
   const before = await fetchStatusAwaitingLeader(access, options)
   if (findingsOf({ servers: before, before, backups }).length === 0) return { ...examinationOf(before, []), ...lag }

@@ -1,5 +1,5 @@
 import type { MemberStatus, StatusResponse } from '../../../proto/gen/decree/v1/store.ts'
-import type { Series } from '../backup/series.ts'
+import type { Series } from '../backup/freshness.ts'
 import type { ServerStatus } from '../fetch-status.ts'
 import { authoritativeStatus } from '../health.ts'
 import { isReached } from '../presence.ts'

@@ -62,7 +62,7 @@ export async function* comparePrefix(
  * Returns a function that estimates the current cluster time in ms. Expiry checks need this estimate, because keys
  * expire according to cluster time and the local clock may be wrong.
  */
-async function createClusterClock(request: Request): Promise<() => number> {
+export async function createClusterClock(request: Request): Promise<() => number> {
   const { value } = await request(programOf('return now();', {}))
   const beganMs = performance.now()
   const nowMs = asInt(value.value)

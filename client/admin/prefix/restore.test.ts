@@ -48,6 +48,12 @@ async function client(...args: readonly string[]): Promise<string> {
   return stdout
 }
 
+async function incomplete(...args: readonly string[]): Promise<string> {
+  const { status, stdout } = await runClient([...args, '--directory', directory])
+  expect(status).toBe(5)
+  return stdout
+}
+
 const ENTRIES = `
   found = [];
   for key, value in scan $prefix { if key != "u/short" { found = append(found, [key, value, expires key]); } }
@@ -107,7 +113,7 @@ test('owned keys are restored with their owners, unless the owner is missing', a
   const counts = { saved: 4, missing: 3, owned: 1 }
   expect(JSON.parse(await client('restore', file, 's/', '--check', '--json'))).toMatchObject({ ...counts, written: 0 })
   expect(await owners('s/')).toEqual({})
-  expect(await client('restore', file, 's/')).toMatch(
+  expect(await incomplete('restore', file, 's/')).toMatch(
     /^3 entries of "s\/" restored [^;]*; 1 owned key cannot be restored/,
   )
   expect(await owners('s/')).toEqual({ 's/a': 's/z', 's/b': 'kept', 's/z': null })
@@ -121,8 +127,8 @@ test('an exact restore corrects owners, and keeps an added key that still owns o
       put "p/0" 1; put "p/b" 1 ttl "p/0"; put "p/c" 1 ttl "p/0"; put "p/d" 1 ttl "p/0";
       put "p/new" 1; put "q" 1 ttl "p/new";`),
   )
-  expect(JSON.parse(await client('restore', file, 'p/', '--exact', '--json'))).toMatchObject({
-    ...{ different: 2, added: 3, written: 4, kept: 1 },
+  expect(JSON.parse(await incomplete('restore', file, 'p/', '--exact', '--json'))).toMatchObject({
+    ...{ different: 2, added: 3, written: 4, kept: 1, concurrent: 0, status: 'incomplete' },
   })
   expect(await owners('p/')).toEqual({ 'p/a': null, 'p/b': 'p/a', 'p/c': null, 'p/new': null })
   expect(await owners('q')).toEqual({ q: 'p/new' })
@@ -156,7 +162,7 @@ test('reports that the backup has no entries under the prefix', async () => {
   expect(JSON.parse(await client('restore', file, 'users/', '--check', '--json'))).toMatchObject({ saved: 0 })
 })
 
-test('never overwrites concurrent writes', async () => {
+test('reports concurrent writes, and does not overwrite them', async () => {
   await change((db) => db.run('delete "u/0001"; delete "u/0002"; put "u/0003" "changed"; put "u/new" 1;'))
   const data = await openLocalData(directory)
   const session = await data.connect()
@@ -164,7 +170,7 @@ test('never overwrites concurrent writes', async () => {
   const request = createThrottledRequest(session)
   const meddling: Request = async (program) => {
     if ('text' in program && program.text.includes('put key')) {
-      const text = 'put "u/0001" "theirs"; put "u/0003" "theirs"; put "u/new" "theirs";'
+      const text = 'put "u/0001" "theirs"; put "u/0003" "theirs"; put "u/new" "theirs"; delete "u/0000";'
       await request({ text, parameters: [] })
     }
     return request(program)
@@ -181,6 +187,7 @@ test('never overwrites concurrent writes', async () => {
     owned: 0,
     written: 1,
     kept: 0,
+    concurrent: 4,
   })
   const values = new Map((await entries('u/')).map(([key, value]) => [key, value]))
   expect(['u/0001', 'u/0002', 'u/0003', 'u/new'].map((key) => values.get(key))).toEqual([

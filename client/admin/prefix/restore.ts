@@ -1,11 +1,12 @@
 import { quoted } from '../../../lang/tools/visible.ts'
 import { invalid, rejectDryRun } from '../../arguments.ts'
+import { programOf, type Request, stateOf } from '../../program/requests.ts'
 import { supportsOwners } from '../../released/scan.ts'
 import { liveEntriesOf } from '../backup/entries.ts'
 import type { BackupFile } from '../backup/reader.ts'
 import { openBackupAt, type RecoveryPoint } from '../backup/recovery.ts'
 import { entriesText } from '../words.ts'
-import { comparePrefix } from './differences.ts'
+import { type ComparedKey, comparePrefix, createClusterClock } from './differences.ts'
 import type { BulkRunner } from './programs.ts'
 import { createWriteBatcher, deleteUnlessOwner, type Write, writeOwned, writeUnowned } from './writes.ts'
 
@@ -38,6 +39,11 @@ export interface PrefixRestore extends PrefixDifferences {
    * keys. It is not replaced if the backup assigns it an owner that does not exist.
    */
   readonly kept: number
+  /**
+   * The number of entries that other clients wrote during an `exact` restore. Unless it is 0, the prefix may be in a
+   * state that never existed.
+   */
+  readonly concurrent: number
 }
 
 /** Options for restoring a prefix. By default, only the entries that are missing from the cluster are restored. */
@@ -101,12 +107,11 @@ async function confirmSuspiciousBackup(
   const isEmpty = (await entries.next()).done === true
   await entries.return()
   const isForeign = programs.cluster !== undefined && programs.cluster !== backup.head.cluster
-  if (!isEmpty && !((isForeign || backup.isMuchEarlier) && confirm !== undefined)) return
+  if (!isEmpty && !(isForeign && confirm !== undefined)) return
   const { different, added } = await restorePrefix(programs, backup, prefix, { check: true })
   if (different + added === 0) return
   const warnings = [
     ...(isForeign ? ['is from a different cluster'] : []),
-    ...(backup.isMuchEarlier ? [`has no closer state than that of ${backup.recovered?.time.toISOString()}`] : []),
     ...(isEmpty ? ['contains no entries with this prefix'] : []),
   ]
   const effect = `This deletes ${entriesText(added)} of ${quoted(prefix)}${different > 0 ? ` and replaces ${entriesText(different)}` : ''}`
@@ -134,6 +139,9 @@ export async function restorePrefix(
   const { request } = programs
   const hasOwners = await supportsOwners(request)
   const found = { saved: 0, missing: 0, different: 0, added: 0, owned: 0, written: 0, kept: 0 }
+  const mustMatch = exact && !check
+  const began = mustMatch ? stateOf(await request(programOf('', {}))).at : undefined
+  const [concurrent, blockedKeys] = [new Set<string>(), new Set<string>()]
   let compared = 0
   const compare = async function* () {
     for await (const key of comparePrefix(programs, backup, prefix)) {
@@ -156,6 +164,7 @@ export async function restorePrefix(
     const { written, blocked } = hasOwners ? await writeOwned(request, writes, check) : { written: 0, blocked: writes }
     found.written += written
     for (const { revision } of blocked) found[revision === 0n ? 'owned' : 'kept'] += 1
+    for (const { key } of blocked) blockedKeys.add(key)
   })
 
   // The first pass restores the entries that have no owner in the backup. Owned entries wait for the second pass,
@@ -164,6 +173,7 @@ export async function restorePrefix(
   const expired = new Set<string>()
   for await (const { difference, inBackup, write } of compare()) {
     if (inBackup !== 'absent') found.saved += 1
+    if (began !== undefined && write.revision > began) concurrent.add(write.key)
     if (inBackup === 'expired' && check) expired.add(write.key)
     if (difference === null) continue
     if (write.owner !== '') {
@@ -188,5 +198,34 @@ export async function restorePrefix(
   // Retry the deletions that were blocked because the key still owned other keys. The owned keys may be gone by now.
   for (const write of undeleted.splice(0)) await deletions.add(write)
   await deletions.flush()
-  return { ...found, missing: found.missing - found.owned, kept: found.kept + undeleted.length }
+
+  for (const { key } of undeleted) blockedKeys.add(key)
+  for (const key of mustMatch ? await findChangedKeys(request, compare(), blockedKeys) : []) concurrent.add(key)
+  return {
+    ...found,
+    missing: found.missing - found.owned,
+    kept: found.kept + undeleted.length,
+    concurrent: concurrent.size,
+  }
+}
+
+/** Returns the keys that differ from the backup after an exact restore, except those that were blocked or have expired. */
+async function findChangedKeys(
+  request: Request,
+  keys: AsyncIterable<ComparedKey>,
+  blocked: ReadonlySet<string>,
+): Promise<readonly string[]> {
+  const expiryByKey = new Map<string, number>()
+  // An owned key expires with its owner.
+  const owned = createWriteBatcher(async (writes) => {
+    for (const { key } of (await writeOwned(request, writes, true)).blocked) expiryByKey.delete(key)
+  })
+  for await (const { difference, write } of keys) {
+    if (difference === null || blocked.has(write.key)) continue
+    expiryByKey.set(write.key, difference === 'missing' ? write.expiresMs : 0)
+    if (difference === 'missing' && write.owner !== '') await owned.add(write)
+  }
+  await owned.flush()
+  const nowMs = (await createClusterClock(request))()
+  return [...expiryByKey].filter(([, expiresMs]) => expiresMs === 0 || expiresMs > nowMs).map(([key]) => key)
 }

@@ -1,8 +1,7 @@
 import { quoted } from '../../../lang/tools/visible.ts'
 import { backUp, restoreFile, saveBackup } from '../../admin/backup/backup.ts'
-import { openBackupAt } from '../../admin/backup/recovery.ts'
-import { backUpRegularly } from '../../admin/backup/regular.ts'
 import { undoRestore } from '../../admin/backup/restore.ts'
+import { BackupWriter, type WriterOptions } from '../../admin/backup/writer.ts'
 import type { ClusterAccess } from '../../admin/fetch-status.ts'
 import { parseValidity } from '../../admin/tokens.ts'
 import { entriesText } from '../../admin/words.ts'
@@ -10,7 +9,13 @@ import { invalid } from '../../arguments.ts'
 import { DecreeError } from '../../errors.ts'
 import { errorJson } from '../../json/response.ts'
 import { readCredentials } from '../access.ts'
-import { type CommandResult, entryProgressReporter, type Progress, runAndReport } from '../command-result.ts'
+import {
+  type CommandResult,
+  entryProgressReporter,
+  INCOMPLETE_STATUS,
+  type Progress,
+  runAndReport,
+} from '../command-result.ts'
 import { openCluster, openDirectory } from '../copy/place.ts'
 import {
   clusterOf,
@@ -21,10 +26,11 @@ import {
   type Streams,
   timeoutOf,
 } from '../shared-options.ts'
-import { removeOnSignal } from '../signals.ts'
+import { finishOnSignal, removeOnSignal } from '../signals.ts'
 import { parseCount, UsageError } from '../usage.ts'
+import { addBackupListings } from './backup-listings.ts'
 import { type RestoreCommandOptions, restorePrefix } from './prefix.ts'
-import { AT_OPTION, addChangesCommand } from './recovery.ts'
+import { AT_OPTION, pointOf } from './recovery.ts'
 import { withStoredData } from './stored-data.ts'
 
 interface BackupCommandOptions extends SharedOptions {
@@ -40,8 +46,6 @@ interface BackupCommandOptions extends SharedOptions {
 const KEEP_DEFAULT = 48
 const KEEP_MAX = 100_000
 const INTERVAL_MS_MAX = 7 * 86_400_000
-/** The exit status if a backup was written, but is or may be incomplete. */
-const INCOMPLETE_STATUS = 5
 
 export function addBackupCommands(define: Define, streams: Streams): void {
   define<BackupCommandOptions>(
@@ -54,13 +58,7 @@ export function addBackupCommands(define: Define, streams: Streams): void {
       validateLocation(given)
       // If the backup is written to standard output, print the summary to standard error instead.
       const output = file === '-' ? streams.stderr : streams.stdout
-      let isIncomplete = false
-      const status = await runAndReport(given, { ...streams, stdout: output }, async (progress) => {
-        const result = await backup(given, file, streams, progress)
-        isIncomplete = 'damage' in result.fields
-        return result
-      })
-      return isIncomplete ? INCOMPLETE_STATUS : status
+      return runAndGrade(given, { ...streams, stdout: output }, (progress) => backup(given, file, streams, progress))
     },
   )
     .argument('<file>', 'the output file (- for standard output), or a directory with --every')
@@ -86,11 +84,11 @@ export function addBackupCommands(define: Define, streams: Streams): void {
       const given = before === undefined ? options : { ...options, at: before - 1 }
       if (given.undo && given.at !== undefined) throw new UsageError('--undo takes neither --at nor --before.')
       validateLocation(given)
-      return runAndReport(given, streams, async (progress) => {
+      return runAndGrade(given, streams, async (progress) => {
         if (prefix !== undefined && given.undo) throw new UsageError('--undo takes neither a file nor a prefix.')
         if (file !== undefined && prefix !== undefined) return restorePrefix(given, file, prefix, progress, streams)
         if (given.check || given.exact) throw new UsageError('--check and --exact need a file and a prefix.')
-        return restore(given, file, progress)
+        return restore(given, file, progress, streams)
       })
     },
   )
@@ -102,10 +100,21 @@ export function addBackupCommands(define: Define, streams: Streams): void {
     )
     .option('--check', 'with PREFIX: only count the entries that are missing, changed or new')
     .option('--exact', 'with PREFIX: also overwrite changed entries and delete new ones')
-    .option('--yes', 'with --exact: do not ask, even if the backup is from a different cluster or lacks the prefix')
+    .option('--yes', 'do not ask, even if the state is approximate, is from a different cluster or lacks the prefix')
     .option('--undo', 'delete what an unfinished restore has written')
     .option('--directory <path>', 'restore into an openLocal data directory instead of a cluster')
-  addChangesCommand(define, streams)
+  addBackupListings(define, streams)
+}
+
+/** Like `runAndReport`, but returns a separate exit status for an incomplete result. */
+async function runAndGrade(...[given, streams, act]: Parameters<typeof runAndReport>): Promise<number> {
+  let isIncomplete = false
+  const status = await runAndReport(given, streams, async (progress) => {
+    const result = await act(progress)
+    isIncomplete = 'status' in result.fields && result.fields.status === 'incomplete'
+    return result
+  })
+  return isIncomplete ? INCOMPLETE_STATUS : status
 }
 
 function validateLocation({ directory, serverIp }: BackupCommandOptions): void {
@@ -165,7 +174,7 @@ async function runScheduledBackups(
   given: BackupCommandOptions,
   directory: string,
   { stdout, stderr }: Streams,
-): Promise<1> {
+): Promise<number> {
   rejectOptions('backup', given, ['timeout'])
   if (given.directory !== undefined || given.survivors) {
     throw new UsageError('--every cannot be used with --directory or --survivors.')
@@ -177,30 +186,28 @@ async function runScheduledBackups(
   if (everyMs > INTERVAL_MS_MAX) {
     throw new UsageError(`--every takes a time such as 30m, 1h or 1d, up to 7d, not ${JSON.stringify(every)}.`)
   }
-  const options = {
-    everyMs,
-    continuous: given.continuous,
-    keep: parseCount(given.keep ?? String(KEEP_DEFAULT), '--keep', KEEP_MAX),
-    guard: removeOnSignal,
-  }
-  const fail = (error: DecreeError) =>
-    json ? stdout.write(`${errorJson(error)}\n`) : stderr.write(`error: ${error.message}; trying again\n`)
-  try {
-    for await (const made of backUpRegularly(() => accessOf(given), directory, options)) {
-      if (made instanceof DecreeError) fail(made)
-      else if (json) stdout.write(`${JSON.stringify({ status: 'done', ...made })}\n`)
-      else {
-        const { file, entries, time, deleted, warning } = made
-        const old = deleted === 0 ? '' : `; ${deleted} old backup${deleted === 1 ? '' : 's'} deleted`
-        stdout.write(`${file} has ${entriesText(entries)} as of ${time.toISOString()}${old}\n`)
-        if (warning !== undefined) stderr.write(`warning: ${warning}\n`)
-      }
+  const keep = parseCount(given.keep ?? String(KEEP_DEFAULT), '--keep', KEEP_MAX)
+  const report: WriterOptions['report'] = (made) => {
+    if (json)
+      stdout.write(`${made instanceof DecreeError ? errorJson(made) : JSON.stringify({ status: 'done', ...made })}\n`)
+    else if (made instanceof DecreeError) stderr.write(`error: ${made.message}; trying again\n`)
+    else {
+      const { file, entries, time, deleted, warning } = made
+      const old = deleted === 0 ? '' : `; ${deleted} old backup${deleted === 1 ? '' : 's'} deleted`
+      stdout.write(`${file} has ${entriesText(entries)} as of ${time.toISOString()}${old}\n`)
+      if (warning !== undefined) stderr.write(`warning: ${warning}\n`)
     }
-  } catch (error) {
-    if (!(error instanceof DecreeError)) throw error
-    stderr.write(`error: ${error.message}\n`)
   }
-  return 1
+  // Reject an invalid address now, because the writer retries every failure.
+  clusterOf(given)
+  const writer = new BackupWriter(() => accessOf(given), directory, {
+    everyMs,
+    keep,
+    continuous: given.continuous,
+    report,
+  })
+  await finishOnSignal((stop) => writer.run(stop))
+  return 0
 }
 
 /**
@@ -220,6 +227,7 @@ async function restore(
   given: RestoreCommandOptions,
   file: string | undefined,
   progress: Progress,
+  streams: Streams,
 ): Promise<CommandResult> {
   if ((file === undefined) === (given.undo !== true)) throw new UsageError('restore takes a file, or --undo.')
   const patienceMs = explicitTimeoutOf(given)
@@ -233,9 +241,11 @@ async function restore(
     }
     const onProgress = entryProgressReporter(progress, 'restored')
     const [aheadMs, isPostgres] = [await target.timeAheadMs?.(), await target.isPostgres?.()]
-    const fields = await restoreFile(await openBackupAt(file, given), target.write, onProgress, aheadMs, isPostgres)
+    const point = pointOf(given, 'restore it', streams, progress)
+    const fields = await restoreFile(file, point, target.write, onProgress, aheadMs, isPostgres)
     const state = fields.time === undefined ? '' : ` as of ${fields.time.toISOString()}, revision ${fields.revision}`
-    return { text: `${entriesText(fields.entries)} restored from ${file}${state}`, fields }
+    const warning = fields.warning === undefined ? '' : `\nwarning: ${fields.warning}`
+    return { text: `${entriesText(fields.entries)} restored from ${file}${state}${warning}`, fields }
   }
   return act().finally(target.close)
 }

@@ -16,6 +16,7 @@ import {
 import { clusterOf, type Define, explicitTimeoutOf, type SharedOptions, type Streams } from '../shared-options.ts'
 import { checkArgument } from '../text-input.ts'
 import { UsageError } from '../usage.ts'
+import { pointOf } from './recovery.ts'
 import { withStoredData } from './stored-data.ts'
 
 export interface RestoreCommandOptions extends SharedOptions, RecoveryPoint {
@@ -35,18 +36,15 @@ export async function restorePrefix(
   progress: Progress,
   streams: Streams,
 ): Promise<CommandResult> {
-  const { directory, check = false, exact = false, at } = given
+  const { directory, check = false, exact = false } = given
   if (check && exact) throw new UsageError('--check and --exact cannot be used together.')
   const prefix = checkArgument(text, 'the prefix')
   const timeoutMs = explicitTimeoutOf(given)
   progress.show(`checking ${file}`)
   const onProgress = (compared: number) => progress.show(`${entriesText(compared)} compared`)
-  const ask = (warning: string) => {
-    progress.clear()
-    return given.yes ?? confirm(warning, 'restore it', given.json ?? false, streams)
-  }
+  const point = pointOf(given, 'restore it', streams, progress)
   let revisionBefore: number | undefined
-  const found = await restorePrefixFrom(file, prefix, { check, exact, at, onProgress, confirm: ask }, async (act) =>
+  const found = await restorePrefixFrom(file, prefix, { check, exact, onProgress, ...point }, async (act) =>
     directory === undefined
       ? withBulkRunner(clusterOf(given), timeoutMs, async (runner) => {
           if (exact) revisionBefore = await readRevision(runner.request)
@@ -60,7 +58,9 @@ export async function restorePrefix(
           )
         }),
   )
-  const result = { text: describePrefixRestore(found, prefix, { check, exact }), fields: found }
+  const isIncomplete = !check && found.concurrent + found.kept + found.owned > 0
+  const fields = { ...(isIncomplete && { status: 'incomplete' }), ...found }
+  const result = { text: describePrefixRestore(found, prefix, { check, exact }), fields }
   return withRevisionBefore(result, found.written > 0 ? revisionBefore : undefined)
 }
 
@@ -123,12 +123,12 @@ function ownedText({
 }
 
 function describePrefixRestore(
-  { saved, missing, different, added, owned, written, kept, time, revision }: PrefixRestored,
+  { saved, missing, different, added, owned, written, kept, concurrent, time, revision }: PrefixRestored,
   prefix: string,
   { check, exact }: PrefixMode,
 ): string {
   const [name, since] = [quoted(prefix), time.toISOString() + (revision === undefined ? '' : `, revision ${revision}`)]
-  if (saved === 0 && written + kept === 0) {
+  if (saved === 0 && written + kept + concurrent === 0) {
     const present = `the cluster contains ${entriesText(added)} with this prefix`
     return `nothing to restore: the backup of ${since} contains no entries of ${name}, and ${present}; check the prefix and the file`
   }
@@ -141,7 +141,7 @@ function describePrefixRestore(
     const compared = `${name}, compared with the backup of ${since}: ${entriesText(missing)} missing, ${others}`
     return [compared, ...ownerless].join('; ')
   }
-  const left = missing + (exact ? different + added : 0) - written - kept
+  const left = exact ? 0 : missing - written
   const parts = [
     `${entriesText(written)} of ${name} ${exact ? 'restored, replaced or deleted' : 'restored'} as of ${since}`,
     ...(left > 0 ? [`${entriesText(left)} written concurrently by other clients and left unchanged`] : []),
@@ -149,5 +149,7 @@ function describePrefixRestore(
     ...(exact || different + added === 0 ? [] : [`${others}, and left as they are; --exact replaces and deletes them`]),
     ...ownerless,
   ]
-  return parts.join('; ')
+  if (concurrent === 0) return parts.join('; ')
+  const risk = `other clients wrote ${entriesText(concurrent)} during the restore, so the result may be a state that never existed`
+  return `${parts.join('; ')}\nwarning: ${risk}; stop those clients, and repeat the command`
 }

@@ -8,7 +8,7 @@ import { createRequester, programOf, type Request, readKey, type StoredValue, st
 import { requireTtlSupport } from '../../program/ttl.ts'
 import { encodeValue } from '../../value.ts'
 import { asBytes, asString, NULL_VALUE } from '../../wire/parts.ts'
-import { AT_OPTION, withBackup } from '../admin/recovery.ts'
+import { AT_OPTION, withBackup, YES_OPTION } from '../admin/recovery.ts'
 import { createConnector } from '../connect-with-progress.ts'
 import { reportCommandFailure } from '../output.ts'
 import { displayOf, prettyJson } from '../pretty.ts'
@@ -47,6 +47,7 @@ export function addEntryCommands(define: Define, streams: Streams): void {
     .option(...QUOTED)
     .option(...FROM)
     .option(...AT_OPTION)
+    .option(...YES_OPTION)
 
   define<PutOptions>(
     'put <key> [value]',
@@ -78,6 +79,7 @@ export function addEntryCommands(define: Define, streams: Streams): void {
     .option('--reverse', 'list the last keys first')
     .option(...FROM)
     .option(...AT_OPTION)
+    .option(...YES_OPTION)
     .option(...QUOTED)
 }
 

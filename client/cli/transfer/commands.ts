@@ -1,6 +1,6 @@
 import { Option } from 'commander'
 import type { RecoveryPoint } from '../../admin/backup/recovery.ts'
-import { AT_OPTION } from '../admin/recovery.ts'
+import { AT_OPTION, YES_OPTION } from '../admin/recovery.ts'
 import { createConnector } from '../connect-with-progress.ts'
 import { type Define, explicitTimeoutOf, rejectOptions, type Streams, timeoutOf } from '../shared-options.ts'
 import { checkArgument } from '../text-input.ts'
@@ -70,6 +70,7 @@ export function addTransferCommands(define: Define, streams: Streams): void {
     .addOption(new Option('--format <name>', 'output format').choices(EXPORT_FORMATS).default('jsonl'))
     .option('--from <file>', 'read this backup or directory of backups, instead of a cluster')
     .option(...AT_OPTION)
+    .option(...YES_OPTION)
     .option('--columns <names>', 'CSV and TSV: fields to export as separate columns, separated by commas', names)
     .option('--plain', 'CSV and TSV: do not quote text that spreadsheets would run as formulas')
 }

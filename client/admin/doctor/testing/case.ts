@@ -1,5 +1,5 @@
 import type { HeldStatus } from '../../../../proto/gen/decree/v1/store.ts'
-import type { Series } from '../../backup/series.ts'
+import type { Series } from '../../backup/freshness.ts'
 import type { ServerStatus } from '../../fetch-status.ts'
 import type { FindingCode } from '../finding.ts'
 import { DEFAULT_STORAGE_STATUS, idOf } from './statuses.ts'

@@ -1,9 +1,11 @@
+import { rm } from 'node:fs/promises'
 import { join } from 'node:path'
 import { DecreeError } from '../../errors.ts'
 import { entriesText } from '../words.ts'
 import type { Backup } from './backup.ts'
+import { type Directory, readDirectory } from './directory.ts'
 import { openBackup } from './reader.ts'
-import { backupName } from './series.ts'
+import { backupName, isInFuture, outdatedBackups } from './series.ts'
 
 type Summary = Pick<Backup, 'cluster' | 'entries'>
 
@@ -16,30 +18,76 @@ function describeLoss(earlier: Summary, later: Summary): string | undefined {
   return 2 * later.entries < earlier.entries ? 'has fewer than half as many entries' : undefined
 }
 
+/** Lists the backups that `--keep` applies to, newest state first. */
+function countedBackups({ chains }: Directory): readonly number[] {
+  return chains
+    .map(({ namedMs }) => namedMs)
+    .filter((ms) => !isInFuture(ms, Date.now()))
+    .reverse()
+}
+
 /**
- * Compares scheduled backups to detect data loss, so that the last backup taken before the loss is not deleted. Backups
- * are identified by their timestamps.
+ * Deletes outdated backups, except the last one before a suspected data loss. Backups are identified by the times in
+ * their names.
  */
-export class LossDetector {
+export class Retention {
   readonly #directory: string
+  readonly #keep: number
   /**
    * Backup summaries by timestamp. They are cached because counting a backup's entries requires reading the whole file.
    */
   readonly #summaries = new Map<number, Summary>()
 
-  constructor(directory: string) {
+  constructor(directory: string, keep: number) {
     this.#directory = directory
+    this.#keep = keep
   }
 
   /** Records a new backup. Returns a warning if the cluster seems to have lost data since the previous backup. */
-  async add(ms: number, made: Summary, previousMs: number | undefined): Promise<string | undefined> {
+  async add(ms: number, made: Summary): Promise<string | undefined> {
     this.#summaries.set(ms, made)
+    const previousMs = countedBackups(await readDirectory(this.#directory)).find((each) => each !== ms)
     if (previousMs === undefined) return undefined
     const previous = await this.#summaryOf(previousMs)
     const loss = previous && describeLoss(previous, made)
     if (previous === undefined || loss === undefined) return undefined
     const name = `${backupName(previousMs)} (${entriesText(previous.entries)})`
     return `data may have been lost: compared with ${name}, the new backup ${loss}; the earlier backup is kept`
+  }
+
+  /** Deletes the outdated backups with their changes, and returns their number. `madeMs` names a backup just taken. */
+  async prune(madeMs?: number): Promise<number> {
+    const directory = await readDirectory(this.#directory)
+    const { chains, files } = directory
+    const [times, newest] = [countedBackups(directory), chains.at(-1)]
+    const recent = new Set(times.slice(0, this.#keep))
+    // Without a new backup, the recording continues after the existing change files, whatever their names.
+    if (madeMs === undefined) for (const { namedMs } of newest?.changes ?? []) recent.add(namedMs)
+    const byAge = outdatedBackups(
+      times.toSorted((a, b) => b - a),
+      this.#keep,
+      madeMs ?? Date.now(),
+      newest?.origin.timeMs,
+    )
+    const old = new Set(
+      await this.#safeToDelete(
+        times,
+        byAge.filter((ms) => !recent.has(ms)),
+      ),
+    )
+    // A failed backup leaves a change file with its name, which is needed for as long as the backup before it.
+    const named = new Set(files.filter(({ number }) => number === 0).map(({ namedMs }) => namedMs))
+    const orphansOf = (isOld: boolean) =>
+      chains
+        .filter(({ namedMs }) => old.has(namedMs) === isOld)
+        .flatMap(({ changes }) => changes.filter(({ namedMs }) => !named.has(namedMs)))
+    const needed = new Set(orphansOf(false))
+    const unneeded = [
+      ...files.filter(({ namedMs }) => old.has(namedMs)),
+      ...orphansOf(true).filter((file) => !needed.has(file)),
+    ]
+    for (const { path } of unneeded.reverse()) await rm(path, { force: true })
+    return old.size
   }
 
   /**
@@ -50,7 +98,7 @@ export class LossDetector {
    * backup as evidence of the loss. Suppose that successive backups have 1,000, 10 and 900 entries. Without the second
    * backup, a later check would see no sharp drop and would delete the first.
    */
-  async safeToDelete(times: readonly number[], outdated: readonly number[]): Promise<readonly number[]> {
+  async #safeToDelete(times: readonly number[], outdated: readonly number[]): Promise<readonly number[]> {
     const due = new Set(outdated)
     const remaining: number[] = []
     const found: number[] = []

@@ -1,0 +1,301 @@
+import { once } from 'node:events'
+import { rm, stat } from 'node:fs/promises'
+import { join } from 'node:path'
+import { setTimeout as pause } from 'node:timers/promises'
+import { invalid } from '../../arguments.ts'
+import { DecreeError } from '../../errors.ts'
+import type { ClusterAccess } from '../fetch-status.ts'
+import { systemReason } from '../words.ts'
+import { type Backup, backUp } from './backup.ts'
+import type { Origin } from './change-file.ts'
+import { ChangeRecorder, Gap } from './change-recorder.ts'
+import { listFiles, readDirectory } from './directory.ts'
+import { latestBackupMs, writeMetricsFile } from './freshness.ts'
+import { DirectoryInUse, Lease, RENEWAL_MS } from './lease.ts'
+import { findEnd } from './periods.ts'
+import { openBackup } from './reader.ts'
+import { Retention } from './retention.ts'
+import { backupName, removePartial } from './series.ts'
+import { undefinedIfMissing } from './whole-file.ts'
+
+const STEP_MS = 200
+const METRICS_MS = 5_000
+const RESUME_DELAY_MS = 2_000
+/** Limits the backups after failures and gaps, so that they do not make `--keep` delete the older ones. */
+const RETRY_DELAY_MS = 60_000
+/** An older gap before a backup stays open, because everything since would probably be recorded as one batch. */
+const GAP_AGE_MS_MAX = 600_000
+/** The time for recording the last changes, and then for cleaning up. Docker kills a process after 10 s. */
+const FINISH_MS_MAX = 7_000
+const CLEANUP_MS_MAX = 2_000
+
+export interface WriterOptions {
+  /** The time between two backups, in ms. */
+  readonly everyMs: number
+  /** The number of recent backups to keep, in addition to the daily and weekly ones (see `outdatedBackups`). */
+  readonly keep: number
+  /** Whether to record the changes between the backups. Default false. */
+  readonly continuous?: boolean | undefined
+  /** Receives each backup, and each failure that the writer retries. A recurring failure is reported only once. */
+  readonly report: (event: ScheduledBackup | DecreeError) => void
+}
+
+export interface ScheduledBackup extends Backup {
+  readonly file: string
+  /** The number of old backups that were deleted since the previous report. */
+  readonly deleted: number
+  /** Set if the cluster seems to have lost data since the previous backup. */
+  readonly warning: string | undefined
+}
+
+/** The state of the recording. Full backups run in the background in every state. */
+type State =
+  /** The backups are not continuous. */
+  | { readonly name: 'off' }
+  /** At `atMs`, the writer tries to continue where the directory ends. */
+  | { readonly name: 'resuming'; readonly atMs: number }
+  /** The directory cannot be continued. */
+  | { readonly name: 'awaitingBackup' }
+  /** `namedMs` names the open file. `sizes` lists the files that the latest state needs; -1 means not yet created. */
+  | { readonly name: 'recording'; readonly namedMs: number; readonly sizes: Map<string, number> }
+
+/** Owns a backup directory: takes scheduled backups, records the changes between them, and deletes old files. */
+export class BackupWriter {
+  readonly #access: () => Promise<ClusterAccess>
+  readonly #directory: string
+  readonly #options: WriterOptions
+  readonly #retention: Retention
+  readonly #halt = new AbortController()
+  readonly #lastErrors = new Map<string, string>()
+  #state: State
+  #recorder: ChangeRecorder | undefined
+  /** The full backup or the deletion that is running in the background. */
+  #job: Promise<unknown> | undefined
+  #transitions: Promise<unknown> = Promise.resolve()
+  /** When the next backup is due, and from when a gap may cause one, by the monotonic clock. */
+  #dueMs = 0
+  #gapDueMs = 0
+  #lastFile = { namedMs: 0, number: 0 }
+  #deleted = 0
+  #latestMs: number | null = null
+  #recordedMs = 0
+
+  /** `access` is called for each connection, because tokens may be rotated. */
+  constructor(access: () => Promise<ClusterAccess>, directory: string, options: WriterOptions) {
+    this.#access = access
+    this.#directory = directory
+    this.#options = options
+    this.#retention = new Retention(directory, options.keep)
+    this.#state = options.continuous ? { name: 'resuming', atMs: 0 } : { name: 'off' }
+  }
+
+  /**
+   * Runs until `stop` is aborted and all earlier changes are on disk. Throws a `DecreeError` if those changes cannot be
+   * saved in time, if the directory is unusable at startup, or if another command owns the directory.
+   */
+  async run(stop: AbortSignal): Promise<void> {
+    const lease = new Lease(this.#directory)
+    const { signal } = this.#halt
+    const work = async () => {
+      await lease.hold(signal)
+      const renew = async () => {
+        for (;;) {
+          await pause(RENEWAL_MS, undefined, { signal })
+          await this.#attempt('lease', () => lease.hold(signal))
+        }
+      }
+      await Promise.race([renew(), this.#loop(stop)])
+    }
+    const deadline = async () => {
+      if (!stop.aborted) await once(stop, 'abort', { signal })
+      await pause(FINISH_MS_MAX, undefined, { signal })
+      if (this.#options.continuous)
+        throw new DecreeError('timeout', 'the backup stopped before it could record the latest changes')
+    }
+    try {
+      await Promise.race([work(), deadline()])
+    } catch (error) {
+      throw this.#explain(error)
+    } finally {
+      this.#halt.abort()
+      const cleanup = Promise.allSettled([this.#job, this.#recorder?.close(), lease.release()])
+      await Promise.race([cleanup, pause(CLEANUP_MS_MAX, undefined, { ref: false })])
+    }
+  }
+
+  async #loop(stop: AbortSignal): Promise<void> {
+    const { everyMs } = this.#options
+    await removePartial(this.#directory)
+    this.#latestMs = latestBackupMs(await readDirectory(this.#directory))
+    this.#dueMs = performance.now() + Math.min(everyMs, (this.#latestMs ?? 0) + everyMs - Date.now())
+    // If the disk is full, no backup succeeds until a lower `--keep` has taken effect.
+    this.#startJob(() => this.#prune())
+    for (let metricsMs = 0; ; await pause(STEP_MS, undefined, { signal: this.#halt.signal })) {
+      const isStopping = stop.aborted
+      await this.#transition(() => this.#step(isStopping))
+      const [{ name }, nowMs] = [this.#state, performance.now()]
+      if (isStopping && (name === 'off' || this.#recorder?.isFinished)) return
+      const isGapDue = name === 'awaitingBackup' && nowMs >= this.#gapDueMs
+      if (this.#job === undefined && (nowMs >= this.#dueMs || isGapDue)) {
+        if (nowMs < this.#dueMs) this.#gapDueMs = nowMs + RETRY_DELAY_MS
+        this.#dueMs = nowMs + Math.min(everyMs, RETRY_DELAY_MS)
+        this.#startJob(() => this.#backUp(nowMs))
+      }
+      if (nowMs < metricsMs) continue
+      metricsMs = nowMs + METRICS_MS
+      await this.#writeMetrics()
+    }
+  }
+
+  async #step(isStopping: boolean): Promise<void> {
+    if (this.#state.name === 'resuming' && performance.now() >= this.#state.atMs) await this.#resume()
+    const [state, recorder] = [this.#state, this.#recorder]
+    if (state.name !== 'recording' || recorder === undefined) return
+    if (isStopping) await recorder.finish()
+    for (const [path, known] of state.sizes) {
+      const size = (await stat(path).catch(undefinedIfMissing))?.size ?? -1
+      if (size < known) throw recorder.failure ?? invalid(`${path} was moved, deleted or truncated`)
+      state.sizes.set(path, size)
+    }
+    if (recorder.failure !== undefined) throw recorder.failure
+    if (recorder.savedMs === undefined) return
+    this.#recordedMs = recorder.savedMs
+    this.#lastErrors.delete('recording')
+  }
+
+  async #resume(): Promise<void> {
+    const directory = await readDirectory(this.#directory)
+    const end = await findEnd(directory)
+    this.#latestMs = latestBackupMs(directory)
+    this.#recordedMs = end?.coverage.timeMs ?? 0
+    if (end?.problem !== undefined) throw new Gap(end.problem)
+    this.#state = { name: 'awaitingBackup' }
+    if (end === undefined) return
+    const { chain, coverage } = end
+    const sizes = new Map([chain, ...chain.changes].map(({ path }) => [path, 0]))
+    // If the recording had not reached the latest backup, also record the changes that lead up to that backup.
+    const earlier = directory.chains.filter(
+      ({ origin }) => origin.cluster === chain.origin.cluster && origin.revision < chain.origin.revision,
+    )
+    const isBehind = coverage.revision === chain.origin.revision && earlier.at(-1)?.changes.length
+    const behind = isBehind ? (await findEnd({ ...directory, chains: earlier }))?.coverage : undefined
+    const isRecent =
+      behind !== undefined && behind.revision < coverage.revision && Date.now() - behind.timeMs < GAP_AGE_MS_MAX
+    await this.#record(chain.namedMs, sizes, { ...chain.origin, ...(isRecent ? behind : coverage) })
+  }
+
+  /** Records into a new file of the backup named after `namedMs`, starting at `from` or where the open file ends. */
+  async #record(namedMs: number, sizes: Map<string, number>, from?: Origin): Promise<void> {
+    const last = (await listFiles(this.#directory)).findLast((file) => file.namedMs === namedMs)
+    // If the previous file was moved away, reusing its name would let one of the two overwrite the other.
+    const number = 1 + Math.max(last?.number ?? 0, this.#lastFile.namedMs === namedMs ? this.#lastFile.number : 0)
+    const path = join(this.#directory, `${backupName(namedMs)}.changes-${number}`)
+    if (from !== undefined) await this.#connect()
+    this.#recorder?.record(path, from)
+    this.#lastFile = { namedMs, number }
+    this.#state = { name: 'recording', namedMs, sizes: sizes.set(path, -1) }
+  }
+
+  async #connect(): Promise<void> {
+    if (this.#recorder !== undefined && this.#recorder.failure === undefined) return
+    this.#recorder = await ChangeRecorder.open(await this.#access())
+    if (this.#halt.signal.aborted) await this.#recorder.close()
+  }
+
+  /** Runs changes of state one at a time. A failure ends the recording. */
+  #transition(change: () => Promise<void>): Promise<unknown> {
+    this.#transitions = this.#transitions.then(change).catch(async (error: unknown) => {
+      this.#report('recording', error)
+      await this.#recorder?.close()
+      this.#recorder = undefined
+      this.#state =
+        error instanceof Gap
+          ? { name: 'awaitingBackup' }
+          : { name: 'resuming', atMs: performance.now() + RESUME_DELAY_MS }
+    })
+    return this.#transitions
+  }
+
+  async #backUp(beganMs: number): Promise<void> {
+    // After a clock correction, the name may be taken.
+    const taken = new Set((await listFiles(this.#directory)).map(({ namedMs }) => namedMs))
+    let namedMs = Math.floor(Date.now() / 1_000) * 1_000
+    while (taken.has(namedMs)) namedMs += 1_000
+    const file = join(this.#directory, backupName(namedMs))
+    await this.#transition(async () => {
+      // Switch files before the snapshot, so that the backup does not depend on the files of its predecessor.
+      if (this.#state.name === 'recording') await this.#record(namedMs, this.#state.sizes)
+      else if (this.#state.name === 'awaitingBackup') await this.#connect()
+    })
+    const made = await backUpVerified({ ...(await this.#access()), signal: this.#halt.signal }, file)
+    this.#halt.signal.throwIfAborted()
+    this.#dueMs = beganMs + this.#options.everyMs
+    await this.#transition(async () => {
+      const [state, sizes] = [this.#state, new Map([[file, 0]])]
+      if (state.name === 'recording' && state.namedMs === namedMs && this.#recorder?.cluster === made.cluster)
+        this.#state = { ...state, sizes: sizes.set(`${file}.changes-1`, -1) }
+      else if (state.name === 'recording' || state.name === 'awaitingBackup')
+        await this.#record(namedMs, sizes, { ...made, timeMs: made.time.getTime() })
+    })
+    this.#latestMs = namedMs
+    const warning = await this.#retention.add(namedMs, made)
+    await this.#prune(namedMs)
+    await this.#writeMetrics()
+    this.#options.report({ ...made, file, deleted: this.#deleted, warning })
+    this.#deleted = 0
+  }
+
+  #prune(madeMs?: number): Promise<void> {
+    return this.#attempt('retention', async () => {
+      this.#deleted += await this.#retention.prune(madeMs)
+    })
+  }
+
+  async #writeMetrics(): Promise<void> {
+    // The first backup must not cause an alert while it is running.
+    if (this.#latestMs === null && this.#lastErrors.size === 0) return
+    const { everyMs, continuous } = this.#options
+    const recordedMs = continuous ? this.#recordedMs : undefined
+    const write = () => writeMetricsFile(this.#directory, this.#latestMs ?? 0, everyMs, recordedMs)
+    await this.#transition(() => this.#attempt('metrics', write))
+  }
+
+  #startJob(job: () => Promise<void>): void {
+    this.#job = this.#attempt('backup', job).finally(() => {
+      this.#job = undefined
+    })
+  }
+
+  async #attempt(topic: string, act: () => Promise<void>): Promise<void> {
+    try {
+      await act()
+      this.#lastErrors.delete(topic)
+    } catch (error) {
+      if (error instanceof DirectoryInUse) throw error
+      this.#report(topic, error)
+    }
+  }
+
+  #report(topic: string, thrown: unknown): void {
+    const error = this.#explain(thrown)
+    if (!this.#halt.signal.aborted && ![...this.#lastErrors.values()].includes(error.message))
+      this.#options.report(error)
+    this.#lastErrors.set(topic, error.message)
+  }
+
+  #explain(error: unknown): DecreeError {
+    if (!(error instanceof Error && 'errno' in error)) return DecreeError.from(error)
+    return invalid(`${this.#directory} cannot be changed: ${systemReason(error)}`)
+  }
+}
+
+async function backUpVerified(access: ClusterAccess, file: string): Promise<Backup> {
+  const made = await backUp(access, file)
+  const { close } = await openBackup(file).catch(async (error: unknown) => {
+    // The new backup failed verification. Delete it, because a restore would reject it too.
+    await rm(file, { force: true })
+    throw error
+  })
+  await close()
+  return made
+}

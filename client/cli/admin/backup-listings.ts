@@ -1,0 +1,119 @@
+import { basename } from 'node:path'
+import { quoted } from '../../../lang/tools/visible.ts'
+import type { KeyChange } from '../../../proto/gen/decree/v1/store.ts'
+import type { ChangeBatch, Coverage } from '../../admin/backup/change-file.ts'
+import { type Directory, readDirectory } from '../../admin/backup/directory.ts'
+import { describeDirectory, findEnd, periodText, pointText } from '../../admin/backup/periods.ts'
+import { distanceFrom } from '../../admin/backup/recovery.ts'
+import { invalid } from '../../arguments.ts'
+import { formatValue } from '../../json/value.ts'
+import { NULL_VALUE } from '../../wire/parts.ts'
+import { INCOMPLETE_STATUS } from '../command-result.ts'
+import type { Define, SharedOptions, Streams } from '../shared-options.ts'
+import { checkArgument } from '../text-input.ts'
+import { parsePoint } from './point.ts'
+
+interface ListOptions extends SharedOptions {
+  readonly verify?: boolean
+}
+
+interface ChangesOptions extends SharedOptions {
+  readonly from: string
+  readonly prefix?: boolean
+  readonly since?: Date | number
+}
+
+/** Registers the `backups` and `changes` commands. */
+export function addBackupListings(define: Define, streams: Streams): void {
+  const backups = 'lists the backups in a directory, the periods that they can restore, and the gaps'
+  define<ListOptions>('backups <directory>', backups, (given, [path = '']) =>
+    printBackups(path, given, streams),
+  ).option('--verify', 'also read every full backup to its end')
+  const changes = 'lists the changes to a key or prefix that a continuous backup has recorded'
+  define<ChangesOptions>('changes <key>', changes, (given, [key = '']) =>
+    printChanges(checkArgument(key, 'the key'), given, streams),
+  )
+    .requiredOption('--from <directory>', 'the directory of the backups')
+    .option('--prefix', 'include all keys that start with KEY')
+    .option('--since <point>', 'begin at this time or revision', (text) => parsePoint(text, '--since'))
+}
+
+async function readBackups(path: string, verify = false): Promise<Directory> {
+  const directory = await readDirectory(path, () => verify)
+  if (directory.chains.length + directory.unusable.length === 0) throw invalid(`${path} contains no backups`)
+  return directory
+}
+
+async function printBackups(path: string, { verify, json }: ListOptions, { stdout, stderr }: Streams): Promise<0 | 1> {
+  const directory = await readBackups(path, verify)
+  const [{ periods, ...found }, end] = [await describeDirectory(directory), await findEnd(directory)]
+  const problems = [...new Set(found.problems.concat(end?.problem ?? []))]
+  if (json) {
+    const pointOf = ({ revision, timeMs }: Coverage) => ({ revision, time: new Date(timeMs) })
+    const fields = {
+      status: problems.length === 0 ? 'done' : 'damaged',
+      backups: directory.chains.map(({ path: file, origin }) => ({
+        file,
+        cluster: origin.cluster,
+        ...pointOf(origin),
+      })),
+      periods: periods.map((period) => ({ ...period, from: pointOf(period.from), to: pointOf(period.to) })),
+      problems,
+    }
+    stdout.write(`${JSON.stringify(fields)}\n`)
+  } else {
+    const print = (label: string, text: string) => stdout.write(`${label.padEnd(13)}${text}\n`)
+    for (const cluster of new Set(periods.map((period) => period.cluster))) {
+      print('cluster', cluster)
+      for (const { path: file, origin } of directory.chains)
+        if (origin.cluster === cluster) print('backup', `${pointText(origin)} in ${basename(file)}`)
+      for (const period of periods) if (period.cluster === cluster) print(period.kind, periodText(period))
+    }
+    for (const problem of problems) stderr.write(`error: ${problem}\n`)
+    if (verify && problems.length === 0) stdout.write('no file is damaged\n')
+  }
+  return problems.length === 0 ? 0 : 1
+}
+
+async function printChanges(key: string, given: ChangesOptions, { stdout, stderr }: Streams): Promise<number> {
+  const { from, prefix, since = 0 } = given
+  const matches = (change: KeyChange) =>
+    prefix ? change.key.startsWith(key) && !change.key.startsWith('\0') : change.key === key
+  const warnings: string[] = []
+  /** The last revision read for each cluster. The chains of consecutive backups overlap. */
+  const read = new Map<string, number>()
+  const { periods, problems } = await describeDirectory(await readBackups(from), (batch, cluster) => {
+    const known = read.get(cluster) ?? 0
+    read.set(cluster, Math.max(known, batch.revision))
+    if (distanceFrom(since, batch) < 0) return
+    const latest = new Map(batch.changes.filter(matches).map((change) => [change.key, change]))
+    const changes = [...latest.values()].filter(({ revision }) => revision > known)
+    for (const change of changes.sort((a, b) => a.revision - b.revision)) stdout.write(changeLine(change, batch, given))
+    if (batch.merged && changes.length > 0)
+      warnings.push(
+        `only the last change to each key was recorded from ${periodText({ from: batch.since, to: batch })}`,
+      )
+  })
+  for (const [index, period] of periods.entries()) {
+    const next = periods[index + 1]
+    if (period.kind === 'gap' && distanceFrom(since, period.to) >= 0)
+      warnings.push(`no changes were recorded from ${periodText(period)}`)
+    if (next === undefined) stderr.write(`recorded until ${pointText(period.to)}\n`)
+    else if (next.cluster !== period.cluster && distanceFrom(since, next.from) >= 0)
+      warnings.push(`the cluster was replaced in the gap from ${periodText({ from: period.to, to: next.from })}`)
+  }
+  for (const warning of warnings) stderr.write(`warning: ${warning}\n`)
+  if (problems.length > 0) throw invalid(problems.join('\n'))
+  return warnings.length === 0 ? 0 : INCOMPLETE_STATUS
+}
+
+function changeLine(
+  { key, revision, value }: KeyChange,
+  { timeMs, merged }: ChangeBatch,
+  { json, prefix }: ChangesOptions,
+): string {
+  const [time, text] = [new Date(timeMs).toISOString(), formatValue(value ?? NULL_VALUE, 'compact')]
+  if (json) return `{"time":"${time}","revision":${revision},"merged":${merged},"key":${quoted(key)},"value":${text}}\n`
+  const when = `${time}${merged ? ' or earlier' : ''}  revision ${revision}`
+  return `${when}  ${prefix ? `${quoted(key)}  ` : ''}${value === undefined ? 'deleted' : text}\n`
+}
