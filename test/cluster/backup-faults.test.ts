@@ -70,7 +70,7 @@ class Trial {
 
   async write(): Promise<Truth> {
     const result = await this.db.run<Truth>(WRITE, { a: this.random.below(5), b: this.random.below(5) })
-    if (!result.complete) throw new Error('a write returned no state')
+    if (result.status !== 'committed' || !result.complete) throw new Error('a write returned no state')
     const now = async () => Number((await this.db.run('return now();')).value)
     const truth = { ...result.value, revision: Number(result.revision), timeMs: await now() }
     await waitFor('the next millisecond', async () => (await now()) > truth.timeMs)

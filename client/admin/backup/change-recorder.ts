@@ -1,3 +1,4 @@
+import { dirname } from 'node:path'
 import { setTimeout as pause } from 'node:timers/promises'
 import { WatchBatch } from '../../../proto/gen/decree/v1/store.ts'
 import { ALL_ENTRIES } from '../../../proto/wire/entries-format.ts'
@@ -204,7 +205,8 @@ export class ChangeRecorder implements FeedConsumer {
     const writing = Promise.resolve(this.#writing).then(async () => {
       await operation(file).catch((error: unknown) => {
         this.#hasWriteFailed = true
-        this.end(invalid(`${file.path} cannot be written: ${systemReason(error)}`))
+        // Each retry uses a new file. Omit its name, so that the failure is recognized as a repetition.
+        this.end(invalid(`a change file in ${dirname(file.path)} cannot be written: ${systemReason(error)}`))
       })
       if (this.#writing === writing) this.#writing = undefined
     })
