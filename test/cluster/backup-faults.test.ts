@@ -16,6 +16,8 @@ import { waitFor } from '../support/wait.ts'
 const TESTED = process.env.BACKUP_CLIENT ?? CLIENT
 const SEED = Number(process.env.BACKUP_SEED ?? 1)
 const HOUR_MS = 3_600_000
+/** A call may have to wait until all nodes have restarted. */
+const PATIENT = { timeoutMs: 60_000 }
 
 const STATE = 'scan "k/"'
 const WRITE = `put "k/count" get "k/count" + 1; put key("k", $a) uuid(); delete key("k", $b);
@@ -69,9 +71,9 @@ class Trial {
   }
 
   async write(): Promise<Truth> {
-    const result = await this.db.run<Truth>(WRITE, { a: this.random.below(5), b: this.random.below(5) })
+    const result = await this.db.run<Truth>(WRITE, { a: this.random.below(5), b: this.random.below(5) }, PATIENT)
     if (result.status !== 'committed' || !result.complete) throw new Error('a write returned no state')
-    const now = async () => Number((await this.db.run('return now();')).value)
+    const now = async () => Number((await this.db.run('return now();', {}, PATIENT)).value)
     const truth = { ...result.value, revision: Number(result.revision), timeMs: await now() }
     await waitFor('the next millisecond', async () => (await now()) > truth.timeMs)
     this.truths.push(truth)
