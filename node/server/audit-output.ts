@@ -28,14 +28,21 @@ export async function openAuditOutput(path: string): Promise<AuditOutput> {
     return { append: (text) => pipe.append(text), close: () => handle.close() }
   }
   await handle.close()
-  return { append: (text, isLast) => appendToFile(path, text, isLast), isFile: true }
+  // Repair only after a start or a failure, because a repair races with `copytruncate` and with other writers.
+  let mayBeTorn = true
+  const append = async (text: string, isLast: boolean) => {
+    if (mayBeTorn) await repairFile(path)
+    mayBeTorn = true
+    await appendToFile(path, text, isLast)
+    mayBeTorn = false
+  }
+  return { append, isFile: true }
 }
 
 /** Appends all lines or none. Each call opens the file again, so that it can be rotated by renaming. */
 async function appendToFile(path: string, text: string, isLast: boolean): Promise<void> {
-  const file = await open(path, FLAGS | constants.O_RDWR, 0o600)
+  const file = await open(path, FLAGS | constants.O_WRONLY, 0o600)
   try {
-    await removeTornLine(file)
     const { size } = await file.stat()
     await file.appendFile(text).catch(async (error: unknown) => {
       await file.truncate(size)
@@ -45,6 +52,14 @@ async function appendToFile(path: string, text: string, isLast: boolean): Promis
   } finally {
     await file.close()
   }
+}
+
+/** Makes the file end with a whole line, unless the node may only write to the file. */
+async function repairFile(path: string): Promise<void> {
+  const file = await open(path, FLAGS | constants.O_RDWR, 0o600).catch((error: NodeJS.ErrnoException) => {
+    if (error.code !== 'EACCES') throw error
+  })
+  if (file) await removeTornLine(file).finally(() => file.close())
 }
 
 /** Removes the partial line that a crash may leave. Foreign text, or an append-only file, gets a line break instead. */
