@@ -70,6 +70,13 @@ describe.each([
     expect([await sumOf(db), await db.count('migration/')]).toEqual([30_001, 1])
   })
 
+  it('a migration deletes the list of a run that had the wrong prefix', async () => {
+    const db = await filled(600)
+    await expect(db.migrate('n/', migration('if k == "n/100" { abort 0; } put k v;'))).rejects.toThrow('n/100')
+    expect(await db.migrate('n/20', TIMES_100)).toMatchObject({ keys: 10, skipped: 0 })
+    expect(await db.count('migration/')).toBe(1)
+  })
+
   it('a migration that 0.3.0 began converts no key twice', async () => {
     const db = await filled(1)
     const state = { prefix: 'n/', hash: '', after: 'n/0', finished: false, keys: 1, skipped: 0, madePermanent: 0 }

@@ -65,9 +65,15 @@ const LIST = `
     return state;
   }`
 
-/** Keys can also be created before the position of the visiting pass, so a last pass counts the new keys again. */
+/**
+ * Keys can also be created before the position of the visiting pass, so a last pass counts the new keys again. That
+ * pass deletes the list, including any further chunks that an abandoned run has left.
+ */
 const ADVANCE = `
   if isCounting && isChunkDone { delete chunkAt; }
+  if state.finished && isCounting && isListed {
+    for pair in scan (listAt) limit 1 { delete (pair[0]); state.finished = false; }
+  }
   if state.finished && isCounting && state.counted > state.skipped { state.skipped = state.counted; }
   if state.finished && !isCounting {
     state.finished = false; state.pass = "count"; state.cursor = null; state.chunk = 0; state.counted = 0;
