@@ -31,15 +31,16 @@ type ReadEntries = (onDamaged: (key: string) => void) => Iterable<readonly Row[]
 export async function* readBackup(store: Store, cluster: string, request: BackupRequest): AsyncGenerator<Uint8Array> {
   const snapshot = await waitForSnapshot(store, request.revision)
   try {
-    const {
-      count,
-      hasUsedExpiry: expires,
-      hasUsedTokens: tokens,
-      storesCreation: tracked,
-      hasModules: modules,
-      ...rest
-    } = snapshot.state()
-    const state = { ...rest, expires, cluster, entries: count, tokens, tracked, modules }
+    const { count, features, ...rest } = snapshot.state()
+    const state = {
+      ...rest,
+      cluster,
+      entries: count,
+      expires: features.has('expiry'),
+      tokens: features.has('tokens'),
+      tracked: features.has('owners'),
+      modules: features.has('modules'),
+    }
     const chunks = request.skipDamaged
       ? readableChunks(state, snapshot.entries, [])
       : allChunks(state, snapshot, request)

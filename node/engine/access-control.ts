@@ -30,7 +30,7 @@ export class AccessControl {
    * progress still need to be checked.
    */
   freeze(): void {
-    this.#wasSecured ??= this.#view.hasUsedTokens
+    this.#wasSecured ??= this.#view.features.has('tokens')
   }
 
   /** Records the hash of a peer's admin secret. Pass an empty string if the peer has no admin secret. */
@@ -62,7 +62,7 @@ export class AccessControl {
   }
 
   #latestTokens(): Tokens | null {
-    if (!this.#view.hasUsedTokens) return null
+    if (!this.#view.features.has('tokens')) return null
     const entry = this.#view.get(ACCESS_KEY)
     if (entry === undefined) return null
     if (entry.revision !== this.#revision) {

@@ -608,7 +608,10 @@ export class Executor {
 
   /** Rejects a request without recording the failure, so another attempt may have run or may still run. */
   #rejectLost(respond: Respond, error: DamagedRowError): void {
-    this.#respond({ respond, response: { ...lostRowFailure(error, !this.#view.hasUsedTokens), outcome: 'unknown' } })
+    this.#respond({
+      respond,
+      response: { ...lostRowFailure(error, !this.#view.features.has('tokens')), outcome: 'unknown' },
+    })
   }
 
   /**

@@ -1,22 +1,13 @@
-import { FEATURES } from '../../proto/wire/features.ts'
+import { FEATURES, type FeatureName } from '../../proto/wire/features.ts'
 import type { ReadView } from '../store/index.ts'
 import type { MemberBelow } from './host.ts'
 import { overloadedFailure } from './rejections.ts'
 import { type Failure, failed } from './requests.ts'
 
-/** The flags that show that the cluster already uses a feature, so that the members need no further check. */
-const IN_USE = {
-  expiry: 'hasUsedExpiry',
-  tokens: 'hasUsedTokens',
-  owners: 'storesCreation',
-  modules: 'hasModules',
-  types: 'hasTypes',
-} as const
-
 /** Returns a failure if the cluster cannot use the feature yet, otherwise null. */
-export function checkFeature(name: keyof typeof IN_USE, view: ReadView, memberBelow: MemberBelow): Failure | null {
+export function checkFeature(name: FeatureName, view: ReadView, memberBelow: MemberBelow): Failure | null {
   const feature = FEATURES[name]
-  const member = view[IN_USE[name]] ? null : memberBelow(feature.level)
+  const member = view.features.has(name) ? null : memberBelow(feature.level)
   if (member === null) return null
   if (typeof member === 'string') return failed('invalid_argument', `${member} has no ${feature.name}`)
   const { address, isOutdated, isAway } = member
@@ -54,7 +45,7 @@ export function checkEntryFeatures(
  * every member has reported support, even if some are offline.
  */
 export function mayTrackCreation(view: ReadView, memberBelow: MemberBelow): boolean {
-  return view.storesCreation || memberBelow(FEATURES.owners.level) === null
+  return view.features.has('owners') || memberBelow(FEATURES.owners.level) === null
 }
 
 /**

@@ -36,7 +36,7 @@ export class KeyExpiry {
   findExpired(view: ReadView, timeMs: number | null): void {
     this.#dueMs = null
     this.#quietRevision = null
-    if (timeMs === null || !view.hasUsedExpiry) return
+    if (timeMs === null || !view.features.has('expiry')) return
     if (!hasExpiring(view, timeMs + SOON_MS)) this.#quietRevision = view.revision
     else if (hasExpiring(view, timeMs)) this.#dueMs = timeMs
   }
@@ -46,7 +46,7 @@ export class KeyExpiry {
    * short TTL, so we trust the last check only until the revision changes.
    */
   isQuiet(view: ReadView): boolean {
-    return !view.hasUsedExpiry || view.revision === this.#quietRevision
+    return !view.features.has('expiry') || view.revision === this.#quietRevision
   }
 
   /**

@@ -322,7 +322,7 @@ export class Layers implements ProgramView {
    * lookup.
    */
   get owned(): ProgramView['owned'] {
-    if (!this.view.hasUsedExpiry && !this.fromTop.some(({ hasOwners }) => hasOwners)) return undefined
+    if (!this.view.features.has('expiry') && !this.fromTop.some(({ hasOwners }) => hasOwners)) return undefined
     return (owner, from) => (from === undefined ? this.#owned(owner) : this.#ownedFrom(owner, from))
   }
 

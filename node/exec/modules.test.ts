@@ -117,7 +117,7 @@ describe('deployment', () => {
     ['program count', { programs: Array(limits.exportsMax + 1).fill(BANK.programs[0]) }, 'limit_exceeded'],
   ])('rejects an invalid %s', async (_, change, code) => {
     expect(await deploy({ ...BANK, ...change })).toMatchObject({ code })
-    expect(leader.view.hasModules).toBe(false)
+    expect(leader.view.features.has('modules')).toBe(false)
   })
 
   it('limits the number of modules, but allows replacing one at the limit', async () => {
@@ -140,10 +140,10 @@ describe('deployment', () => {
     leader.outdatedBelow = FEATURES.types.level
     expect(await deploy()).toMatchObject(COMMITTED)
     expect(await deployTyped()).toMatchObject({ code: 'version_mismatch' })
-    expect(leader.view.hasTypes).toBe(false)
+    expect(leader.view.features.has('types')).toBe(false)
     leader.outdatedBelow = Number.POSITIVE_INFINITY
     expect(await deployTyped()).toMatchObject(COMMITTED)
-    expect(leader.view.hasTypes).toBe(true)
+    expect(leader.view.features.has('types')).toBe(true)
   })
 
   it('requires all members to support modules and grants, and changes the format only on first use', async () => {
@@ -154,9 +154,9 @@ describe('deployment', () => {
     await grant([])
     await remove()
     await run('call bank.total', {}, ADMIN)
-    expect(leader.view.hasModules).toBe(false)
+    expect(leader.view.features.has('modules')).toBe(false)
     await grant(['bank.*'])
-    expect(leader.view.hasModules).toBe(true)
+    expect(leader.view.features.has('modules')).toBe(true)
   })
 })
 

@@ -60,16 +60,11 @@ export class FetchedView implements ReadView {
   readonly #pages = new Map<string, Page[]>()
   /** The fetched keys that expire, each with its expiry time. */
   readonly #expiring: (readonly [key: string, timeMs: number])[] = []
-  readonly hasUsedExpiry = true
-  readonly hasUsedTokens = false
-  readonly storesCreation = false
   /**
-   * Always true, so that the executor skips checking whether every server supports modules. The check is unnecessary,
-   * because storing the first module locks older servers out of the database (see `Statements.useModulesFormat`).
+   * The executor does not check that other servers support these features. Storing the first module locks older servers
+   * out of the database (see `Statements.useModulesFormat`), whereas `types` needs the check (see `Task.needsTypes`).
    */
-  readonly hasModules = true
-  /** Always false, so that the executor checks for outdated servers. See `Task.needsTypes`. */
-  readonly hasTypes = false
+  readonly features: ReadView['features'] = new Set(['expiry', 'modules'] as const)
   readonly rowCounts = NOTHING_HELD
   revision = 0
   timeMs = 0

@@ -114,8 +114,8 @@ function collectionDelayOf({ core, config }: Engine, nowMs: number): HeldStatus[
 
 /** Counts the internal entries that store tokens and modules. Clients do not see these entries as keys. */
 function countHiddenEntries(view: ReadView): number {
-  const tokens = view.hasUsedTokens && view.get(ACCESS_KEY) !== undefined ? 1 : 0
-  if (!view.hasModules) return tokens
+  const tokens = view.features.has('tokens') && view.get(ACCESS_KEY) !== undefined ? 1 : 0
+  if (!view.features.has('modules')) return tokens
   return (
     tokens +
     [GRANTS_KEY, TYPES_KEY].filter((key) => view.get(key) !== undefined).length +

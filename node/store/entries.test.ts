@@ -7,7 +7,6 @@ import { Entries } from './entries.ts'
 import { MemoryTables } from './memory-tables.ts'
 import { isDeadRow, slotOf } from './rows.ts'
 import type { RowChange } from './tables.ts'
-import { NO_FEATURES_USED } from './testing/conformance.ts'
 
 /**
  * The test keys. We need enough of them to test how scans skip long runs of tombstones (see `Gaps`). The last two
@@ -44,7 +43,7 @@ test('throughout a checkpoint, scanLiving() returns the live entries and rows() 
   fc.assert(
     fc.property(fc.array(step, { maxLength: 80, size: 'max' }), (steps) => {
       const tables = new MemoryTables('the test')
-      const entries = new Entries(tables, NO_MARKS, NO_FEATURES_USED)
+      const entries = new Entries(tables, NO_MARKS, [])
       const model = new Map<string, { readonly slot: number; readonly value: string | null }>()
       let [slot, floor] = [0, 0]
       let changes: Iterator<RowChange | undefined> | null = null
@@ -136,7 +135,7 @@ test('throughout a checkpoint, scanLiving() returns the live entries and rows() 
 
 test('rows() does not read ahead through stored rows that have changed since the checkpoint', () => {
   const tables = new MemoryTables('the test')
-  const entries = new Entries(tables, NO_MARKS, NO_FEATURES_USED)
+  const entries = new Entries(tables, NO_MARKS, [])
   const writeAll = (slot: number): void => {
     for (const name of KEYS) entries.merge(name, { slot, value: 'v', revision: slot, version: 0 })
   }

@@ -1,6 +1,7 @@
 import type { ScanRange } from '../../lang/index.ts'
 import { BEING_DELETED_EXPIRY, lifecycleOf } from '../../lang/keys.ts'
 import { isModuleKey, TYPES_KEY } from '../../proto/wire/entries-format.ts'
+import type { FeatureName } from '../../proto/wire/features.ts'
 import { ACCESS_KEY } from '../access/index.ts'
 import type { Marks } from '../core/index.ts'
 import { Gaps, scanLive } from '../shared/gaps.ts'
@@ -9,7 +10,6 @@ import { Expiries } from './expiries.ts'
 import type { MergeObserver } from './merge-observer.ts'
 import { MergedTable, type RowKind, UNKNOWN_SLOT } from './merged-table.ts'
 import { decodeEntry, decodeEntryMetadata, type Entry, encodeEntry, lifetimeOf } from './rows.ts'
-import type { NodeState } from './state.ts'
 import type { Tables } from './tables.ts'
 
 const KIND: RowKind<Entry> = {
@@ -24,31 +24,30 @@ const KIND: RowKind<Entry> = {
 
 const PLACEHOLDER: Entry = { slot: 0, revision: 0, version: 0, value: true }
 
-type UsedFeatures = Pick<NodeState, 'hasUsedExpiry' | 'hasUsedTokens' | 'storesCreation' | 'hasModules' | 'hasTypes'>
+/** Adds the features that an entry uses. An owned key also counts as `expiry`, because both use the same index. */
+export function addFeaturesOf(features: Set<FeatureName>, key: string, entry: Omit<Entry, 'slot'>): void {
+  if (key === ACCESS_KEY) features.add('tokens')
+  if (isModuleKey(key)) features.add('modules')
+  if (key === TYPES_KEY) features.add('types')
+  if (entry.created !== undefined || entry.owner !== undefined) features.add('owners')
+  if (lifetimeOf(entry) !== undefined) features.add('expiry')
+}
 
 /** The table of key-value entries that results from merging the chosen decrees. */
 export class Entries extends MergedTable<Entry> {
   readonly expiries: Expiries
   readonly #gaps = new Gaps()
-  /**
-   * The optional features that the store has ever used:
-   * - `hasUsedTokens`: access tokens.
-   * - `storesCreation`: entries with a `created` or `owner` field.
-   * - `hasModules`: modules.
-   * - `hasTypes`: modules that need `FEATURES.types`.
-   */
-  readonly had: { hasUsedTokens: boolean; storesCreation: boolean; hasModules: boolean; hasTypes: boolean }
+  /** See `ReadView.features`. */
+  readonly features: Set<FeatureName>
 
-  /** `used` lists the features that the store has ever used; see `NodeState`. */
-  constructor(tables: Pick<Tables, 'place' | 'get' | 'scan' | 'scanBack' | 'count'>, marks: Marks, used: UsedFeatures) {
+  constructor(
+    tables: Pick<Tables, 'place' | 'get' | 'scan' | 'scanBack' | 'count'>,
+    marks: Marks,
+    features: Iterable<FeatureName>,
+  ) {
     super(tables, KIND, marks)
-    this.expiries = new Expiries(tables, used.hasUsedExpiry)
-    this.had = {
-      hasUsedTokens: used.hasUsedTokens,
-      storesCreation: used.storesCreation,
-      hasModules: used.hasModules,
-      hasTypes: used.hasTypes,
-    }
+    this.features = new Set(features)
+    this.expiries = new Expiries(tables, this.features)
   }
 
   override set(key: string, row: Entry, before: Entry | undefined): void {
@@ -61,11 +60,7 @@ export class Entries extends MergedTable<Entry> {
 
   /** Records which optional features an entry uses. Called as soon as the entry's decree is chosen. */
   noteFeatures(key: string, entry: Omit<Entry, 'slot'>): void {
-    if (key === ACCESS_KEY) this.had.hasUsedTokens = true
-    if (isModuleKey(key)) this.had.hasModules = true
-    if (key === TYPES_KEY) this.had.hasTypes = true
-    if (entry.created !== undefined || entry.owner !== undefined) this.had.storesCreation = true
-    if (lifetimeOf(entry) !== undefined) this.expiries.isUsed = true
+    addFeaturesOf(this.features, key, entry)
   }
 
   /** Yields the keys that expire at or before `timeMs`, earliest first. See `ReadView.expiring`. */

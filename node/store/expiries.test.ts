@@ -5,7 +5,6 @@ import { rounds } from '../../test/support/rounds.ts'
 import { NO_MARKS } from '../core/types.ts'
 import { Entries } from './entries.ts'
 import { MemoryTables } from './memory-tables.ts'
-import { NO_FEATURES_USED } from './testing/conformance.ts'
 
 const KEYS = ['a', 'b', '\ue000', '😀']
 const key = fc.constantFrom(...KEYS)
@@ -31,7 +30,7 @@ class Node {
 
   #open(): Entries {
     const hasUsedExpiry = this.tables.get('expiries', Buffer.from('present')) !== undefined
-    return new Entries(this.tables, NO_MARKS, { ...NO_FEATURES_USED, hasUsedExpiry })
+    return new Entries(this.tables, NO_MARKS, hasUsedExpiry ? ['expiry'] : [])
   }
 
   write(...args: Parameters<Entries['merge']>): void {
@@ -134,7 +133,7 @@ test('rebuilds the index after an older version has dropped its table', () => {
   node.checkpoint(0, true)
   const rows = [...node.tables.scan('expiries', Buffer.from(''), Buffer.from(''))]
   node.tables.apply(rows.map(({ key }) => ({ table: 'expiries', key, value: null })))
-  const entries = new Entries(node.tables, NO_MARKS, { ...NO_FEATURES_USED, hasUsedExpiry: true })
+  const entries = new Entries(node.tables, NO_MARKS, ['expiry'])
   expect([...entries.expiring(9)]).toEqual(['lease'])
 })
 

@@ -1,6 +1,7 @@
 import { hash } from 'node:crypto'
 import type { ScanRange } from '../../lang/index.ts'
 import { endOfScan } from '../../lang/keys.ts'
+import type { FeatureName } from '../../proto/wire/features.ts'
 import { Gaps, scanLive } from '../shared/gaps.ts'
 import { type Keyed, mergeScans } from '../shared/merge-scans.ts'
 import { type Frozen, Overlay } from './overlay.ts'
@@ -38,8 +39,8 @@ export class Expiries {
   readonly #overlay = new Overlay<IndexChange>(({ isGone }) => isGone)
   /** Lets scans skip rows that are deleted but still on disk. */
   readonly #gaps = new Gaps()
-  /** Whether the store has ever had an entry that expires or has an owner. */
-  isUsed: boolean
+  /** The store's features. The index exists once they include `expiry`. */
+  readonly #features: Set<FeatureName>
   /** Whether any key has ever had an owner. If not, we can delete keys without scanning for owned keys. */
   hasOwners = false
   /**
@@ -50,10 +51,10 @@ export class Expiries {
   /** The number of lookups made without the `#owners` cache. We use this count to decide when to build the cache. */
   #lookups = 0
 
-  constructor(tables: Pick<Tables, 'scan' | 'get'>, isUsed: boolean) {
+  constructor(tables: Pick<Tables, 'scan' | 'get'>, features: Set<FeatureName>) {
     this.#tables = tables
-    this.isUsed = isUsed
-    if (!isUsed) return
+    this.#features = features
+    if (!features.has('expiry')) return
     const [owned] = tables.scan('expiries', Buffer.from(OWNED_PREFIX), NOTHING)
     this.hasOwners = owned !== undefined
     if (tables.get('expiries', PRESENT) !== undefined) return
@@ -73,7 +74,7 @@ export class Expiries {
       this.#overlay.forget(row, slot)
     }
     if (after === undefined) return
-    this.isUsed = true
+    this.#features.add('expiry')
     this.hasOwners ||= typeof after === 'string'
     const row = rowOf(after, key)
     if (typeof after === 'string' && this.#owners !== null) {
@@ -89,7 +90,7 @@ export class Expiries {
    * within one event loop turn, and must not modify the store while iterating.
    */
   *until(timeMs: number): IterableIterator<readonly [key: string, expiresMs: number]> {
-    if (!this.isUsed) return
+    if (!this.#features.has('expiry')) return
     for (const [row] of this.#rows('')) {
       const expiresMs = Number(row.slice(0, TIME_DIGITS))
       // Do not simplify this to `>`. We must also stop at the rows of owned keys, where `expiresMs` is NaN.
@@ -163,11 +164,11 @@ export class Expiries {
 
   /**
    * The write that adds the `PRESENT` marker row, if the index is in use. Commit this write in the same transaction
-   * that saves `isUsed`. Otherwise a crash could leave the marker missing, and the node would needlessly rebuild the
+   * that saves the features. Otherwise a crash could leave the marker missing, and the node would needlessly rebuild the
    * index at startup.
    */
   get mark(): readonly RowChange[] {
-    return this.isUsed ? [{ table: 'expiries', key: PRESENT, value: NOTHING }] : []
+    return this.#features.has('expiry') ? [{ table: 'expiries', key: PRESENT, value: NOTHING }] : []
   }
 
   thaw(): void {

@@ -1,6 +1,7 @@
 import { expect, test } from 'vitest'
 import { State } from '../../proto/gen/decree/v1/record.ts'
 import { formatFor, TYPES_KEY } from '../../proto/wire/entries-format.ts'
+import { featuresWhere } from '../../proto/wire/features.ts'
 import { ACCESS_KEY } from '../access/index.ts'
 import { GRANTS_KEY, keysOfModule } from '../codec/modules.ts'
 import { MemoryTables } from './memory-tables.ts'
@@ -19,16 +20,16 @@ test('the state record uses formats 8 and 9 only with modules, and round-trips e
   for (let bits = 0; bits < 24; bits += 1) {
     const has = (bit: number) => (bits & bit) !== 0
     const used = {
-      hasUsedExpiry: has(1),
-      hasUsedTokens: has(2),
-      storesCreation: has(4),
-      hasModules: bits >= 8,
-      hasTypes: has(16),
+      expiry: has(1),
+      tokens: has(2),
+      owners: has(4),
+      modules: bits >= 8,
+      types: has(16),
     }
-    const { value } = stateChange({ ...readState(empty, '').state, ...used }, null, log)
+    const { value } = stateChange({ ...readState(empty, '').state, features: featuresWhere(used) }, null, log)
     const row = value ?? expect.unreachable()
-    expect(State.decode(row).format >= 8).toBe(used.hasModules)
-    expect(State.decode(row).format === 9).toBe(used.hasTypes)
-    expect(readState({ ...empty, get: () => row }, '').state).toMatchObject(used)
+    expect(State.decode(row).format >= 8).toBe(used.modules)
+    expect(State.decode(row).format === 9).toBe(used.types)
+    expect(readState({ ...empty, get: () => row }, '').state.features).toEqual(featuresWhere(used))
   }
 })

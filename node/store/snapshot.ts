@@ -31,10 +31,7 @@ export function takeSnapshot(
   }
   const rows: Rows = { rows: (table, after) => open().rows(table, after) }
   const state = () => {
-    const { marks, sync, revision, timeMs, hasUsedExpiry, hasUsedTokens, storesCreation, hasModules } = readState(
-      open(),
-      place,
-    ).state
+    const { marks, sync, revision, timeMs, features } = readState(open(), place).state
     return {
       /** The highest slot whose decree the snapshot includes. */
       slot: marks.applied,
@@ -45,14 +42,8 @@ export function takeSnapshot(
       timeMs,
       /** Number of entries. */
       count,
-      /**
-       * These flags record which features the store has ever used: expiring keys (`hasUsedExpiry`), access tokens
-       * (`hasUsedTokens`), the `created` and `owner` fields (`storesCreation`), and modules (`hasModules`).
-       */
-      hasUsedExpiry,
-      hasUsedTokens,
-      storesCreation,
-      hasModules,
+      /** See `ReadView.features`. */
+      features,
     }
   }
   function* checkedRows(slot: number, table: Table, onDamaged?: OnDamaged): Generator<readonly Row[]> {

@@ -99,7 +99,7 @@ export class StateOverlay {
     this.place = tables.place
     this.#state = { ...state }
     this.#recentDecrees = new RecentDecrees(snapshot, accepted, tables.integrity)
-    this.#entries = new Entries(tables, state.marks, state)
+    this.#entries = new Entries(tables, state.marks, state.features)
     this.#sessions = new Sessions(tables, state.marks)
     this.#collected = new CollectedRevision(state.collectedRevision, state.revision)
     this.#damage = new Damage({
@@ -154,21 +154,7 @@ export class StateOverlay {
       get isMerging() {
         return !pending.isEmpty
       },
-      get hasUsedExpiry() {
-        return entries.expiries.isUsed
-      },
-      get hasUsedTokens() {
-        return entries.had.hasUsedTokens
-      },
-      get hasTypes() {
-        return entries.had.hasTypes
-      },
-      get hasModules() {
-        return entries.had.hasModules
-      },
-      get storesCreation() {
-        return entries.had.storesCreation
-      },
+      features: entries.features,
       get rowCounts() {
         const { living, dead: tombstones } = settled().#entries
         const { living: sessions, dead: expiredSessions } = settled().#sessions
@@ -259,11 +245,9 @@ export class StateOverlay {
     const [entries, sessions] = [this.#entries.freeze(complete), this.#sessions.freeze(complete)]
     const [recentDecrees, expiries] = [this.#recentDecrees.freeze(), this.#entries.expiries.freeze()]
     const { revision: collectedRevision } = this.#collected
-    const { expiries: ends, had } = this.#entries
     const state = {
       ...this.#state,
-      ...had,
-      hasUsedExpiry: ends.isUsed,
+      features: this.#entries.features,
       collectedRevision,
       damaged: [...this.#damage.rows()],
     }

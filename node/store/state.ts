@@ -1,5 +1,5 @@
 import { type Accepted as AcceptedMark, State as WireState } from '../../proto/gen/decree/v1/record.ts'
-import { FEATURES, LATEST, newestOf } from '../../proto/wire/features.ts'
+import { FEATURES, featuresWhere, LATEST, newestOf } from '../../proto/wire/features.ts'
 import { asBuffer, decodeBallot, decodeConfig, decodeNodeId, encodeConfig } from '../codec/records.ts'
 import type { Accepted } from '../core/index.ts'
 import { NO_BALLOT, NO_MARKS } from '../core/types.ts'
@@ -15,10 +15,7 @@ import type { LogPosition } from './wal/log.ts'
  */
 export interface NodeState
   extends Omit<Restored, 'accepted' | 'recent'>,
-    Pick<
-      ReadView,
-      'revision' | 'timeMs' | 'hasUsedExpiry' | 'hasUsedTokens' | 'storesCreation' | 'hasModules' | 'hasTypes'
-    > {
+    Pick<ReadView, 'revision' | 'timeMs' | 'features'> {
   /** Tombstones up to this revision may have been dropped. See `CollectedRevision`. */
   readonly collectedRevision: number
   /** The rows that are known to be damaged, as snapshot cursors. */
@@ -34,11 +31,7 @@ const EMPTY_STATE: NodeState = {
   sync: null,
   revision: 0,
   timeMs: 0,
-  hasUsedExpiry: false,
-  hasUsedTokens: false,
-  storesCreation: false,
-  hasModules: false,
-  hasTypes: false,
+  features: new Set(),
   collectedRevision: 0,
   damaged: [],
 }
@@ -54,21 +47,8 @@ export interface StoreLog {
 }
 
 export function stateChange(state: NodeState, accepted: Accepted | null, log: StoreLog): RowChange {
-  const {
-    identity,
-    pledge,
-    config,
-    promised,
-    marks,
-    sync,
-    revision,
-    timeMs,
-    hasUsedExpiry,
-    hasUsedTokens,
-    storesCreation,
-  } = state
-  const { hasModules: modules, hasTypes: types } = state
-  const format = newestOf({ expiry: hasUsedExpiry, tokens: hasUsedTokens, owners: storesCreation, modules, types }).disk
+  const { identity, pledge, config, promised, marks, sync, revision, timeMs, features } = state
+  const format = newestOf(features).disk
   const record: WireState = {
     format,
     identity: identity ?? '',
@@ -84,9 +64,9 @@ export function stateChange(state: NodeState, accepted: Accepted | null, log: St
     log: log.position,
     collectedRevision: state.collectedRevision,
     damaged: [...state.damaged],
-    expires: format > FEATURES.expiry.disk && hasUsedExpiry,
-    secured: format > FEATURES.tokens.disk && hasUsedTokens,
-    tracked: format > FEATURES.owners.disk ? storesCreation : undefined,
+    expires: format > FEATURES.expiry.disk && features.has('expiry'),
+    secured: format > FEATURES.tokens.disk && features.has('tokens'),
+    tracked: format > FEATURES.owners.disk ? features.has('owners') : undefined,
   }
   return { table: 'state', key: STATE_KEY, value: WireState.encode(record).finish() }
 }
@@ -125,11 +105,13 @@ export function readState(
       sync: sync ?? null,
       revision,
       timeMs,
-      hasUsedExpiry: format === FEATURES.expiry.disk || record.expires,
-      hasUsedTokens: format === FEATURES.tokens.disk || record.secured,
-      storesCreation: format === FEATURES.owners.disk || record.tracked === true,
-      hasModules: format >= FEATURES.modules.disk,
-      hasTypes: format >= FEATURES.types.disk,
+      features: featuresWhere({
+        expiry: format === FEATURES.expiry.disk || record.expires,
+        tokens: format === FEATURES.tokens.disk || record.secured,
+        owners: format === FEATURES.owners.disk || record.tracked === true,
+        modules: format >= FEATURES.modules.disk,
+        types: format >= FEATURES.types.disk,
+      }),
       collectedRevision,
       damaged: record.damaged,
     },

@@ -1,4 +1,5 @@
 import type { TimeBudget } from '../../proto/util/time-budget.ts'
+import type { FeatureName } from '../../proto/wire/features.ts'
 import type { Config, DurableState, NodeId } from '../core/index.ts'
 import type { Entry, Session } from './rows.ts'
 import type { StorageUsage } from './storage.ts'
@@ -47,24 +48,13 @@ export interface ReadView {
    * turn, before anything is written.
    */
   expiring(timeMs: number, isSkipped?: (key: string) => boolean): Iterable<string>
-  /** Whether the store has ever held an entry with an expiry time or an owner. */
-  readonly hasUsedExpiry: boolean
   /**
    * Yields the keys that belong to `owner`, in order, starting at `from`. May also yield keys that no longer belong to
    * it. As with `scan`, finish iterating within one event loop turn, before anything is written.
    */
   owned(owner: string, from?: string): Iterable<string>
-  /** Whether the store has ever held an access token. */
-  readonly hasUsedTokens: boolean
-  /**
-   * Whether the store tracks key creation and ownership. Becomes permanently true once an entry is stored with a
-   * `created` or `owner` field.
-   */
-  readonly storesCreation: boolean
-  /** Whether the store has ever held a module, or a token that grants access to stored programs. */
-  readonly hasModules: boolean
-  /** Whether the store has ever held a module that needs `FEATURES.types`. */
-  readonly hasTypes: boolean
+  /** The features that the store has ever used (see `addFeaturesOf`). They determine its format. */
+  readonly features: ReadonlySet<FeatureName>
   readonly rowCounts: RecordCounts
   /** The highest revision among the decrees that have been merged into the store. */
   readonly revision: number

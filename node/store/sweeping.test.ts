@@ -4,7 +4,7 @@ import { Entries } from './entries.ts'
 import { createMemoryDisk, hashState, openMemoryStore, type Store } from './index.ts'
 import { MemoryTables } from './memory-tables.ts'
 import { StateOverlay } from './state-overlay.ts'
-import { marks, merge, NO_FEATURES_USED } from './testing/conformance.ts'
+import { marks, merge } from './testing/conformance.ts'
 
 const turn = () => new Promise((resolve) => setImmediate(resolve))
 
@@ -63,7 +63,7 @@ it.each([120, 140, 160, 180, 200])(
 
 it('a checkpoint ignores a floor that rose after it began, because a crash could undo the increase', () => {
   const tables = new MemoryTables('the test')
-  const entries = new Entries(tables, NO_MARKS, NO_FEATURES_USED)
+  const entries = new Entries(tables, NO_MARKS, [])
   const checkpoint = (meanwhile: () => void): boolean => {
     const { changes } = entries.freeze(1)
     meanwhile()

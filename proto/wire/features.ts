@@ -35,7 +35,14 @@ export type FeatureName = keyof typeof FEATURES
 /** This build's level, and the newest formats that it reads. */
 export const LATEST = FEATURES.types
 
+const NAMES = Object.keys(FEATURES) as FeatureName[]
+
+/** Converts the flags of a stored record to a set. */
+export function featuresWhere(flags: { readonly [name in FeatureName]?: boolean | undefined }): Set<FeatureName> {
+  return new Set(NAMES.filter((name) => flags[name]))
+}
+
 /** Returns the newest of the features in use. Its formats can represent all the others. */
-export function newestOf(used: { readonly [name in FeatureName]?: boolean | undefined }) {
-  return FEATURES[(Object.keys(FEATURES) as FeatureName[]).findLast((name) => used[name]) ?? 'base']
+export function newestOf(used: ReadonlySet<FeatureName>) {
+  return FEATURES[NAMES.findLast((name) => used.has(name)) ?? 'base']
 }

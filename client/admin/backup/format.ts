@@ -3,7 +3,7 @@ import { quoted } from '../../../lang/tools/visible.ts'
 import { compareKeys } from '../../../lang/values.ts'
 import type { PatchEntry } from '../../../proto/gen/decree/v1/record.ts'
 import type { BackupEntry, BackupState } from '../../../proto/gen/decree/v1/store.ts'
-import { FEATURES, LATEST, newestOf } from '../../../proto/wire/features.ts'
+import { FEATURES, featuresWhere, LATEST, newestOf } from '../../../proto/wire/features.ts'
 import { formatValue, parseEncoding } from '../../json/value.ts'
 import { encodeValue } from '../../value.ts'
 
@@ -30,12 +30,8 @@ export class LineError extends Error {
 export function formatHead(head: BackupHead): string {
   const { cluster, slot, revision, timeMs } = head
   const time = new Date(timeMs).toISOString()
-  const format = newestOf({
-    expiry: head.expires,
-    tokens: head.tokens,
-    owners: head.tracked,
-    modules: head.modules,
-  }).entries
+  const { expires: expiry, tokens, tracked: owners, modules } = head
+  const format = newestOf(featuresWhere({ expiry, tokens, owners, modules })).entries
   return `${JSON.stringify({ decree: 'backup', format, cluster, slot, revision, time })}\n`
 }
 

@@ -1,7 +1,7 @@
 import { compareKeys, type ScanRange } from '../../../lang/index.ts'
 import { naiveScan, ownedBy } from '../../../lang/testing/scanned.ts'
-import { isModuleKey, TYPES_KEY } from '../../../proto/wire/entries-format.ts'
-import { ACCESS_KEY } from '../../access/index.ts'
+import type { FeatureName } from '../../../proto/wire/features.ts'
+import { addFeaturesOf } from '../../store/entries.ts'
 import { decodePatch, type Entry, type ReadView, type RecordCounts, type Session } from '../../store/index.ts'
 
 /** An in-memory fake of a store's readable state, built by applying decrees in slot order. */
@@ -32,20 +32,10 @@ export class MergedView implements ReadView {
     }
   }
 
-  get hasUsedExpiry(): boolean {
-    return [...this.entries.values()].some(({ expiresMs, owner }) => expiresMs !== undefined || owner !== undefined)
-  }
-
-  get hasTypes(): boolean {
-    return this.entries.has(TYPES_KEY)
-  }
-
-  get hasModules(): boolean {
-    return [...this.entries.keys()].some(isModuleKey)
-  }
-
-  get hasUsedTokens(): boolean {
-    return this.entries.has(ACCESS_KEY)
+  get features(): ReadonlySet<FeatureName> {
+    const features = new Set<FeatureName>()
+    for (const [key, entry] of this.entries) addFeaturesOf(features, key, entry)
+    return features
   }
 
   *expiring(timeMs: number, isSkipped?: (key: string) => boolean): IterableIterator<string> {
@@ -56,10 +46,6 @@ export class MergedView implements ReadView {
 
   owned(owner: string, from?: string): Iterable<string> {
     return ownedBy(this.entries, owner, from)
-  }
-
-  get storesCreation(): boolean {
-    return [...this.entries.values()].some(({ created, owner }) => created !== undefined || owner !== undefined)
   }
 
   get rowCounts(): RecordCounts {

@@ -125,7 +125,7 @@ describe('a data directory', () => {
     await fill()
     expect(await format()).toBe(4)
     const store = await openLmdbStore(directory)
-    expect(store.view.hasUsedTokens).toBe(false)
+    expect(store.view.features.has('tokens')).toBe(false)
     const entries = new Map([[ACCESS_KEY, { revision: 2, version: 0, value: [] }]])
     const body = encodePatch({ revision: 2, timeMs: 2, entries, sessions: new Map() })
     await store.write([
@@ -134,7 +134,7 @@ describe('a data directory', () => {
     await store.close()
     expect(await format()).toBe(6)
     const again = await openLmdbStore(directory)
-    expect(again.view).toMatchObject({ hasUsedTokens: true, hasUsedExpiry: false })
+    expect(again.view.features).toEqual(new Set(['tokens']))
     await again.close()
   })
 

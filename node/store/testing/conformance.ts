@@ -21,14 +21,6 @@ import { createDataFile } from './damage.ts'
 
 export const NODE = '0123456789abcdef'
 export const CONFIG: Config = { cluster: 'c0ffee', version: 1, members: [{ id: NODE, address: '127.0.0.1:50051' }] }
-/** The feature flags of a store that has never used an optional feature. */
-export const NO_FEATURES_USED = {
-  hasUsedExpiry: false,
-  hasUsedTokens: false,
-  storesCreation: false,
-  hasModules: false,
-  hasTypes: false,
-}
 export const LATER_CONFIG: Config = { ...CONFIG, version: 2 }
 
 export interface PatchParts {
