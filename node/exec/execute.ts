@@ -2,7 +2,7 @@ import type { Guard, Program, RunOptions, Value, Written } from '../../lang/inde
 import type { TokenGuard } from '../access/index.ts'
 import { withSubject } from '../codec/result.ts'
 import { isOfKind, sessionName } from '../codec/session-name.ts'
-import { withAttributes } from '../store/index.ts'
+import { DamagedRowError, withAttributes } from '../store/index.ts'
 import { authorizeCaller } from './access.ts'
 import { withAudit } from './audit.ts'
 import { dryRunGuard, dryRunResult } from './dry-run.ts'
@@ -10,9 +10,10 @@ import { checkEntryFeatures, mayDeferDeletes, mayTrackCreation } from './feature
 import type { ExecutionContext } from './host.ts'
 import { type Layers, resultBytes, sessionBytes } from './layers.ts'
 import type { LeaderState } from './leader-state.ts'
+import { Interrupted } from './metadata-cache.ts'
 import type { ExecutorOptions } from './options.ts'
 import { scopedSession, sessionOfClaim } from './own-session.ts'
-import { blockingOnOwners, markedForDeletion } from './owner-deletion.ts'
+import { blockingOnOwners, markedForDeletion, OwnerBeingDeleted } from './owner-deletion.ts'
 import { isRead, type Work } from './queue.ts'
 import { tryRespondFromRecord } from './recorded.ts'
 import { overloadedFailure } from './rejections.ts'
@@ -30,21 +31,59 @@ import {
 import { checkNotRestoring } from './restore.ts'
 import { decodeResult, type EncodedResult, encodeResult } from './results.ts'
 import { readRows } from './rows.ts'
-import { argumentFailure, type Execution, failureOf, responseBytes, run, runWithoutWrites } from './run.ts'
+import {
+  argumentFailure,
+  type Execution,
+  failureOf,
+  responseBytes,
+  run,
+  runWithoutWrites,
+  unrecordedLoss,
+} from './run.ts'
 import { lookUp, recordedTotals, recordResult } from './sessions.ts'
 import { ENTRY_FIELDS_BYTES, entryBytes } from './size.ts'
+import { NotParsed } from './stored-programs.ts'
 import { NEVER_EXECUTED, openUnrecorded, outcomeUnrecorded, tryRespondWithoutRunning } from './unrecorded.ts'
+
+/** Why a request must wait in the `Backlog`. */
+export type Postponement =
+  /** The request does not fit into the current batch. */
+  | { readonly type: 'full' }
+  /** The request needs more time than is left in this turn of the event loop. */
+  | { readonly type: 'later' }
+  /** The request needs a key whose owner is being deleted, or a row that awaits repair. */
+  | { readonly type: 'blocked'; readonly by: 'owner' | 'damage' }
+
+/** The result of `execute`. Unless it is `done`, the request has had no effect, and the caller must retry it. */
+export type Attempt =
+  | { readonly type: 'done' }
+  /** A stored program must be parsed first. */
+  | { readonly type: 'parse'; readonly program: NotParsed }
+  | Postponement
+
+const DONE = { type: 'done' } as const
 
 /**
  * Executes a request against the leader's latest state, including batches that are not chosen yet. The response is held
  * until consensus has confirmed that state.
- *
- * In three cases, the request has no effect and the caller must retry it:
- * - The request does not fit into the current batch (returns false).
- * - The request reads too much data for one turn of the event loop (throws `Interrupted`).
- * - A stored program must be parsed first (throws `NotParsed`).
  */
-export function execute(leaderState: LeaderState, work: Work, nowMs: number, context: ExecutionContext): boolean {
+export function execute(leaderState: LeaderState, work: Work, nowMs: number, context: ExecutionContext): Attempt {
+  try {
+    return dispatch(leaderState, work, nowMs, context) ? DONE : { type: 'full' }
+  } catch (error) {
+    // These exceptions unwind a running program.
+    if (error instanceof NotParsed) return { type: 'parse', program: error }
+    if (error instanceof OwnerBeingDeleted) return { type: 'blocked', by: 'owner' }
+    if (error instanceof Interrupted) return { type: 'later' }
+    if (!(error instanceof DamagedRowError)) throw error
+    if (!error.isLost) return { type: 'blocked', by: 'damage' }
+    context.respond(work.respond, unrecordedLoss(error, leaderState.layers.view))
+    return DONE
+  }
+}
+
+/** Executes a request according to its kind. Returns false if the request does not fit into the current batch. */
+function dispatch(leaderState: LeaderState, work: Work, nowMs: number, context: ExecutionContext): boolean {
   const { request } = work
   const { kind } = request
   if (request.deadlineMs < nowMs) {
@@ -230,7 +269,7 @@ function read(
   // A read normally waits for all pending writes. This improves batching: readers and writers get their responses
   // together, so they send their next requests together.
   //
-  // If storage is slow, the read waits only for the writes that it depends on (`layers.seen`). This shortcut is unsafe
+  // If storage is slow, the read waits only for the writes that it depends on (`layerReadAwaits`). This shortcut is unsafe
   // until the leader is established, because the read could miss a decree inherited from an earlier leader.
   const awaited = established && context.isStorageSlow() ? layers.layerReadAwaits : layers.newestUnchosen
   const response = awaited === null ? asOf(layers.chosenRevision, result) : result

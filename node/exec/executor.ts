@@ -5,38 +5,43 @@ import type { ModuleRequest } from '../../proto/wire/modules.ts'
 import type { Caller } from '../access/index.ts'
 import { DamagedRowError, type ReadView, unlessDamaged } from '../store/index.ts'
 import { latestTokens } from './access.ts'
+import { Backlog } from './backlog.ts'
 import { changeTokens } from './change-tokens.ts'
 import { Compiler, type Programs } from './compiler.ts'
 import { DecreeTime } from './decree-time.ts'
-import { execute } from './execute.ts'
+import { execute, type Postponement } from './execute.ts'
 import { SessionExpiry } from './expiry.ts'
 import type { Batch, ChangeContext, ExecutionContext, ExecutorHost } from './host.ts'
 import type { HeldResponse } from './layers.ts'
 import { LeaderState } from './leader-state.ts'
 import { manageModules } from './manage-modules.ts'
-import { Interrupted } from './metadata-cache.ts'
 import { DEFAULT_EXECUTOR_OPTIONS, type ExecutorOptions } from './options.ts'
 import { withScopedSession } from './own-session.ts'
-import { OwnerBeingDeleted } from './owner-deletion.ts'
 import { Preparation } from './preparation.ts'
 import { type ProgramLoad, ProgramLoads } from './program-loads.ts'
-import { type WaitingWork, type Work, WorkQueue } from './queue.ts'
+import type { Work } from './queue.ts'
 import { checkExpectedWait, type Leader, overloadedFailure } from './rejections.ts'
 import { failed, type Request, type Respond, type TokenRequest } from './requests.ts'
 import { type RestoreChunk, restoreChunk, undoRestore } from './restore.ts'
 import { isRestoreInProgress } from './restore-record.ts'
-import { lostRowFailure, requestBytes } from './run.ts'
-import { NotParsed, StoredPrograms } from './stored-programs.ts'
-import { WaitingRoom } from './waiting-room.ts'
+import { unrecordedLoss } from './run.ts'
+import { StoredPrograms } from './stored-programs.ts'
 
-/** The interval between attempts to execute a request that needs a damaged row. */
-const DAMAGE_RETRY_MS = 30
-
+/**
+ * The executor starts as a `follower`, and `deposed` returns it to that mode from any other. `candidate` makes a
+ * follower a candidate. `leading` enters `leading` from any mode, or `stalled` if a row is damaged.
+ */
 type Mode =
+  /** All requests are redirected. */
   | { readonly type: 'follower'; readonly leader: Leader | null }
+  /** Clients' requests wait for the election. Administrative requests are redirected. */
   | { readonly type: 'candidate' }
-  /** The node has won an election, but a row that every request needs is damaged, e.g. the access tokens. */
+  /**
+   * The node has won an election, but a row that every request needs is damaged, e.g. the access tokens. Requests wait
+   * as for a candidate, or fail if the row is lost. Each call to `expire` tries to enter `leading`.
+   */
   | { readonly type: 'stalled'; readonly slot: number; readonly reproposed: Uint8Array | null; isEstablished: boolean }
+  /** Requests are executed. Batches and their responses wait until the leader is `established`. */
   | { readonly type: 'leading'; readonly leaderState: LeaderState }
 
 /**
@@ -53,6 +58,9 @@ type Mode =
  *
  * The executor has a time budget for each turn of the event loop. When the budget is spent, requests wait in a queue
  * that serves sessions round-robin. A request that would wait too long is rejected on arrival.
+ *
+ * Before its execution, a request waits in the `Backlog`, or in `Preparation` for the parser. Afterwards, its response
+ * waits in the `LeaderState`.
  */
 export class Executor {
   readonly #view: ReadView
@@ -61,21 +69,13 @@ export class Executor {
   readonly #budget: TimeBudget
   /** A separate time budget for deleting expired keys, so that client requests cannot starve expiry. */
   readonly #expiryBudget: TimeBudget
-  readonly #room: WaitingRoom
-  readonly #queue: WorkQueue
-  /**
-   * Requests that accessed an owner key (such as a lease) while it was being deleted. They wait here until the owner
-   * and all its attached keys are gone. Requests that need a damaged row also wait here, for a repair or a new leader.
-   */
-  readonly #blocked: WorkQueue
+  readonly #backlog: Backlog
   readonly #preparation: Preparation
   readonly #context: ExecutionContext & { shortage: string | null }
   #mode: Mode = { type: 'follower', leader: null }
   /** The latest monotonic time passed to any call. */
   #nowMs = Number.NEGATIVE_INFINITY
   #isDraining = false
-  /** When to retry the requests that wait for a repair. Infinity if there are none. */
-  #retryAtMs = Number.POSITIVE_INFINITY
   #isWatched = false
   readonly #expiry = new SessionExpiry()
   readonly #time = new DecreeTime()
@@ -88,11 +88,9 @@ export class Executor {
     this.#options = { ...DEFAULT_EXECUTOR_OPTIONS, ...options }
     this.#budget = new TimeBudget(this.#options.turnMsMax, host.workClock)
     this.#expiryBudget = new TimeBudget(this.#options.turnMsMax, host.workClock)
-    this.#room = new WaitingRoom(this.#options.queueMax, this.#options.queueBytesMax)
-    this.#queue = new WorkQueue(this.#room)
-    this.#blocked = new WorkQueue(this.#room)
+    this.#backlog = new Backlog(this.#options)
     const compiler = new Compiler(programs ?? new ProgramCache(this.#options.programCacheBytes))
-    this.#preparation = new Preparation(compiler, this.#room, {
+    this.#preparation = new Preparation(compiler, this.#backlog.room, {
       respond: (respond, response) => this.#respond({ respond, response }),
       reject: (respond) => this.#rejectOverloaded(respond),
       parse: (job) => host.parse(job),
@@ -105,7 +103,7 @@ export class Executor {
       respondToRead: (respond, response) => {
         this.#respond({ respond, response })
         const leaderState = this.#leaderState
-        leaderState?.pace.responded(1, leaderState.pending + this.#queue.length, this.#nowMs)
+        leaderState?.pace.responded(1, leaderState.pending + this.#backlog.ready.length, this.#nowMs)
       },
       timeMs: (lastMs) => this.#timeMs(lastMs),
       uuid: () => host.uuid(),
@@ -161,7 +159,13 @@ export class Executor {
     // Followers redirect without compiling. Otherwise every node that the client tried would compile the same program.
     if (mode.type === 'follower') return this.#redirect(respond, mode.leader)
     if (mode.type === 'leading') {
-      const rejection = checkExpectedWait(mode.leaderState, this.#queue, request, this.#options.waitMsMax, this.#nowMs)
+      const rejection = checkExpectedWait(
+        mode.leaderState,
+        this.#backlog.ready,
+        request,
+        this.#options.waitMsMax,
+        this.#nowMs,
+      )
       if (rejection !== null) return this.#respond({ respond, response: rejection })
     }
     const budget = this.#budget
@@ -172,14 +176,14 @@ export class Executor {
         request.kind.type === 'program'
           ? { request, respond, program: null }
           : this.#preparation.prepare(request, respond)
-      return work === null ? undefined : this.#enqueue(work, this.#queue)
+      return work === null ? undefined : this.#enqueue(work)
     }
     budget.resume()
     const work = this.#preparation.prepare(request, respond)
     if (work !== null) {
-      const isNext = mode.type === 'leading' && this.#queue.length === 0 && this.#canExecute(mode.leaderState)
-      const waitsIn = isNext ? this.#execute(mode.leaderState, work) : this.#queue
-      if (waitsIn !== null) this.#enqueue(work, waitsIn)
+      const isNext = mode.type === 'leading' && this.#backlog.ready.length === 0 && this.#canExecute(mode.leaderState)
+      const why = isNext ? this.#execute(mode.leaderState, work) : ({ type: 'later' } as const)
+      if (why !== null) this.#enqueue(work, why)
     }
     budget.charge()
   }
@@ -236,7 +240,8 @@ export class Executor {
   get wantsTurn(): boolean {
     const leaderState = this.#leaderState
     return (
-      leaderState !== null && (leaderState.hasResponses || (this.#queue.length > 0 && this.#hasCapacity(leaderState)))
+      leaderState !== null &&
+      (leaderState.hasResponses || (this.#backlog.ready.length > 0 && this.#hasCapacity(leaderState)))
     )
   }
 
@@ -251,7 +256,7 @@ export class Executor {
    */
   parsed(outcome: ParseOutcome | null, nowMs: number): void {
     this.#nowMs = Math.max(this.#nowMs, nowMs)
-    for (const work of this.#preparation.parsed(outcome)) this.#queue.push(work)
+    for (const work of this.#preparation.parsed(outcome)) this.#backlog.ready.push(work)
     if (outcome !== null && this.#leaderState !== null) this.#drain(this.#leaderState)
   }
 
@@ -277,12 +282,13 @@ export class Executor {
     )
     if (leaderState instanceof DamagedRowError) {
       this.#mode = { type: 'stalled', slot, reproposed, isEstablished: false }
-      if (leaderState.isLost) for (const { respond } of this.#queue.takeAll()) this.#rejectLost(respond, leaderState)
+      if (leaderState.isLost)
+        for (const { respond } of this.#backlog.ready.takeAll()) this.#rejectLost(respond, leaderState)
       return
     }
     leaderState.layers.isWatched = this.#isWatched
     this.#mode = { type: 'leading', leaderState }
-    this.#unblock()
+    this.#backlog.unblock()
     this.#drain(leaderState)
   }
 
@@ -324,7 +330,7 @@ export class Executor {
     const { building } = leaderState.layers
     building.timeMs = this.#timeMs(building.timeMs)
     this.#expiry.drop(leaderState.layers, this.#options, leaderState.restore)
-    if (leaderState.keyExpiry.delete(leaderState.layers, this.#options, this.#expiryBudget)) this.#unblock()
+    if (leaderState.keyExpiry.delete(leaderState.layers, this.#options, this.#expiryBudget)) this.#backlog.unblock()
     if (!isNeeded && building.count === 0 && building.sessions.size === 0) return null
     return leaderState.seal(isLearnedByAll)
   }
@@ -375,7 +381,7 @@ export class Executor {
     const mode = this.#mode
     this.#mode = { type: 'follower', leader }
     if (mode.type === 'leading') this.#dropLeaderState(mode.leaderState, leader)
-    const waiting = [...this.#blocked.takeAll(), ...this.#queue.takeAll(), ...this.#preparation.takeAll()]
+    const waiting = [...this.#backlog.takeAll(), ...this.#preparation.takeAll()]
     for (const { respond } of waiting) this.#redirect(respond, leader)
   }
 
@@ -409,7 +415,7 @@ export class Executor {
    */
   expire(nowMs: number): void {
     this.#nowMs = Math.max(this.#nowMs, nowMs)
-    if (!this.#room.isEmpty) this.#expireWaiting()
+    if (!this.#backlog.room.isEmpty) this.#expireWaiting()
     this.#retryAfterDamage()
     const leaderState = this.#leaderState
     if (leaderState === null) return this.#time.observe(this.#view.timeMs, this.#nowMs)
@@ -442,16 +448,14 @@ export class Executor {
         () => leaderState.tokens,
       )
     }
-    if (this.#nowMs < this.#retryAtMs) return
-    this.#retryAtMs = Number.POSITIVE_INFINITY
-    this.#unblock()
+    this.#backlog.retryIfDue(this.#nowMs)
   }
 
   /**
    * Whether the executor has no time-sensitive work, in which case calls to `expire` may be delayed by up to 100 ms.
    */
   get isQuiet(): boolean {
-    if (!this.#room.isEmpty) return false
+    if (!this.#backlog.room.isEmpty) return false
     const leaderState = this.#leaderState
     return (
       leaderState === null || (leaderState.pending === 0 && !this.hasBatch && leaderState.keyExpiry.isQuiet(this.#view))
@@ -460,7 +464,7 @@ export class Executor {
 
   #expireWaiting(): void {
     const response = failed('timeout', 'the deadline passed before the request was executed')
-    for (const place of [this.#blocked, this.#queue, this.#preparation]) {
+    for (const place of [this.#backlog, this.#preparation]) {
       for (const { respond } of place.takeExpired(this.#nowMs)) this.#respond({ respond, response })
     }
   }
@@ -479,20 +483,13 @@ export class Executor {
     return this.#mode.type === 'leading' ? this.#mode.leaderState : null
   }
 
-  #enqueue(work: Work, queue: WorkQueue): void {
-    const bytes = requestBytes(work.request)
-    if (!this.#room.enter(work.request.session, bytes)) return this.#rejectOverloaded(work.respond)
-    const { request, respond, program } = work
-    queue.push({ request, respond, program, bytes, parsed: null })
-  }
-
-  #unblock(): void {
-    for (const work of this.#blocked.takeAll()) this.#requeue(work, this.#queue)
+  #enqueue(work: Work, why: Postponement = { type: 'later' }): void {
+    if (!this.#backlog.add(work, why, this.#nowMs)) this.#rejectOverloaded(work.respond)
   }
 
   /** Rejects a request because too many are waiting. */
   #rejectOverloaded(respond: Respond): void {
-    const waitMs = this.#leaderState?.pace.expectedMs(this.#queue.length) ?? 0
+    const waitMs = this.#leaderState?.pace.expectedMs(this.#backlog.ready.length) ?? 0
     this.#respond({ respond, response: overloadedFailure('too many requests are waiting on this node', waitMs) })
   }
 
@@ -519,29 +516,12 @@ export class Executor {
     return this.#view.mergePending?.(this.#budget) ?? true
   }
 
-  /**
-   * Tries to execute a request. Returns null if the request was executed or handed to the parser.
-   *
-   * If the request has to wait, the attempt has no effect. The method then returns a queue, and the caller must add the
-   * request to that queue.
-   */
-  #execute(leaderState: LeaderState, work: Work): WorkQueue | null {
-    try {
-      leaderState.full = !execute(leaderState, work, this.#nowMs, this.#context)
-      return leaderState.full ? this.#queue : null
-    } catch (error) {
-      if (error instanceof NotParsed) {
-        this.#preparation.park(work, error.text, error.job)
-        return null
-      }
-      if (error instanceof DamagedRowError) {
-        if (error.isLost) this.#rejectLost(work.respond, error)
-        else this.#retryAtMs = Math.min(this.#retryAtMs, this.#nowMs + DAMAGE_RETRY_MS)
-        return error.isLost ? null : this.#blocked
-      }
-      if (!(error instanceof Interrupted)) throw error
-      return error instanceof OwnerBeingDeleted ? this.#blocked : this.#queue
-    }
+  /** Returns null if the request was executed or handed to the parser. Otherwise the caller must add it to the backlog. */
+  #execute(leaderState: LeaderState, work: Work): Postponement | null {
+    const attempt = execute(leaderState, work, this.#nowMs, this.#context)
+    leaderState.full = attempt.type === 'full'
+    if (attempt.type === 'parse') this.#preparation.park(work, attempt.program.text, attempt.program.job)
+    return attempt.type === 'done' || attempt.type === 'parse' ? null : attempt
   }
 
   /** Sends the responses that are ready, then executes queued requests. Stops when the time budget is spent. */
@@ -552,28 +532,17 @@ export class Executor {
     this.#budget.resume()
     try {
       this.#sendResponses(leaderState)
-      while (this.#leaderState === leaderState && this.#queue.length > 0 && this.#canExecute(leaderState)) {
-        const waiting = this.#queue.removeFirst()
+      while (this.#leaderState === leaderState && this.#backlog.ready.length > 0 && this.#canExecute(leaderState)) {
+        const waiting = this.#backlog.ready.removeFirst()
         if (waiting === undefined) break
         const work = this.#preparation.resume(waiting, this.#nowMs)
-        const waitsIn = work === null ? null : this.#execute(leaderState, work)
-        if (work !== null && waitsIn !== null) {
-          const again = { ...work, bytes: waiting.bytes, parsed: null }
-          // If the batch was full, the request keeps its place in the queue. Otherwise the request was interrupted, and
-          // goes to the back to avoid holding up other requests.
-          if (leaderState.full) waitsIn.putBack(again)
-          else this.#requeue(again, waitsIn)
-        }
+        const why = work && this.#execute(leaderState, work)
+        if (work && why) this.#backlog.putBack({ ...work, bytes: waiting.bytes, parsed: null }, why, this.#nowMs)
         this.#budget.charge()
       }
     } finally {
       this.#isDraining = false
     }
-  }
-
-  #requeue(work: WaitingWork, queue: WorkQueue): void {
-    this.#room.reenter(work.request.session, work.bytes)
-    queue.push(work)
   }
 
   #sendResponses(leaderState: LeaderState): void {
@@ -585,7 +554,7 @@ export class Executor {
       count += 1
       this.#budget.charge()
     }
-    leaderState.pace.responded(count, leaderState.pending + this.#queue.length, this.#nowMs)
+    leaderState.pace.responded(count, leaderState.pending + this.#backlog.ready.length, this.#nowMs)
   }
 
   #dropLeaderState(leaderState: LeaderState, leader: Leader | null): void {
@@ -606,12 +575,8 @@ export class Executor {
     )
   }
 
-  /** Rejects a request without recording the failure, so another attempt may have run or may still run. */
   #rejectLost(respond: Respond, error: DamagedRowError): void {
-    this.#respond({
-      respond,
-      response: { ...lostRowFailure(error, !this.#view.features.has('tokens')), outcome: 'unknown' },
-    })
+    this.#respond({ respond, response: unrecordedLoss(error, this.#view) })
   }
 
   /**

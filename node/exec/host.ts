@@ -56,7 +56,7 @@ export interface ExecutorHost {
    * Whether storage is slow. Default: false.
    *
    * A read normally waits for all pending writes, because that improves batching. On slow storage, it waits only for
-   * the writes that it depends on (see `Layers.seen`).
+   * the writes that it depends on (see `Layers.layerReadAwaits`).
    */
   isStorageSlow?(): boolean
   /**

@@ -13,7 +13,7 @@ import { toEncoded } from '../codec/encoded-value.ts'
 import { withSubject } from '../codec/result.ts'
 import { queryBytes } from '../history/index.ts'
 import { reasonOf } from '../shared/reason.ts'
-import { DamagedRowError, StoreError } from '../store/index.ts'
+import { DamagedRowError, type ReadView, StoreError } from '../store/index.ts'
 import { Interrupted } from './metadata-cache.ts'
 import { type Failure, failed, type Request, type Result } from './requests.ts'
 import { entryBytes } from './size.ts'
@@ -64,6 +64,11 @@ export function run(
     if (error instanceof StoreError || error instanceof Interrupted) throw error
     return runWithoutWrites(failureOf(error))
   }
+}
+
+/** Like `lostRowFailure`, for a failure that is not recorded. Another attempt may have run, or may still run. */
+export function unrecordedLoss(error: DamagedRowError, view: ReadView): Failure {
+  return { ...lostRowFailure(error, !view.features.has('tokens')), outcome: 'unknown' }
 }
 
 /** The failure for a request that needs a lost row. A restricted caller must not learn the row's key. */

@@ -15,7 +15,7 @@ import {
   isRead,
   isRestoreInProgress,
   LeaderState,
-  NotParsed,
+  type NotParsed,
   type Respond,
   type Response,
   type StoredPrograms,
@@ -240,14 +240,15 @@ class Batch {
       for (const work of waiting) {
         this.#ids.begin(work)
         try {
-          if (budget.isSpent || !execute(leaderState, this.#withSnapshotRevision(work), this.#options.nowMs, context))
-            left.push(work)
+          const attempt = budget.isSpent
+            ? null
+            : execute(leaderState, this.#withSnapshotRevision(work), this.#options.nowMs, context)
+          if (attempt?.type === 'parse') this.#unparsed.set(work, attempt.program)
+          else if (attempt?.type !== 'done') left.push(work)
         } catch (error) {
-          if (error instanceof NotParsed) this.#unparsed.set(work, error)
-          else if (error instanceof NotFetched) {
-            this.#predictReads(leaderState, work)
-            unready.push(work)
-          } else throw error
+          if (!(error instanceof NotFetched)) throw error
+          this.#predictReads(leaderState, work)
+          unready.push(work)
         }
         budget.charge()
       }

@@ -634,9 +634,12 @@ export const MUTANTS: readonly Mutant[] = [
   ),
   mutant(
     'a request rejected by a full queue is still executed',
-    'node/exec/executor.ts',
-    '    if (!this.#room.enter(work.request.session, bytes)) return this.#rejectOverloaded(work.respond)\n',
-    '    if (!this.#room.enter(work.request.session, bytes)) {\n      this.#rejectOverloaded(work.respond)\n      this.#room.reenter(work.request.session, bytes)\n    }\n',
+    'node/exec/backlog.ts',
+    '    if (!this.room.enter(request.session, bytes)) return false\n',
+    `    if (!this.room.enter(request.session, bytes)) {
+      this.#requeue({ request, respond, program, bytes, parsed: null }, queue)
+      return false
+    }\n`,
   ),
   mutant(
     'a request that would wait too long is rejected but still executed',
@@ -654,14 +657,14 @@ export const MUTANTS: readonly Mutant[] = [
   mutant(
     'a request that waited for the parser is executed twice',
     'node/exec/executor.ts',
-    'for (const work of this.#preparation.parsed(outcome)) this.#queue.push(work)',
-    'for (const work of this.#preparation.parsed(outcome)) for (const each of [work, work]) this.#queue.push(each)',
+    'for (const work of this.#preparation.parsed(outcome)) this.#backlog.ready.push(work)',
+    'for (const work of this.#preparation.parsed(outcome)) for (const each of [work, work]) this.#backlog.ready.push(each)',
   ),
   mutant(
     'only the first request waiting for a shape is executed',
     'node/exec/executor.ts',
-    'for (const work of this.#preparation.parsed(outcome)) this.#queue.push(work)',
-    'for (const work of this.#preparation.parsed(outcome)) if (work.program !== null) this.#queue.push(work)',
+    'for (const work of this.#preparation.parsed(outcome)) this.#backlog.ready.push(work)',
+    'for (const work of this.#preparation.parsed(outcome)) if (work.program !== null) this.#backlog.ready.push(work)',
   ),
   mutant(
     'requests waiting for the parser are not redirected',
