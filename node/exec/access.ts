@@ -12,13 +12,15 @@ export interface AccessRules {
   isLocalAdmin(caller: Caller): boolean
 }
 
+/** If the tokens are lost, only the admin secret of a data directory is valid. Its holder can add new tokens. */
+export const LOST_TOKENS = new Tokens([])
+
 /**
  * Returns the latest access tokens, including changes that are not committed yet. Null means that there are no tokens,
  * so access is unrestricted.
  */
 export function latestTokens(layers: Layers): Tokens | null {
-  // If the tokens are lost, only the admin secret of a data directory is valid. Its holder can add new tokens.
-  if (layers.isLost(ACCESS_KEY)) return new Tokens([])
+  if (layers.isLost(ACCESS_KEY)) return LOST_TOKENS
   const value = layers.get(ACCESS_KEY)?.value ?? null
   return value === null ? null : Tokens.decode(value)
 }

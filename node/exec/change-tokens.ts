@@ -63,7 +63,7 @@ export function changeTokens(
   if (building.bytes + bytes > context.batchBytesMax) {
     return respondWhenChosen(overloadedFailure('the tokens do not fit into the next decree', RETRY_DELAY_MS))
   }
-  const version = tokens === null || layers.isLost(ACCESS_KEY) ? 0 : (layers.get(ACCESS_KEY)?.version ?? 0) + 1
+  const version = tokens === null ? 0 : (layers.replacedEntry(ACCESS_KEY)?.version ?? -1) + 1
   building.revision += 1
   building.bytes += bytes
   building.count += 1

@@ -45,7 +45,7 @@ export function dryRunResult({ result, writes }: Execution, layers: Layers, guar
   for (const [key, written] of [...writes].sort(([a], [b]) => compareKeys(a, b))) {
     // Deleting an owner also deletes keys that the token may not read.
     if (guard?.mayRead(key) === false) continue
-    const before = (layers.isLost(key) ? undefined : layers.get(key)) ?? { value: null, version: 0 }
+    const before = layers.replacedEntry(key) ?? { value: null, version: 0 }
     bytes += entryBytes(key, written.value, written.owner) + entryBytes('', before.value)
     const previous = changeOf('', before, guard)
     bytes += Buffer.byteLength(previous.owner)

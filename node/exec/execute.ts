@@ -550,7 +550,7 @@ function increasesStoredSize(
 ): boolean {
   let more = Math.max(0, resultBytes - EXEMPT_RESULT_BYTES)
   for (const [key, { value }] of writes) {
-    const before = guard?.mayRead(key) === false || layers.isLost(key) ? null : (layers.get(key)?.value ?? null)
+    const before = guard?.mayRead(key) === false ? null : (layers.replacedEntry(key)?.value ?? null)
     more += storedBytes(key, value) - storedBytes(key, before)
   }
   return more > 0

@@ -4,7 +4,7 @@ import { TimeBudget } from '../../proto/util/time-budget.ts'
 import type { ModuleRequest } from '../../proto/wire/modules.ts'
 import type { Caller } from '../access/index.ts'
 import { DamagedRowError, type ReadView, unlessDamaged } from '../store/index.ts'
-import { latestTokens } from './access.ts'
+import { LOST_TOKENS, latestTokens } from './access.ts'
 import { Backlog } from './backlog.ts'
 import { changeTokens } from './change-tokens.ts'
 import { Compiler, type Programs } from './compiler.ts'
@@ -441,7 +441,7 @@ export class Executor {
       if (mode.isEstablished) this.established()
     }
     // Tokens that were considered lost may have been repaired after all.
-    if (mode.type === 'leading' && mode.leaderState.tokens?.all.length === 0) {
+    if (mode.type === 'leading' && mode.leaderState.tokens === LOST_TOKENS) {
       const { leaderState } = mode
       leaderState.tokens = unlessDamaged(
         () => latestTokens(leaderState.layers),

@@ -280,6 +280,11 @@ export class Layers implements ProgramView {
     return this.changed(key) ?? this.view.get(key)
   }
 
+  /** Returns the entry that a write to the key replaces. Unlike `get`, treats a lost entry as absent. */
+  replacedEntry(key: string): PatchEntry | undefined {
+    return this.isLost(key) ? undefined : this.get(key)
+  }
+
   isLost(key: string): boolean {
     return this.view.isLost?.(key) === true && this.changed(key) === undefined
   }

@@ -129,7 +129,7 @@ function remove(layers: Layers, { name, expectedHash, unchangedSince }: RemoveMo
 
 /** Returns the names and revisions of the latest removals, oldest first. */
 export function removalsIn(layers: Layers): readonly (readonly [string, bigint])[] {
-  const { value = null, revision = 0 } = (layers.isLost(GRANTS_KEY) ? undefined : layers.get(GRANTS_KEY)) ?? {}
+  const { value = null, revision = 0 } = layers.replacedEntry(GRANTS_KEY) ?? {}
   const list = opened(value)
   const pairs = Array.isArray(list) ? list.map(opened).filter((pair) => Array.isArray(pair)) : []
   // An entry that was copied from another store can contain revisions that this store has not reached.
