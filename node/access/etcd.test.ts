@@ -65,7 +65,11 @@ describe('permissions of calls from the etcd port', () => {
     }
     for (const [name, [read = [], write = []]] of Object.entries({ ...tokens, both: [['a/'], ['a/', 'b/']] })) {
       const token = { name, hash: library(name).hash, read, write, isAdmin: name === 'ops', expiresMs: null }
-      leader.executor.changeTokens({ type: 'add', token }, undefined, () => undefined, 0)
+      leader.executor.administer(
+        { type: 'tokens', request: { type: 'add', token }, caller: undefined },
+        () => undefined,
+        0,
+      )
       await leader.decree()
     }
     expect(await run(etcd('a'), GRANT, true)).toMatchObject(COMMITTED)

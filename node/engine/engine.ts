@@ -1,5 +1,4 @@
 import type { ParseOutcome } from '../../lang/index.ts'
-import type { ModuleRequest } from '../../proto/wire/modules.ts'
 import type { Caller, Holder } from '../access/index.ts'
 import { failed } from '../codec/result.ts'
 import {
@@ -15,13 +14,12 @@ import {
 } from '../core/index.ts'
 import { Distances, type LatencyReport } from '../distance/index.ts'
 import {
+  type AdminRequest,
   Executor,
   ForwardedRequests,
   type Leader,
   type Request,
   type Respond,
-  type RestoreChunk,
-  type TokenRequest,
 } from '../exec/index.ts'
 import type { FormMessage, PeerMessage, PingMessage, Standing } from '../peer/index.ts'
 import { StoreError } from '../store/index.ts'
@@ -344,30 +342,10 @@ export class Engine {
     this.#proposing.proposeSoon()
   }
 
-  /** Restores a backup chunk (see `Executor.restore`). `respond` is called once, possibly before this call returns. */
-  restore(chunk: RestoreChunk | null, respond: Respond): void {
+  /** Like `submit`, for an administrative request. */
+  administer(request: AdminRequest, respond: Respond): void {
     this.#wake()
-    this.#guarded(() => this.#executor.restore(chunk, respond, this.#host.nowMs()))
-    this.#proposing.proposeSoon()
-  }
-
-  /**
-   * Lists or changes the access tokens (see `Executor.changeTokens`). `respond` is called once, possibly before this
-   * call returns.
-   */
-  changeTokens(request: TokenRequest, caller: Caller | undefined, respond: Respond): void {
-    this.#wake()
-    this.#guarded(() => this.#executor.changeTokens(request, caller, respond, this.#host.nowMs()))
-    this.#proposing.proposeSoon()
-  }
-
-  /**
-   * Reads or changes stored modules (see `Executor.manageModules`). `respond` is called once, possibly before this call
-   * returns.
-   */
-  manageModules(request: ModuleRequest, caller: Caller | undefined, respond: Respond): void {
-    this.#wake()
-    this.#guarded(() => this.#executor.manageModules(request, caller, respond, this.#host.nowMs()))
+    this.#guarded(() => this.#executor.administer(request, respond, this.#host.nowMs()))
     this.#proposing.proposeSoon()
   }
 

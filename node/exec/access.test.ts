@@ -16,7 +16,7 @@ function token(name: string, { hash }: Caller, rights: Partial<Token> = {}): Tok
 
 async function change(request: TokenRequest, caller: Caller | undefined = ADMIN): Promise<Response | undefined> {
   const responses: Response[] = []
-  leader.executor.changeTokens(request, caller, (response) => responses.push(response), 0)
+  leader.executor.administer({ type: 'tokens', request, caller }, (response) => responses.push(response), 0)
   await leader.decree()
   return responses[0]
 }

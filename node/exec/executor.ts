@@ -1,12 +1,10 @@
 import { type CacheStats, type ParseOutcome, ProgramCache } from '../../lang/index.ts'
 import { BEING_DELETED_EXPIRY } from '../../lang/keys.ts'
 import { TimeBudget } from '../../proto/util/time-budget.ts'
-import type { ModuleRequest } from '../../proto/wire/modules.ts'
-import type { Caller } from '../access/index.ts'
 import { DamagedRowError, type ReadView, unlessDamaged } from '../store/index.ts'
 import { LOST_TOKENS, latestTokens } from './access.ts'
+import { type AdminRequest, administer } from './administer.ts'
 import { Backlog } from './backlog.ts'
-import { changeTokens } from './change-tokens.ts'
 import { Compiler, type Programs } from './compiler.ts'
 import { DecreeTime } from './decree-time.ts'
 import { execute, type Postponement } from './execute.ts'
@@ -14,15 +12,13 @@ import { SessionExpiry } from './expiry.ts'
 import type { Batch, ChangeContext, ExecutionContext, ExecutorHost } from './host.ts'
 import type { HeldResponse } from './layers.ts'
 import { LeaderState } from './leader-state.ts'
-import { manageModules } from './manage-modules.ts'
 import { DEFAULT_EXECUTOR_OPTIONS, type ExecutorOptions } from './options.ts'
 import { withScopedSession } from './own-session.ts'
 import { Preparation } from './preparation.ts'
 import { type ProgramLoad, ProgramLoads } from './program-loads.ts'
 import type { Work } from './queue.ts'
 import { checkExpectedWait, type Leader, overloadedFailure } from './rejections.ts'
-import { failed, type Request, type Respond, type TokenRequest } from './requests.ts'
-import { type RestoreChunk, restoreChunk, undoRestore } from './restore.ts'
+import { failed, type Request, type Respond } from './requests.ts'
 import { isRestoreInProgress } from './restore-record.ts'
 import { unrecordedLoss } from './run.ts'
 import { StoredPrograms } from './stored-programs.ts'
@@ -188,27 +184,14 @@ export class Executor {
     budget.charge()
   }
 
-  /**
-   * Restores a chunk of a backup (see `restoreChunk`), or undoes an unfinished restore if the chunk is null. Followers
-   * redirect the request.
-   */
-  restore(chunk: RestoreChunk | null, respond: Respond, nowMs: number): void {
-    this.#administer(respond, nowMs, (leaderState, context) =>
-      chunk === null ? undoRestore(leaderState, respond, context) : restoreChunk(leaderState, chunk, respond, context),
-    )
-  }
-
-  /** Lists or changes the access tokens (see `changeTokens`). Followers redirect the request. */
-  changeTokens(request: TokenRequest, caller: Caller | undefined, respond: Respond, nowMs: number): void {
-    this.#administer(respond, nowMs, (leaderState, context) =>
-      changeTokens(leaderState, request, caller, respond, context),
-    )
-  }
-
-  /** Lists, fetches, deploys or removes stored modules (see `manageModules`). Followers redirect the request. */
-  manageModules(request: ModuleRequest, caller: Caller | undefined, respond: Respond, nowMs: number): void {
-    this.#administer(respond, nowMs, (leaderState, context) =>
-      manageModules(leaderState, request, caller, respond, context),
+  /** Runs an administrative request, or redirects it. */
+  administer(request: AdminRequest, respond: Respond, nowMs: number): void {
+    this.#nowMs = Math.max(this.#nowMs, nowMs)
+    const mode = this.#mode
+    if (mode.type !== 'leading') return this.#redirect(respond, mode.type === 'follower' ? mode.leader : null)
+    unlessDamaged(
+      () => administer(mode.leaderState, request, respond, this.#changeContext(mode.leaderState)),
+      (error) => (error.isLost ? this.#rejectLost(respond, error) : this.#redirect(respond, null)),
     )
   }
 
@@ -562,17 +545,6 @@ export class Executor {
     for (const response of certain) this.#respond(response)
     for (const { respond } of proposed) this.#redirect(respond, leader, true)
     for (const { respond } of others) this.#redirect(respond, leader)
-  }
-
-  /** Runs an administrative request, or redirects it. `act` must finish reading the store before it changes the batch. */
-  #administer(respond: Respond, nowMs: number, act: (leaderState: LeaderState, context: ChangeContext) => void): void {
-    this.#nowMs = Math.max(this.#nowMs, nowMs)
-    const mode = this.#mode
-    if (mode.type !== 'leading') return this.#redirect(respond, mode.type === 'follower' ? mode.leader : null)
-    unlessDamaged(
-      () => act(mode.leaderState, this.#changeContext(mode.leaderState)),
-      (error) => (error.isLost ? this.#rejectLost(respond, error) : this.#redirect(respond, null)),
-    )
   }
 
   #rejectLost(respond: Respond, error: DamagedRowError): void {

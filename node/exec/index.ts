@@ -1,3 +1,4 @@
+export type { AdminRequest } from './administer.ts'
 export { auditUnknownOutcome } from './audit.ts'
 export { changeTokens } from './change-tokens.ts'
 export { Compiler, type Programs } from './compiler.ts'

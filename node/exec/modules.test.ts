@@ -49,18 +49,26 @@ async function responseTo(send: (respond: Respond) => void): Promise<Response> {
 }
 
 const manage = (request: ModuleRequest, caller = ADMIN) =>
-  responseTo((respond) => leader.executor.manageModules(request, caller, respond, 0))
+  responseTo((respond) => leader.executor.administer({ type: 'modules', request, caller }, respond, 0))
 const deploy = (module = BANK, expectedHash?: string) => manage({ type: 'deploy', module, expectedHash })
 const remove = (expectedHash?: string) => manage({ type: 'remove', name: 'bank', expectedHash })
 const modulesOf = async (request: ModuleRequest) => (await modulesResponse('', await manage(request))).modules
 
 function addToken(name: string, { hash }: Caller, rights: Partial<Token>): Promise<Response> {
   const token = { name, hash, read: [], write: [], isAdmin: false, expiresMs: null, ...rights }
-  return responseTo((respond) => leader.executor.changeTokens({ type: 'add', token }, ADMIN, respond, 0))
+  return responseTo((respond) =>
+    leader.executor.administer({ type: 'tokens', request: { type: 'add', token }, caller: ADMIN }, respond, 0),
+  )
 }
 
 const revoke = () =>
-  responseTo((respond) => leader.executor.changeTokens({ type: 'revoke', name: 'service' }, ADMIN, respond, 0))
+  responseTo((respond) =>
+    leader.executor.administer(
+      { type: 'tokens', request: { type: 'revoke', name: 'service' }, caller: ADMIN },
+      respond,
+      0,
+    ),
+  )
 
 /** Recreates the `SERVICE` token with the given permissions. */
 async function grant(call: readonly string[], rights: Partial<Token> = {}): Promise<Response> {
@@ -325,7 +333,11 @@ describe('compilation', () => {
   })
 
   it('does not reuse an unchosen deployment for a later one with the same revision', async () => {
-    leader.executor.manageModules({ type: 'deploy', module: READ_ONLY_BANK }, ADMIN, () => undefined, 0)
+    leader.executor.administer(
+      { type: 'modules', request: { type: 'deploy', module: READ_ONLY_BANK }, caller: ADMIN },
+      () => undefined,
+      0,
+    )
     leader.submit('call bank.add')
     leadAgain()
     await deploy()
@@ -348,7 +360,7 @@ describe('a restore', () => {
   function restore(count = backup.length): Promise<Response> {
     const patch = encodePatch({ revision: 9, timeMs: 1, entries: new Map(backup.slice(0, count)), sessions: new Map() })
     const chunk = { backup: 'one', entries: backup.length, from: 0, patch }
-    return responseTo((respond) => leader.executor.restore(chunk, respond, 0))
+    return responseTo((respond) => leader.executor.administer({ type: 'restore', chunk }, respond, 0))
   }
 
   it('restores modules and grants', async () => {
@@ -370,7 +382,7 @@ describe('a restore', () => {
     await restore(count)
     expect(await run('call bank.total')).toMatchObject({ code: 'overloaded' })
     expect(await deploy(nested(1))).toMatchObject({ code: 'overloaded' })
-    await responseTo((respond) => leader.executor.restore(null, respond, 0))
+    await responseTo((respond) => leader.executor.administer({ type: 'restore', chunk: null }, respond, 0))
     expect(Array.from(leader.view.scan('', ''), ([key]) => key)).toEqual([GRANTS_KEY])
     expect(await restore()).toMatchObject(COMMITTED)
   })

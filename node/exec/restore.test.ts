@@ -33,7 +33,7 @@ function chunk(
 
 function restore(cluster: LoneCluster, given: RestoreChunk | null): readonly Response[] {
   const responses: Response[] = []
-  cluster.executor.restore(given, (response) => responses.push(response), cluster.nowMs)
+  cluster.executor.administer({ type: 'restore', chunk: given }, (response) => responses.push(response), cluster.nowMs)
   return responses
 }
 

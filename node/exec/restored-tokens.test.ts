@@ -47,7 +47,7 @@ function restore(from: number, to: number): Response | undefined {
   const entries = new Map(ENTRIES.slice(from, to).map(([key, value]) => [key, { revision: 5, version: 0, value }]))
   const patch = encodePatch({ revision: 9, timeMs: 1, entries, sessions: new Map() })
   const chunk = { backup: 'one', entries: ENTRIES.length, from, patch }
-  return responded((respond) => cluster.executor.restore(chunk, respond, cluster.nowMs))
+  return responded((respond) => cluster.executor.administer({ type: 'restore', chunk }, respond, cluster.nowMs))
 }
 
 function get(caller: Caller): Response | undefined {
@@ -58,7 +58,9 @@ function get(caller: Caller): Response | undefined {
 
 function add(caller: Caller): Response | undefined {
   const request = { type: 'add', token: admin(caller) } as const
-  return responded((respond) => cluster.executor.changeTokens(request, caller, respond, cluster.nowMs))
+  return responded((respond) =>
+    cluster.executor.administer({ type: 'tokens', request, caller }, respond, cluster.nowMs),
+  )
 }
 
 it("a backup's tokens take effect only when the restore is complete", () => {
@@ -81,7 +83,7 @@ it("a backup's tokens do not replace the cluster's existing tokens", () => {
 
 it('an undone restore leaves no tokens', () => {
   restore(0, 2)
-  responded((respond) => cluster.executor.restore(null, respond, cluster.nowMs))
+  responded((respond) => cluster.executor.administer({ type: 'restore', chunk: null }, respond, cluster.nowMs))
   expect([...cluster.view.scan('', '')]).toEqual([])
   expect(get(NOBODY)).toMatchObject({ type: 'committed' })
 })
@@ -96,7 +98,7 @@ it('tokens cannot be added or restored while a member does not support them', ()
 it("a read with a new token waits until the token's decree is chosen", () => {
   cluster.isStorageSlow = true
   const request = { type: 'add', token: admin(NEW) } as const
-  cluster.executor.changeTokens(request, NOBODY, () => undefined, cluster.nowMs)
+  cluster.executor.administer({ type: 'tokens', request, caller: NOBODY }, () => undefined, cluster.nowMs)
   cluster.propose()
   const { responses } = cluster.run('r1', 1, 'get a', { caller: NEW })
   cluster.confirm()

@@ -214,7 +214,7 @@ describe('work that is not charged for value size', () => {
         isAdmin: name === 'admin',
         expiresMs: null,
       }
-      leader.executor.changeTokens({ type: 'add', token }, ADMIN, () => undefined, 0)
+      leader.executor.administer({ type: 'tokens', request: { type: 'add', token }, caller: ADMIN }, () => undefined, 0)
       await leader.decree()
     }
     return leader

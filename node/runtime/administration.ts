@@ -27,11 +27,15 @@ export function createAdminHandler(engine: Engine, store: Store, log: Log): Admi
     // `changeTokens`, `manageModules` and `restore` resolve once the outcome is final or this node loses leadership.
     changeTokens: (request, caller) =>
       new Promise((resolve) => {
-        engine.changeTokens(request, caller, (response) => resolve(tokensResponse(leader(), response)))
+        engine.administer({ type: 'tokens', request, caller }, (response) =>
+          resolve(tokensResponse(leader(), response)),
+        )
       }),
     manageModules: (request, caller) =>
       new Promise((resolve) => {
-        engine.manageModules(request, caller, (response) => resolve(modulesResponse(leader(), response)))
+        engine.administer({ type: 'modules', request, caller }, (response) =>
+          resolve(modulesResponse(leader(), response)),
+        )
       }),
     async *backup(request = { revision: 0 }) {
       if (backups >= LIMITS.backupsMax) {
@@ -50,7 +54,9 @@ export function createAdminHandler(engine: Engine, store: Store, log: Log): Admi
     },
     restore: ({ undo, ...chunk }) =>
       new Promise((resolve) => {
-        engine.restore(undo ? null : chunk, (response) => resolve({ leader: leader(), ...restoreResponse(response) }))
+        engine.administer({ type: 'restore', chunk: undo ? null : chunk }, (response) =>
+          resolve({ leader: leader(), ...restoreResponse(response) }),
+        )
       }),
   }
 }

@@ -468,7 +468,7 @@ export class Machine {
   restore(chunk: RestoreChunk, respond: (response: Response) => void): void {
     const generation = this.#generation
     this.#act(() => {
-      this.#engine?.restore(chunk, (response) => {
+      this.#engine?.administer({ type: 'restore', chunk }, (response) => {
         if (generation === this.#generation) respond(response)
       })
     })
@@ -478,7 +478,7 @@ export class Machine {
   changeTokens(request: TokenRequest, caller: Caller, respond: (response: Response) => void): void {
     const generation = this.#generation
     this.#act(() => {
-      this.#engine?.changeTokens(request, caller, (response) => {
+      this.#engine?.administer({ type: 'tokens', request, caller }, (response) => {
         if (generation === this.#generation) respond(response)
       })
     })
@@ -488,7 +488,7 @@ export class Machine {
   manageModules(request: ModuleRequest, caller: Caller, respond: (response: Response) => void): void {
     const generation = this.#generation
     this.#act(() => {
-      this.#engine?.manageModules(request, caller, (response) => {
+      this.#engine?.administer({ type: 'modules', request, caller }, (response) => {
         if (generation === this.#generation) respond(response)
       })
     })
