@@ -209,3 +209,17 @@ test('a deposed leader does not resend heartbeats', async () => {
   engine.tick()
   expect(heartbeats()).toBe(0)
 })
+
+test('after a fork, watches and administrative requests are rejected with that reason', async () => {
+  const { engine } = await open()
+  const body = encodePatch({ revision: 0, timeMs: 1, entries: new Map(), sessions: new Map() })
+  const decree = { header: { config: CONFIG, collectable: 0, count: 0 }, body }
+  const message = { cluster: 'c0ffee', from: 'b', to: 'a', body: { type: 'chosen', slot: 1, decree } } as const
+  engine.receive({ type: 'core', message })
+  engine.receive({ type: 'core', message, standing: { progress: 0, witnessed: 0, slot: 1, checksum: 7 } })
+  const why = 'the members disagree about slot 1, so this node has stopped serving.'
+  expect(engine.watches.accept({} as never)).toBe(why)
+  const responses: unknown[] = []
+  engine.administer({ type: 'restore', chunk: null }, (response) => responses.push(response))
+  expect(responses).toMatchObject([{ type: 'failed', message: why }])
+})

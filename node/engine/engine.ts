@@ -1,17 +1,7 @@
 import type { ParseOutcome } from '../../lang/index.ts'
 import type { Caller, Holder } from '../access/index.ts'
 import { failed } from '../codec/result.ts'
-import {
-  type Backing,
-  type Config,
-  Core,
-  type Effects,
-  type Event,
-  type Message,
-  type MessageBody,
-  type NodeId,
-  type Notice,
-} from '../core/index.ts'
+import type { Backing, Config, Core, Message, NodeId } from '../core/index.ts'
 import { Distances, type LatencyReport } from '../distance/index.ts'
 import {
   type AdminRequest,
@@ -29,16 +19,16 @@ import { Addresses } from './addresses.ts'
 import { Capacity } from './capacity.ts'
 import { Comparison } from './comparison.ts'
 import { Continuity } from './continuity.ts'
-import { DEFERRED_TICKS_MAX, DurableWrites, isDeferrable } from './durable-writes.ts'
+import { DurableWrites } from './durable-writes.ts'
 import { EventLog } from './event-log.ts'
 import { Founding } from './founding.ts'
-import type { ChunkRequestNotice, EngineHost, EngineOptions } from './host.ts'
+import type { EngineHost, EngineOptions } from './host.ts'
 import { KeepAlive } from './keep-alive.ts'
 import { changeText, decideMemberChange, type MemberRequest, type MemberResponse, removalText } from './members.ts'
 import { Newcomers } from './newcomers.ts'
 import { PeerStatusExchange } from './peer-status.ts'
 import { Proposing } from './proposing.ts'
-import { Repair } from './repair.ts'
+import { Replica } from './replica.ts'
 import { Uptime } from './uptime.ts'
 import { Watching } from './watching.ts'
 
@@ -55,6 +45,21 @@ const STORAGE_TICKS = 10
  * periodic work.
  */
 const REST_TICKS_MAX = 10
+
+/** The stages of an engine's life. `end`, a failure or a removal leads to `ended` from every stage except `forked`. */
+type Life =
+  /** `begin` leads to `member` if the store contains a configuration, and otherwise to `forming`. */
+  | { readonly type: 'new' }
+  /** The node looks for its peers. It becomes a `member` of a new cluster, or finds itself `outside` an existing one. */
+  | { readonly type: 'forming'; readonly founding: Founding }
+  /** The node redirects clients to the cluster `config`, and becomes a `member` once it is admitted. */
+  | { readonly type: 'outside'; readonly founding: Founding; readonly config: Config }
+  /** The node takes part in consensus, as a voter or a learner. */
+  | { readonly type: 'member'; readonly replica: Replica }
+  /** The node was a member until a peer reported another decree for `slot`. It rejects requests. This stage is final. */
+  | { readonly type: 'forked'; readonly config: Config; readonly slot: number }
+  /** The node redirects requests. `config` is null unless it was a member. This stage is final. */
+  | { readonly type: 'ended'; readonly config: Config | null }
 
 /**
  * Contains all of a node's logic, but has no direct access to the clock, disk or network. The engine forms the cluster,
@@ -82,20 +87,9 @@ export class Engine {
   readonly #peerStatus: PeerStatusExchange
   readonly #keepAlive: KeepAlive
   readonly #durable: DurableWrites
-  readonly #repair: Repair
   readonly #continuity = new Continuity()
-  /** The slot for which another member has chosen a different decree, if any. See `#halt`. */
-  #forkedSlot: number | null = null
-  readonly #events: Event[] = []
-  #core: Core | null = null
-  #config: Config | null = null
-  #outside: Config | null = null
-  #founding: Founding | null = null
+  #life: Life = { type: 'new' }
   #ticks = 0
-  /** The tick at which the deferred merge must be persisted, or null if there is none. See `isDeferrable`. */
-  #flushAtTick: number | null = null
-  #isStepping = false
-  #hasEnded = false
   readonly #nowMs = (): number => this.#host.nowMs()
 
   /** Creates the engine without starting it. Call `begin` to start it. */
@@ -115,7 +109,7 @@ export class Engine {
     const ping = (message: PingMessage): void => {
       // If we have lost exclusive access to our storage, do not report our consensus state. The state may be stale,
       // because another process could be using the same data.
-      const state = host.holdsStorage() ? (this.#core?.state ?? null) : null
+      const state = host.holdsStorage() ? (this.core?.state ?? null) : null
       const ping = message.response === null ? message : Object.assign(this.#peerStatus.localStatus(state), message)
       this.#post(message.to, { type: 'ping', ping })
     }
@@ -131,16 +125,12 @@ export class Engine {
         storedChunk: (request, done) => host.storedChunk(request, (chunk) => this.#guarded(() => done(chunk))),
         usedBytes: () => this.capacity.usage.usedBytes,
         isMerging: () => options.view.isMerging === true,
-        send: (to, body) => this.#send(to, body),
+        send: (to, body) => this.#replica?.send(to, body),
       },
     )
-    this.#repair = new Repair(options, {
-      send: (to, body) => this.#send(to, body),
-      checkpoint: (done) => host.measure(true, done),
-    })
     for (const chosen of options.restored.recent) this.#continuity.add(chosen)
     const soon = (run: () => void): void => host.soon(() => this.#guarded(run))
-    this.#watching = new Watching(options, () => this.#core?.state ?? null, {
+    this.#watching = new Watching(options, () => this.core?.state ?? null, {
       soon,
       nowMs: this.#nowMs,
       workClock: host.workClock,
@@ -162,11 +152,11 @@ export class Engine {
       {
         // Our own clock may be wrong, so we fall back on it only if no decree provides a timestamp. Even a decree that
         // is accepted but not yet applied rules out the fallback, because the leader will re-propose that decree.
-        clockMs: () => this.time.read(options.view.timeMs === 0 && this.#core?.state.accepted === null),
+        clockMs: () => this.time.read(options.view.timeMs === 0 && this.core?.state.accepted === null),
         memberBelow: (level) =>
-          this.#config === null ? null : this.#peerStatus.findMemberBelow(level, this.#config, host.nowMs()),
-        isLocalAdmin: (caller) => this.#access.localAdmin(caller.hash, this.#config) !== null,
-        isBackedBy: (backing) => host.holdsStorage() && this.#core?.isBackedBy(backing) === true,
+          this.config === null ? null : this.#peerStatus.findMemberBelow(level, this.config, host.nowMs()),
+        isLocalAdmin: (caller) => this.#access.localAdmin(caller.hash, this.config) !== null,
+        isBackedBy: (backing) => host.holdsStorage() && this.core?.isBackedBy(backing) === true,
         isStorageSlow: () => host.isStorageSlow(),
         areMembersFar: () => this.#distances.timing.isOn,
         servedMs: () => this.time.servedMs,
@@ -183,19 +173,29 @@ export class Engine {
       nowMs: () => host.nowMs(),
       soon,
       later: (ms, run) => host.later(ms, () => this.#guarded(run)),
-      core: () => this.#core,
+      core: () => this.core,
       isWatched: () => this.#watching.isWatched,
-      step: (event) => this.#step(event),
+      step: (event) => this.#replica?.step(event),
     })
   }
 
-  /** The consensus core. It is null before the cluster has formed and after `end` has been called. */
+  /** The consensus core. It is null unless the node is a `member`. */
   get core(): Core | null {
-    return this.#core
+    return this.#replica?.core ?? null
   }
 
   get config(): Config | null {
-    return this.#config
+    const life = this.#life
+    if (life.type === 'member') return life.replica.config
+    return life.type === 'forked' || life.type === 'ended' ? life.config : null
+  }
+
+  get #replica(): Replica | null {
+    return this.#life.type === 'member' ? this.#life.replica : null
+  }
+
+  get #hasEnded(): boolean {
+    return this.#life.type === 'forked' || this.#life.type === 'ended'
   }
 
   /**
@@ -203,22 +203,22 @@ export class Engine {
    * node is a member or has not contacted the cluster yet.
    */
   get outside(): Config | null {
-    return this.#config === null ? this.#outside : null
+    return this.#life.type === 'outside' ? this.#life.config : null
   }
 
   /** The addresses of the peers that must respond before this node can form or join a cluster. */
   get awaited(): readonly string[] {
-    return this.#founding?.awaited ?? []
+    return 'founding' in this.#life ? this.#life.founding.awaited : []
   }
 
   /** The current leader as far as this node knows, or null if unknown. The leader may be this node. */
   get leader(): Leader | null {
-    return this.#leader(this.#core?.state.leader ?? null)
+    return this.#replica?.leader ?? null
   }
 
   /** Whether this node cannot supply a full and trustworthy copy of the data. */
   get isDamaged(): boolean {
-    return this.#repair.isDamaged || this.#forkedSlot !== null
+    return this.#options.merged.damage.isPresent || this.#life.type === 'forked'
   }
 
   /** The watches that clients have opened on this node. */
@@ -243,7 +243,7 @@ export class Engine {
    * Null if the consensus core is not running, or if this node has lost exclusive access to its storage.
    */
   get backing(): Backing | null {
-    const state = this.#host.holdsStorage() ? this.#core?.state : undefined
+    const state = this.#host.holdsStorage() ? this.core?.state : undefined
     return state === undefined ? null : { node: state.id, promised: state.promised }
   }
 
@@ -274,13 +274,10 @@ export class Engine {
    * the engine calls `wake`.
    */
   get restTicks(): number {
-    let ticks =
-      this.#core === null || this.#isStepping || this.watches.size > 0 || this.isDamaged
-        ? 1
-        : this.#core.restTicks(this.#flushAtTick === null ? 0 : 1)
+    let ticks = this.watches.size > 0 || this.isDamaged ? 1 : (this.#replica?.restTicks ?? 1)
     // Guard the call, because `isQuiet` reads the store and can throw if the store is damaged.
     if (ticks > 1) this.#guarded(() => (ticks = this.#executor.isQuiet ? ticks : 1))
-    return Math.min(REST_TICKS_MAX, ticks, Math.max(1, (this.#flushAtTick ?? Number.POSITIVE_INFINITY) - this.#ticks))
+    return Math.min(REST_TICKS_MAX, ticks)
   }
 
   /** Advances the engine by one tick, which represents `TICK_MS` milliseconds. */
@@ -288,23 +285,18 @@ export class Engine {
     this.#ticks += 1
     this.capacity.tick()
     this.#executor.shortage = this.capacity.shortage
-    if (this.#founding !== null && this.#ticks % ANNOUNCE_TICKS === 0) this.#founding.announce()
-    if (this.#forkedSlot !== null && this.#ticks % ANNOUNCE_TICKS === 0) this.#announceFork()
-    if (this.#core === null) return
-    if (this.#ticks % ANNOUNCE_TICKS === 0) this.#newcomers.announceMove()
-    if (this.#core.role === 'leader') this.time.recordAvailable()
+    const [life, isAnnouncing] = [this.#life, this.#ticks % ANNOUNCE_TICKS === 0]
+    if (isAnnouncing && 'founding' in life) life.founding.announce()
+    if (isAnnouncing && life.type === 'forked') this.#announceFork(life.config)
+    if (life.type !== 'member') return
+    const { core } = life.replica
+    if (isAnnouncing) this.#newcomers.announceMove()
+    if (core.role === 'leader') this.time.recordAvailable()
     this.#guarded(() => this.#executor.expire(this.#host.nowMs()))
-    this.#step({ type: 'tick', collectMax: this.#watching.collectMax(this.#core.state), isDamaged: this.isDamaged })
-    this.#tickDistances()
-    if (this.#core === null) return
-    const core = this.#core
-    this.#log.tick(core.state)
-    this.#guarded(() => {
-      this.comparison.tick(core.state)
-      this.#repair.tick(core.state)
-      this.#watching.tick(core)
-    })
-    this.#executor.isWatched = this.#watching.isWatched
+    // Each of these steps can end the engine.
+    this.#replica?.step({ type: 'tick', collectMax: this.#watching.collectMax(core.state), isDamaged: this.isDamaged })
+    if (this.#replica !== null) this.#tickDistances(this.#replica)
+    this.#replica?.tickBackground()
   }
 
   /**
@@ -316,24 +308,21 @@ export class Engine {
     this.time.advance(ms)
   }
 
-  #tickDistances(): void {
-    if (this.#core === null || this.#config === null) return
-    const to = this.#distances.tick(this.#config, this.#core.role === 'leader', this.#host.nowMs())
+  #tickDistances({ core, config }: Replica): void {
+    const to = this.#distances.tick(config, core.role === 'leader', this.#host.nowMs())
     if (to !== null) this.handOff(to)
-    if (this.#ticks % STORAGE_TICKS === 0 && this.#core?.role === 'leader' && !this.#host.holdsStorage()) this.handOff()
+    if (this.#ticks % STORAGE_TICKS === 0 && core.role === 'leader' && !this.#host.holdsStorage()) this.handOff()
     if (this.#ticks % CLOCK_TICKS > 0) return
     this.#log.onClockChecked(this.time.aheadMs)
     // Hand off leadership if this node's clock is wrong. The node does compensate for the error, but a member with a
     // correct clock makes a better leader.
-    if (this.time.aheadMs !== 0 && this.#core?.role === 'leader') this.handOff()
+    if (this.time.aheadMs !== 0 && core.role === 'leader') this.handOff()
   }
 
   /** Submits a client's request for execution. `respond` is called once, possibly before this call returns. */
   submit(request: Request, respond: Respond): void {
-    if (this.#forkedSlot !== null) {
-      const message = `the members disagree about slot ${this.#forkedSlot}, so this node has stopped serving`
-      return respond({ ...failed('internal', message), outcome: 'unknown' })
-    }
+    if (this.#life.type === 'forked')
+      return respond({ ...failed('internal', forkText(this.#life.slot)), outcome: 'unknown' })
     this.#wake()
     const response = this.#distances.timing.isOn
       ? this.#distances.timing.trackRequest(request, respond, this.#nowMs)
@@ -344,6 +333,7 @@ export class Engine {
 
   /** Like `submit`, for an administrative request. */
   administer(request: AdminRequest, respond: Respond): void {
+    if (this.#life.type === 'forked') return respond(failed('internal', `${forkText(this.#life.slot)}.`))
     this.#wake()
     this.#guarded(() => this.#executor.administer(request, respond, this.#host.nowMs()))
     this.#proposing.proposeSoon()
@@ -353,7 +343,7 @@ export class Engine {
    * Authenticates a caller. Returns null if its token is invalid or has not reached this node yet. See `Gatekeeper`.
    */
   authenticate(caller: Caller): Holder | null {
-    return this.#access.authenticate(caller, this.#config, this.#host.wallClockMs())
+    return this.#access.authenticate(caller, this.config, this.#host.wallClockMs())
   }
 
   #onParsed(outcome: ParseOutcome | null): void {
@@ -375,11 +365,12 @@ export class Engine {
 
   /** Stops this node if a peer's message proves that acknowledged state was lost. See `Continuity`. */
   #checkStanding({ cluster, from, to }: Omit<Message, 'body'>, standing: Standing): void {
-    if (cluster !== this.#core?.state.config.cluster || to !== this.#options.id || !this.#host.holdsStorage()) return
+    const config = this.#replica?.config
+    if (cluster !== config?.cluster || to !== this.#options.id || !this.#host.holdsStorage()) return
     const finding = this.#continuity.check(from, standing, this.#durable.progress)
     if (finding === null) return
     const peer = this.#addresses.of(from) ?? from
-    if (finding === 'forked') return this.#halt(standing.slot, peer)
+    if (finding === 'forked') return this.#halt(config, standing.slot, peer)
     const message = `the data of this node is damaged or is an older copy: it lacks votes that ${peer} has seen.`
     throw new StoreError('corrupt', message)
   }
@@ -388,16 +379,13 @@ export class Engine {
    * Stops voting and serving, because there are two histories. The process keeps running, so that the other members
    * find out too, and so that the operator can back up each history.
    */
-  #halt(slot: number, peer: string): void {
+  #halt(config: Config, slot: number, peer: string): void {
     this.#options.log.error({ slot, peer }, 'this node and a peer disagree about a chosen slot; no longer serving')
-    this.#forkedSlot = slot
-    this.end()
-    this.#announceFork()
+    this.#stop({ type: 'forked', config, slot }, `${forkText(slot)}.`)
+    this.#announceFork(config)
   }
 
-  #announceFork(): void {
-    const config = this.#config
-    if (config === null) return
+  #announceFork(config: Config): void {
     // Any message will do, because its standing names the slot.
     for (const { id: to } of config.members.filter(({ id }) => id !== this.#options.id)) {
       const message = { cluster: config.cluster, from: this.#options.id, to, body: { type: 'config', config } } as const
@@ -407,42 +395,40 @@ export class Engine {
 
   #receive(message: Message): void {
     const { cluster, from, body } = message
-    if (this.#config !== null && cluster !== this.#config.cluster) return this.#log.onForeignNode(from, cluster)
+    if (this.config !== null && cluster !== this.config.cluster) return this.#log.onForeignNode(from, cluster)
     this.#log.recordContact(this.#addresses.of(from))
     this.#log.onMessage(message)
     // A heartbeat alone does not prove that the cluster is available. A new leader cannot serve clients until its first
     // proposal is chosen. Until then, its heartbeats carry `chosen: 0`.
     if (body.type === 'heartbeat' && body.chosen > 0) this.time.recordAvailable()
-    if (this.#core !== null && this.#repair.receive(message, this.#core.state)) return
-    if (this.#core !== null && this.comparison.receive(message, this.#core.state)) return
-    this.#step({ type: 'message', message })
+    this.#replica?.receive(message)
   }
 
   #receivePing(ping: PingMessage): void {
     const { from, cluster, response } = ping
-    if (this.#config === null || cluster !== this.#config.cluster || this.#addresses.of(from) === undefined) return
+    if (this.config === null || cluster !== this.config.cluster || this.#addresses.of(from) === undefined) return
     if (response !== null) this.#peerStatus.onPong(ping)
-    this.#distances.onPing(ping, this.#config, this.#host.nowMs())
+    this.#distances.onPing(ping, this.config, this.#host.nowMs())
   }
 
   #receiveForm(form: FormMessage): void {
-    if (form.formed !== null && this.#config !== null && form.formed.cluster !== this.#config.cluster) {
+    if (form.formed !== null && this.config !== null && form.formed.cluster !== this.config.cluster) {
       this.#log.onForeignNode(form.address, form.formed.cluster)
     }
     if (form.to !== null && form.to !== this.#options.id) return
-    if (this.#founding !== null) return this.#founding.receive(form)
-    if (this.#config !== null) this.#newcomers.receive(form)
+    if ('founding' in this.#life) return this.#life.founding.receive(form)
+    if (this.config !== null) this.#newcomers.receive(form)
   }
 
   /** Validates a membership change and starts it. */
   changeMembers(request: MemberRequest): MemberResponse {
     this.#wake()
-    if (this.#core === null)
+    if (this.core === null)
       return { type: 'refused', why: 'this node does not belong to a cluster yet.', isTemporary: true }
-    const response = decideMemberChange(this.#core, request, this.#host.wallClockMs())
+    const response = decideMemberChange(this.core, request, this.#host.wallClockMs())
     if (response.type !== 'accepted' || response.config === null) return response
     this.#options.log.info({ version: response.config.version }, `changing the members: ${changeText(response.config)}`)
-    this.#step({ type: 'reconfigure', config: response.config })
+    this.#replica?.step({ type: 'reconfigure', config: response.config })
     return response
   }
 
@@ -450,8 +436,8 @@ export class Engine {
   unreachable(address: string): void {
     this.#wake()
     for (const id of this.#addresses.at(address)) {
-      if (this.#core !== null) this.#log.onPeerLost(address)
-      this.#step({ type: 'unreachable', node: id })
+      if (this.core !== null) this.#log.onPeerLost(address)
+      this.#replica?.step({ type: 'unreachable', node: id })
     }
   }
 
@@ -461,36 +447,40 @@ export class Engine {
    */
   handOff(to?: NodeId): void {
     this.#wake()
-    this.#step(to === undefined ? { type: 'handoff' } : { type: 'handoff', to })
+    this.#replica?.step(to === undefined ? { type: 'handoff' } : { type: 'handoff', to })
   }
 
   /** Records the latencies that a client has measured between itself and each node. */
   near(report: LatencyReport): void {
-    if (this.#config !== null) this.#distances.recordClientLatencies(report, this.#config)
+    if (this.config !== null) this.#distances.recordClientLatencies(report, this.config)
   }
 
   /** Whether this node is the leader and has a decree or a handoff in progress. */
   get isBusy(): boolean {
-    const phase = this.#core?.state.phase
+    const phase = this.core?.state.phase
     if (phase?.type !== 'leading') return false
     return phase.handoff !== null || phase.inFlight !== null || this.#executor.hasBatch
   }
 
   /** Whether this node has asked another node to take over as leader, and the handoff is still in progress. */
   get isHandingOver(): boolean {
-    const phase = this.#core?.state.phase
+    const phase = this.core?.state.phase
     return phase?.type === 'leading' && phase.handoff !== null
   }
 
   /** Stops all activity and redirects pending requests. Idempotent. */
   end(): void {
-    this.#hasEnded = true
+    if (!this.#hasEnded) this.#stop({ type: 'ended', config: this.config }, 'this node is stopping.')
+  }
+
+  /** Enters a final stage. Watches are rejected with the message `why`. */
+  #stop(life: Extract<Life, { type: 'forked' | 'ended' }>, why: string): void {
+    this.#replica?.stop()
+    this.#life = life
     this.#access.freeze()
     this.#keepAlive.stop()
-    this.#core = null
-    this.#founding = null
     this.#executor.deposed(null)
-    this.watches.reject('this node is stopping.')
+    this.watches.reject(why)
     this.history?.end()
   }
 
@@ -499,7 +489,7 @@ export class Engine {
    * consensus event is being handled, because ticks must not interrupt an event.
    */
   #wake(): void {
-    if (!this.#isStepping) this.#host.wake?.()
+    if (this.#replica?.isStepping !== true) this.#host.wake?.()
   }
 
   /**
@@ -520,10 +510,10 @@ export class Engine {
     this.#host.fatal(why, error, isRemoved)
   }
 
-  // --- Forming the cluster ---
+  // --- Joining and leaving the cluster ---
 
   #startFormation(): void {
-    this.#founding = new Founding(this.#options, {
+    const founding = new Founding(this.#options, {
       send: (to, message) => this.#host.send(to, message),
       write: (write, durable) =>
         this.#host.write([write], () => {
@@ -531,79 +521,40 @@ export class Engine {
         }),
       formed: (config) => this.#join(config),
       outside: (config, member) => {
-        this.#outside = config
+        this.#life = { type: 'outside', founding, config }
         // The cluster exists, but we are not part of it and cannot serve clients. Redirect them to the member that sent
         // us `config`. That member can point them to the leader.
         this.#executor.deposed(member)
       },
     })
-    this.#founding.begin()
+    this.#life = { type: 'forming', founding }
+    founding.begin()
   }
 
   #join(config: Config): void {
-    const { id, restored, core, seed, log } = this.#options
-    this.#founding = null
-    this.#config = config
-    this.#addresses.update(config)
-    this.#core = new Core(id, { ...restored, config }, core, seed)
+    const { id, restored, log } = this.#options
+    const replica = new Replica(config, this.#options, this.#host, {
+      executor: this.#executor,
+      proposing: this.#proposing,
+      forwarded: this.forwarded,
+      watching: this.#watching,
+      comparison: this.comparison,
+      continuity: this.#continuity,
+      durable: this.#durable,
+      keepAlive: this.#keepAlive,
+      addresses: this.#addresses,
+      timing: this.#distances.timing,
+      time: this.time,
+      log: this.#log,
+      ticks: () => this.#ticks,
+      guarded: (act) => this.#guarded(act),
+      post: (to, message) => this.#post(to, message),
+      leave: (next) => this.#leave(next),
+    })
+    this.#life = { type: 'member', replica }
     this.#host.reconfigured?.()
     const { applied, complete } = restored.marks
     log.debug({ id, cluster: config.cluster, applied, complete, ballot: restored.promised.counter }, 'started')
-  }
-
-  // --- Stepping the core ---
-
-  /** Passes an event to the consensus core. If another event is still being handled, the new one waits in a queue. */
-  #step(event: Event): void {
-    if (this.#hasEnded) return
-    this.#events.push(event)
-    if (this.#isStepping) return
-    this.#isStepping = true
-    this.#guarded(() => {
-      for (let next = this.#events.shift(); next !== undefined && this.#core !== null; next = this.#events.shift()) {
-        this.#perform(this.#core.step(next))
-        if (this.#events.length === 0) this.#proposing.propose()
-      }
-    })
-    this.#isStepping = false
-  }
-
-  /** Carries out the effects in the order that `Effects` requires. */
-  #perform({ persist, send, notices }: Effects): void {
-    const config = this.#core?.state.config
-    if (config !== undefined && config !== this.#config) this.#onConfigChanged(config)
-    if (persist !== null) {
-      const { token, writes } = persist
-      const durable = (): void => {
-        this.#guarded(() => this.#durable.add(token, writes))
-        this.#step({ type: 'persisted', token })
-      }
-      const isDeferred = isDeferrable(writes, this.#core?.state.accepted?.slot)
-      this.#flushAtTick = isDeferred ? this.#ticks + DEFERRED_TICKS_MAX : null
-      this.#host.write(writes, durable, isDeferred)
-      this.#executor.merged(this.#core?.state.marks.applied ?? 0)
-      this.#watching.wrote(writes)
-      for (const write of writes) if (write.type === 'merge') this.#continuity.add(write)
-    }
-    this.#flushIfDue()
-    for (const message of send) {
-      this.#durable.assertCovers(message.body)
-      if (message.body.type === 'heartbeatAck' && !this.#host.holdsStorage()) continue
-      this.#log.onMessage(message)
-      this.#keepAlive.sent(message)
-      this.#post(message.to, { type: 'core', message })
-    }
-    for (const notice of notices) this.#onNotice(notice)
-    this.#keepAlive.check()
-  }
-
-  /** Persists the deferred merge if no write has followed it in time, or if a message is waiting for it. */
-  #flushIfDue(): void {
-    if (this.#flushAtTick === null) return
-    const isAwaited = this.#core?.awaitsLatestWrite
-    if (!isAwaited && this.#ticks < this.#flushAtTick) return
-    this.#flushAtTick = null
-    this.#host.flush()
   }
 
   /**
@@ -617,92 +568,16 @@ export class Engine {
     this.#newcomers.requestJoinAgain(config)
   }
 
-  #onConfigChanged(config: Config): void {
-    const before = this.#config
-    this.#config = config
-    this.#addresses.update(config)
-    const members = config.members.map(({ address }) => address)
-    if (before !== null && members.join() !== before.members.map(({ address }) => address).join()) {
-      this.#options.log.info({ members }, 'the members have changed')
-      this.#host.reconfigured?.()
-    }
-  }
-
-  #onNotice(notice: Notice): void {
-    const executor = this.#executor
-    switch (notice.type) {
-      case 'role':
-        if (notice.role === 'candidate') executor.candidate()
-        if (notice.role === 'follower') executor.deposed(this.#leader(notice.leader))
-        return this.#log.onRoleChanged(
-          notice.role,
-          this.#leader(notice.leader),
-          this.#core?.state.promised.counter ?? 0,
-        )
-      case 'leading':
-        if (notice.reproposed === null) this.time.onClusterCreated()
-        return executor.leading(notice.slot, notice.reproposed?.body ?? null, this.#host.nowMs())
-      case 'established':
-        return executor.established()
-      case 'proposed':
-        if (this.#distances.timing.isOn) this.#distances.timing.onSlotStarted(this.#host.nowMs())
-        return executor.proposed(notice.slot)
-      case 'chosen':
-        if (!this.#distances.timing.isOn) return executor.chosen(notice.slot)
-        return this.#distances.timing.onSlotChosen(this.#host.nowMs(), () => executor.chosen(notice.slot))
-      case 'learned':
-        return this.forwarded.learned()
-      case 'round':
-        return executor.roundStarted(notice.round)
-      case 'confirmed':
-        return this.#host.holdsStorage() ? executor.confirmed(notice.round) : undefined
-      case 'deposed':
-        this.#keepAlive.stop()
-        return executor.deposed(this.#leader(notice.leader))
-      case 'removed':
-        return this.#leave(notice.config)
-      case 'serve':
-        return this.#serve(notice)
-      default:
-        notice satisfies never
-    }
-  }
-
-  #leader(id: NodeId | null): Leader | null {
-    const address = id === null ? undefined : this.#addresses.of(id)
-    return id === null || address === undefined ? null : { id, address }
-  }
-
-  #serve(request: ChunkRequestNotice): void {
-    const isUrgent = request.to === this.#core?.state.leader || this.#core?.role === 'candidate'
-    this.#host.serve(request, isUrgent, (served) => {
-      if (this.#core === null) return
-      if (served === null) {
-        this.#repair.noteUnserved(request.to, request.cursor, this.#core.state.tick)
-        return this.#step({ type: 'unserved', node: request.to })
-      }
-      const { chunk, cursor } = served
-      const { to, nonce, after, upTo } = request
-      // We have dropped the tombstones up to slot `floor`, so a receiver that is behind that slot could miss deletions.
-      // Send the latest `floor`, because it may have advanced while we were reading the chunk.
-      const { floor } = this.#core.state.marks
-      this.#guarded(() => this.#send(to, { type: 'syncChunk', nonce, after, cursor, upTo, floor, chunk }))
-    })
-  }
-
-  /** Sends a message that does not originate in the core. */
-  #send(to: NodeId, body: MessageBody): void {
-    if (this.#config === null || this.#core === null) return
-    const message = { cluster: this.#config.cluster, from: this.#options.id, to, body }
-    this.#post(to, { type: 'core', message })
-  }
-
   /** Sends a message if the receiver's address is known. */
   #post(to: NodeId, message: Exclude<PeerMessage, { type: 'form' }>): void {
     const address = this.#addresses.of(to)
     if (address === undefined) return
-    const slot = this.#forkedSlot ?? this.#core?.state.marks.complete ?? 0
+    const slot = this.#life.type === 'forked' ? this.#life.slot : (this.core?.state.marks.complete ?? 0)
     const standing = this.#continuity.standingFor(to, this.#durable.progress, slot)
     this.#host.send(address, Object.assign(message, { standing }))
   }
+}
+
+function forkText(slot: number): string {
+  return `the members disagree about slot ${slot}, so this node has stopped serving`
 }

@@ -68,11 +68,6 @@ export class Repair {
     this.#damage = options.merged.damage
   }
 
-  /** Whether this node knows of damage that it has not repaired yet. */
-  get isDamaged(): boolean {
-    return this.#damage.count > 0 || this.#damage.integrity?.isSuspect === true
-  }
-
   tick(state: State): void {
     const damage = this.#damage
     if (damage.integrity?.isSuspect === true) damage.integrity.scrub(URGENT_SCRUB_BYTES)

@@ -62,6 +62,11 @@ export class Damage {
     return this.#parts.entries.damaged.size + this.#parts.sessions.damaged.size
   }
 
+  /** Whether there is damage that has not been repaired yet, or whose extent is still unknown. */
+  get isPresent(): boolean {
+    return this.count > 0 || this.integrity?.isSuspect === true
+  }
+
   /** Yields the damaged rows. The iterator may be kept while the store changes. */
   *rows(): Generator<string, undefined> {
     for (const table of ['sessions', 'entries'] as const) {

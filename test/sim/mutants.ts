@@ -517,7 +517,7 @@ export const MUTANTS: readonly Mutant[] = [
   mutant(
     'a leader trusts its own clock',
     'node/engine/engine.ts',
-    'this.time.read(options.view.timeMs === 0 && this.#core?.state.accepted === null)',
+    'this.time.read(options.view.timeMs === 0 && this.core?.state.accepted === null)',
     'host.wallClockMs()',
   ),
   mutant(
@@ -718,14 +718,14 @@ export const MUTANTS: readonly Mutant[] = [
   ),
   mutant(
     'a node without its storage confirms a leader',
-    'node/engine/engine.ts',
+    'node/engine/replica.ts',
     "if (message.body.type === 'heartbeatAck' && !this.#host.holdsStorage()) continue",
     '',
   ),
   {
     ...mutant(
       'a leader without its storage answers reads',
-      'node/engine/engine.ts',
+      'node/engine/replica.ts',
       'this.#host.holdsStorage() ? executor.confirmed(notice.round) : undefined',
       'executor.confirmed(notice.round)',
     ),

@@ -1,0 +1,246 @@
+import {
+  type Config,
+  Core,
+  type Effects,
+  type Event,
+  type Message,
+  type MessageBody,
+  type NodeId,
+  type Notice,
+} from '../core/index.ts'
+import type { Distances } from '../distance/index.ts'
+import type { Executor, ForwardedRequests, Leader } from '../exec/index.ts'
+import type { PeerMessage } from '../peer/index.ts'
+import type { Addresses } from './addresses.ts'
+import type { Comparison } from './comparison.ts'
+import type { Continuity } from './continuity.ts'
+import { DEFERRED_TICKS_MAX, type DurableWrites, isDeferrable } from './durable-writes.ts'
+import type { EventLog } from './event-log.ts'
+import type { ChunkRequestNotice, EngineHost, EngineOptions } from './host.ts'
+import type { KeepAlive } from './keep-alive.ts'
+import type { Proposing } from './proposing.ts'
+import { Repair } from './repair.ts'
+import type { Uptime } from './uptime.ts'
+import type { Watching } from './watching.ts'
+
+/** The parts of the engine that a replica uses. They also exist while the node is not a member. */
+export interface EngineParts {
+  readonly executor: Executor
+  readonly proposing: Proposing
+  readonly forwarded: ForwardedRequests
+  readonly watching: Watching
+  readonly comparison: Comparison
+  readonly continuity: Continuity
+  readonly durable: DurableWrites
+  readonly keepAlive: KeepAlive
+  readonly addresses: Addresses
+  readonly timing: Distances['timing']
+  readonly time: Uptime
+  readonly log: EventLog
+  ticks(): number
+  /** Runs `act`, and stops the node if it throws. */
+  guarded(act: () => void): void
+  post(to: NodeId, message: Exclude<PeerMessage, { type: 'form' }>): void
+  /** Called with a configuration that no longer includes this node. */
+  leave(config: Config): void
+}
+
+/** Runs the consensus core of a member: passes events to the core, and carries out their effects. */
+export class Replica {
+  readonly core: Core
+  readonly #options: EngineOptions
+  readonly #host: EngineHost
+  readonly #parts: EngineParts
+  readonly #repair: Repair
+  readonly #events: Event[] = []
+  #config: Config
+  /** The tick at which the deferred merge must be persisted, or null if there is none. See `isDeferrable`. */
+  #flushAtTick: number | null = null
+  #isStepping = false
+  #isStopped = false
+
+  constructor(config: Config, options: EngineOptions, host: EngineHost, parts: EngineParts) {
+    this.#options = options
+    this.#host = host
+    this.#parts = parts
+    this.#config = config
+    parts.addresses.update(config)
+    this.core = new Core(options.id, { ...options.restored, config }, options.core, options.seed)
+    this.#repair = new Repair(options, {
+      send: (to, body) => this.send(to, body),
+      checkpoint: (done) => host.measure(true, done),
+    })
+  }
+
+  get config(): Config {
+    return this.#config
+  }
+
+  get leader(): Leader | null {
+    return this.#leader(this.core.state.leader)
+  }
+
+  /** Whether an event is being handled. */
+  get isStepping(): boolean {
+    return this.#isStepping
+  }
+
+  /** See `Engine.restTicks`. */
+  get restTicks(): number {
+    if (this.#isStepping) return 1
+    if (this.#flushAtTick === null) return this.core.restTicks(0)
+    return Math.min(this.core.restTicks(1), Math.max(1, this.#flushAtTick - this.#parts.ticks()))
+  }
+
+  /** Ignores all further events, including the completion of writes and reads that are in progress. */
+  stop(): void {
+    this.#isStopped = true
+  }
+
+  /** Advances the work that follows the core's state. Call this after the core's own tick. */
+  tickBackground(): void {
+    const { log, comparison, watching, executor, guarded } = this.#parts
+    log.tick(this.core.state)
+    guarded(() => {
+      comparison.tick(this.core.state)
+      this.#repair.tick(this.core.state)
+      watching.tick(this.core)
+    })
+    executor.isWatched = watching.isWatched
+  }
+
+  receive(message: Message): void {
+    if (this.#repair.receive(message, this.core.state)) return
+    if (this.#parts.comparison.receive(message, this.core.state)) return
+    this.step({ type: 'message', message })
+  }
+
+  /** Passes an event to the consensus core. If another event is still being handled, the new one waits in a queue. */
+  step(event: Event): void {
+    if (this.#isStopped) return
+    this.#events.push(event)
+    if (this.#isStepping) return
+    this.#isStepping = true
+    this.#parts.guarded(() => {
+      for (let next = this.#events.shift(); next !== undefined && !this.#isStopped; next = this.#events.shift()) {
+        this.#perform(this.core.step(next))
+        if (this.#events.length === 0) this.#parts.proposing.propose()
+      }
+    })
+    this.#isStepping = false
+  }
+
+  /** Carries out the effects in the order that `Effects` requires. */
+  #perform({ persist, send, notices }: Effects): void {
+    const config = this.core.state.config
+    if (config !== this.#config) this.#onConfigChanged(config)
+    if (persist !== null) {
+      const { token, writes } = persist
+      const durable = (): void => {
+        this.#parts.guarded(() => this.#parts.durable.add(token, writes))
+        this.step({ type: 'persisted', token })
+      }
+      const isDeferred = isDeferrable(writes, this.core.state.accepted?.slot)
+      this.#flushAtTick = isDeferred ? this.#parts.ticks() + DEFERRED_TICKS_MAX : null
+      this.#host.write(writes, durable, isDeferred)
+      this.#parts.executor.merged(this.core.state.marks.applied)
+      this.#parts.watching.wrote(writes)
+      for (const write of writes) if (write.type === 'merge') this.#parts.continuity.add(write)
+    }
+    this.#flushIfDue()
+    for (const message of send) {
+      this.#parts.durable.assertCovers(message.body)
+      if (message.body.type === 'heartbeatAck' && !this.#host.holdsStorage()) continue
+      this.#parts.log.onMessage(message)
+      this.#parts.keepAlive.sent(message)
+      this.#parts.post(message.to, { type: 'core', message })
+    }
+    for (const notice of notices) this.#onNotice(notice)
+    this.#parts.keepAlive.check()
+  }
+
+  /** Persists the deferred merge if no write has followed it in time, or if a message is waiting for it. */
+  #flushIfDue(): void {
+    if (this.#flushAtTick === null) return
+    const isAwaited = this.core.awaitsLatestWrite
+    if (!isAwaited && this.#parts.ticks() < this.#flushAtTick) return
+    this.#flushAtTick = null
+    this.#host.flush()
+  }
+
+  #onConfigChanged(config: Config): void {
+    const before = this.#config
+    this.#config = config
+    this.#parts.addresses.update(config)
+    const members = config.members.map(({ address }) => address)
+    if (members.join() !== before.members.map(({ address }) => address).join()) {
+      this.#options.log.info({ members }, 'the members have changed')
+      this.#host.reconfigured?.()
+    }
+  }
+
+  #onNotice(notice: Notice): void {
+    const { executor, timing, log, time, forwarded } = this.#parts
+    switch (notice.type) {
+      case 'role':
+        if (notice.role === 'candidate') executor.candidate()
+        if (notice.role === 'follower') executor.deposed(this.#leader(notice.leader))
+        return log.onRoleChanged(notice.role, this.#leader(notice.leader), this.core.state.promised.counter)
+      case 'leading':
+        if (notice.reproposed === null) time.onClusterCreated()
+        return executor.leading(notice.slot, notice.reproposed?.body ?? null, this.#host.nowMs())
+      case 'established':
+        return executor.established()
+      case 'proposed':
+        if (timing.isOn) timing.onSlotStarted(this.#host.nowMs())
+        return executor.proposed(notice.slot)
+      case 'chosen':
+        if (!timing.isOn) return executor.chosen(notice.slot)
+        return timing.onSlotChosen(this.#host.nowMs(), () => executor.chosen(notice.slot))
+      case 'learned':
+        return forwarded.learned()
+      case 'round':
+        return executor.roundStarted(notice.round)
+      case 'confirmed':
+        return this.#host.holdsStorage() ? executor.confirmed(notice.round) : undefined
+      case 'deposed':
+        this.#parts.keepAlive.stop()
+        return executor.deposed(this.#leader(notice.leader))
+      case 'removed':
+        return this.#parts.leave(notice.config)
+      case 'serve':
+        return this.#serve(notice)
+      default:
+        notice satisfies never
+    }
+  }
+
+  #leader(id: NodeId | null): Leader | null {
+    const address = id === null ? undefined : this.#parts.addresses.of(id)
+    return id === null || address === undefined ? null : { id, address }
+  }
+
+  #serve(request: ChunkRequestNotice): void {
+    const isUrgent = request.to === this.core.state.leader || this.core.role === 'candidate'
+    this.#host.serve(request, isUrgent, (served) => {
+      if (this.#isStopped) return
+      if (served === null) {
+        this.#repair.noteUnserved(request.to, request.cursor, this.core.state.tick)
+        return this.step({ type: 'unserved', node: request.to })
+      }
+      const { chunk, cursor } = served
+      const { to, nonce, after, upTo } = request
+      // We have dropped the tombstones up to slot `floor`, so a receiver that is behind that slot could miss deletions.
+      // Send the latest `floor`, because it may have advanced while we were reading the chunk.
+      const { floor } = this.core.state.marks
+      this.#parts.guarded(() => this.send(to, { type: 'syncChunk', nonce, after, cursor, upTo, floor, chunk }))
+    })
+  }
+
+  /** Sends a message that does not originate in the core. */
+  send(to: NodeId, body: MessageBody): void {
+    if (this.#isStopped) return
+    const message = { cluster: this.#config.cluster, from: this.#options.id, to, body }
+    this.#parts.post(to, { type: 'core', message })
+  }
+}
