@@ -135,38 +135,45 @@ describe('scan', () => {
   })
 })
 
-test('a scan fetches each page on demand in one request, and retries it if the connection is lost', async () => {
-  const store = new Store()
-  for (let n = 0; n < 1_001; n++) store.put(`k${String(n).padStart(4, '0')}`, null)
-  for (let n = 0; n < 1_001; n++) store.put(`k${String(n).padStart(4, '0')}`, BigInt(n))
-  let count = 0
-  const server = await serve((request) => {
-    const response = store.execute(request)
-    if (!isGreeting(request.request) && count++ === 2) request.hangUp()
-    else request.reply(response)
-  })
-  const db = await join(server)
-  const pages: number[] = []
-  const values: unknown[] = []
-  for await (const { value } of db.scan('k')) {
-    values.push(value)
-    if (pages.at(-1) !== server.programs.length) pages.push(server.programs.length)
+describe.each([
+  ['range reads', 'rows'],
+  ['programs, on a server without range reads', 'program'],
+])('a scan with %s', (_, kind) => {
+  /** Starts a scan of 1,001 keys. The server hangs up instead of responding to the page request `lostRequest`. */
+  async function start(lostRequest?: number) {
+    const store = new Store()
+    store.hasRangeReads = kind === 'rows'
+    for (let n = 0; n < 1_001; n++) store.put(`k${String(n).padStart(4, '0')}`, BigInt(n))
+    let requests = 0
+    const server = await serve((received) => {
+      const isPage = received.request.kind?.$case === kind && !isGreeting(received.request)
+      if (isPage && ++requests === lostRequest) received.hangUp()
+      else store.handle(received)
+    })
+    return { entries: (await join(server)).scan('k'), requests: () => requests }
   }
-  expect(values).toEqual(Array.from({ length: 1_001 }, (_, n) => n))
-  expect(pages).toEqual([1, 3, 4])
-})
 
-test('a scan fetches no more pages after the caller breaks out of the loop', async () => {
-  const store = new Store()
-  for (let n = 0; n < 1_001; n++) store.put(`k${n}`, 1n)
-  const server = await serve((request) => request.reply(store.execute(request)))
-  const entries = (await join(server)).scan('k')
-  for await (const { key } of entries) {
-    expect(key).toBe('k0')
-    break
-  }
-  expect(await entries.next()).toMatchObject({ done: true })
-  expect(server.programs).toHaveLength(1)
+  test('fetches each page on demand in one request, and retries it if the connection is lost', async () => {
+    const { entries, requests } = await start(2)
+    const pages = new Set<number>()
+    const values: unknown[] = []
+    for await (const { value } of entries) {
+      values.push(value)
+      pages.add(requests())
+    }
+    expect(values).toEqual(Array.from({ length: 1_001 }, (_, n) => n))
+    expect([...pages]).toEqual([1, 3, 4])
+  })
+
+  test('fetches no more pages after the caller breaks out of the loop', async () => {
+    const { entries, requests } = await start()
+    for await (const { key } of entries) {
+      expect(key).toBe('k0000')
+      break
+    }
+    expect(await entries.next()).toMatchObject({ done: true })
+    expect(requests()).toBe(1)
+  })
 })
 
 test('older servers can scan, but not in reverse or between bounds', async () => {

@@ -1,11 +1,13 @@
 import { LanguageError, type ProgramView, type Value, type ViewEntry } from '../../lang/index.ts'
 import { compile } from '../../lang/program.ts'
 import { naiveScan } from '../../lang/testing/scanned.ts'
-import type { Program, Response } from '../../proto/gen/decree/v1/store.ts'
+import { KeyChange, type Program, type Response, type RowsQuery } from '../../proto/gen/decree/v1/store.ts'
 import { failed, isGreeting, type ReceivedRequest, SESSION } from './fake-server.ts'
 import { fromWire, toWire } from './wire.ts'
 
 type ResponseKind = NonNullable<Response['kind']>
+
+const UNKNOWN_KIND = failed('protocol_error', 'unknown request kind')
 
 /**
  * An in-memory store that several fake servers can share. It runs programs and records their results to deduplicate
@@ -23,6 +25,8 @@ export class Store {
   clock: () => number = Date.now
   /** The number of executed programs that contain `put` or `delete`. A retried request counts once. */
   executed = 0
+  /** By default, the store imitates 0.2.0, which has neither range reads nor request ids. */
+  hasRangeReads = false
 
   /** Sets the value of a key, as another client would. */
   put(key: string, value: Value): void {
@@ -45,9 +49,10 @@ export class Store {
           this.executed += 1
           return this.#run(kind.value)
         })
+      case 'rows':
+        return this.hasRangeReads ? this.#readRows(kind.value) : UNKNOWN_KIND
       default:
-        // This store imitates 0.2.0, which has neither range reads nor ids.
-        return failed('protocol_error', 'unknown request kind')
+        return UNKNOWN_KIND
     }
   }
 
@@ -89,6 +94,22 @@ export class Store {
     } catch (error) {
       if (error instanceof LanguageError) return failed(error.code, error.message)
       throw error
+    }
+  }
+
+  #readRows({ ranges, limit, reverse }: RowsQuery): ResponseKind {
+    const found = ranges.flatMap(({ prefix, from, to }) => [...naiveScan(this.entries, prefix, from, to, reverse)])
+    const entries = found.slice(0, limit).map(([key, { value, version, revision }]) => ({
+      ...KeyChange.decode(new Uint8Array()),
+      key,
+      value: toWire(value),
+      version,
+      revision,
+    }))
+    const rows = { revision: this.#revision, entries, more: found.length > limit, count: 0 }
+    return {
+      $case: 'committed',
+      value: { revision: this.#revision, reads: [], value: toWire(null), complete: true, rows },
     }
   }
 
