@@ -55,13 +55,12 @@ it(
           copies[1]?.kill('SIGSTOP')
           await killAndWait(copies.shift() ?? null)
           expect(await migrated()).toBeLessThan(KEYS)
+          // A restarted node counts as failed until it has caught up, and the cluster tolerates only one failure.
+          await waitFor('all nodes to catch up', () => areCaughtUp(cluster.addresses), TIMEOUT_MS)
           const leader = await leaderOf(cluster.addresses)
           copies[0]?.kill('SIGCONT')
-          // A restarted node counts as failed until it has caught up, and the cluster tolerates only one failure.
-          if (kill === 0 || (await areCaughtUp(cluster.addresses))) {
-            await cluster.kill(leader)
-            cluster.start(leader)
-          }
+          await cluster.kill(leader)
+          cluster.start(leader)
           copies.push(start())
         }
         await waitFor('both copies', () => copies.every(({ exitCode }) => exitCode !== null), TIMEOUT_MS)
