@@ -1,11 +1,11 @@
 import type { Accepted, Ballot, Config, Decree, NodeId } from './types.ts'
 
 /** A message between members. A node ignores messages for another node or another cluster. */
-export interface Message {
+export interface Message<B = MessageBody> {
   readonly cluster: string
   readonly from: NodeId
   readonly to: NodeId
-  readonly body: MessageBody
+  readonly body: B
 }
 
 /**
@@ -127,13 +127,6 @@ export type MessageBody =
        * requester work out which keys were deleted, even after their tombstones have been dropped.
        */
       readonly whole: boolean
-      /**
-       * If set, this request is part of a consistency check between nodes, and is handled outside the consensus core.
-       * The value is a slot number: the response should reflect all decrees up to that slot.
-       */
-      readonly compares?: number
-      /** If set, the sender asks for copies of these damaged rows. This is also handled outside the core. */
-      readonly rows?: readonly string[]
     }
   /** Ends the series of `chosen` messages that answers a `syncRequest`. `complete` is the last slot in the series. */
   | { readonly type: 'syncEnd'; readonly nonce: number; readonly complete: number }

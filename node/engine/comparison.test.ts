@@ -64,7 +64,7 @@ class Cluster {
         usedBytes: () => this.usedBytes,
         send: (to, body) => {
           const receiver = this.nodes[IDS.indexOf(to)]
-          if (!this.away.has(to)) receiver?.receive({ cluster: 'c', from: id, to, body }, this.state)
+          if (!this.away.has(to)) receiver?.receive(id, body, this.state)
         },
       },
     )

@@ -1,5 +1,5 @@
-import type { Config, Core, Member, Message, MessageBody, NodeId } from '../core/index.ts'
-import type { PingMessage } from '../peer/index.ts'
+import type { Config, Core, Member, NodeId } from '../core/index.ts'
+import type { ComparisonBody, PingMessage } from '../peer/index.ts'
 import { TICK_MS } from '../shared/tick.ts'
 import type { ComparisonResult, UnequalRow } from '../store/index.ts'
 import { ChosenBound } from './chosen-bound.ts'
@@ -8,8 +8,8 @@ import { Faults, type RecordFault } from './faults.ts'
 import type { EngineHost, EngineOptions } from './host.ts'
 
 type State = Core['state']
-type Chunk = Extract<MessageBody, { type: 'syncChunk' }>
-type Request = Extract<MessageBody, { type: 'syncRequest' }>
+type Chunk = Extract<ComparisonBody, { type: 'compareChunk' }>
+type Request = Extract<ComparisonBody, { type: 'compareRequest' }>
 
 /** By default, the comparison pauses for one second after each chunk. */
 const CHUNK_INTERVAL_TICKS = 100
@@ -32,8 +32,6 @@ const RECHECK_TICKS_MAX = 1_000
 const ROWS_PER_INTERVAL = 1_000
 /** The approximate size of a chunk. A node also verifies this much of its own storage per interval. */
 const CHUNK_BYTES = 64 * 1024
-/** Lowest nonce for comparison requests. The consensus core uses smaller nonces, so the two never collide. */
-const NONCE_MIN = 2 ** 52
 
 export interface ComparisonOptions extends Pick<EngineOptions, 'id' | 'log' | 'merged' | 'seed'> {
   /** How long to pause after comparing each chunk, in ticks. Default 100. */
@@ -41,7 +39,7 @@ export interface ComparisonOptions extends Pick<EngineOptions, 'id' | 'log' | 'm
 }
 
 export interface ComparisonHost extends Pick<EngineHost, 'nowMs' | 'wallClockMs' | 'storedChunk'> {
-  send(to: NodeId, body: MessageBody): void
+  send(to: NodeId, body: ComparisonBody): void
   /**
    * Whether the store is in the middle of applying a decree. The comparison waits in that case, because reading rows
    * would force the store to apply the rest of the decree synchronously. If this method is omitted, the comparison
@@ -53,7 +51,7 @@ export interface ComparisonHost extends Pick<EngineHost, 'nowMs' | 'wallClockMs'
 
 /** A request for a chunk. */
 interface PendingRequest {
-  readonly nonce: number
+  readonly id: number
   readonly member: Member
   readonly behind: string
 }
@@ -88,7 +86,7 @@ export class Comparison {
   #ticks = 0
   /** The tick at which to request the next chunk, or to give up on the pending request. */
   #dueAt: number
-  #nonce: number
+  #requestId: number
   /** Start of the next chunk. */
   #cursor = ''
   #isPriorityChunk = false
@@ -109,7 +107,7 @@ export class Comparison {
     this.#faults = new Faults(options.log)
     this.#restTicks = options.restTicks ?? CHUNK_INTERVAL_TICKS
     this.#dueAt = this.#restTicks
-    this.#nonce = NONCE_MIN + (options.seed % 2 ** 31) * 2 ** 20
+    this.#requestId = (options.seed % 2 ** 31) * 2 ** 20
   }
 
   get faults(): readonly RecordFault[] {
@@ -161,35 +159,30 @@ export class Comparison {
     if (this.#recheck !== null) this.#bound.onPong(ping)
   }
 
-  /** Handles a message if it belongs to a comparison. Returns false for any other message. */
-  receive({ from, to, body }: Message, state: State): boolean {
-    if (to !== this.#options.id) return false
-    if (body.type === 'syncChunk') return this.#onChunk(from, body, state)
-    if (body.type !== 'syncRequest' || body.compares === undefined) return false
-    this.#serve(from, body, body.compares, state)
-    return true
+  receive(from: NodeId, body: ComparisonBody, state: State): void {
+    if (body.type === 'compareChunk') this.#onChunk(from, body, state)
+    else this.#serve(from, body, state)
   }
 
-  #serve(to: NodeId, { nonce, after, cursor: behind }: Request, slotMin: number, { marks }: State): void {
+  #serve(to: NodeId, { id, cursor: behind, slotMin }: Request, { marks }: State): void {
     // The peer wants data that includes all changes up to `slotMin`. If we have not reached that slot yet, send
     // whatever is on disk. The reply's `upTo` field lets the peer detect stale data.
     const request = { cursor: behind, slotMin: slotMin <= marks.complete ? slotMin : 0 }
     this.#host.storedChunk(request, ({ chunk, cursor, upTo }) => {
-      this.#host.send(to, { type: 'syncChunk', nonce, after, cursor, upTo, floor: marks.floor, chunk })
+      this.#host.send(to, { type: 'compareChunk', id, cursor, upTo, floor: marks.floor, chunk })
     })
   }
 
-  #onChunk(from: NodeId, chunk: Chunk, state: State): boolean {
+  #onChunk(from: NodeId, chunk: Chunk, state: State): void {
     const asked = this.#pendingRequest
-    if (asked === null || chunk.nonce !== asked.nonce || from !== asked.member.id) return false
+    if (asked === null || chunk.id !== asked.id || from !== asked.member.id) return
     this.#postponed = this.#host.isMerging?.() === true ? { from, chunk } : null
-    if (this.#postponed !== null) return true
+    if (this.#postponed !== null) return
     this.#pendingRequest = null
     const compared = this.#options.merged.compare(chunk.chunk, asked.behind, chunk.cursor)
     this.#dueAt = this.#ticks + this.#intervalTicks * Math.max(1, (compared?.count ?? 0) / ROWS_PER_INTERVAL)
     if (compared === null) this.#skipMember()
     else this.#onCompared(asked, compared, { own: state.marks.complete, other: chunk.upTo }, state.config)
-    return true
   }
 
   #onCompared(
@@ -252,11 +245,10 @@ export class Comparison {
   }
 
   #requestChunk(member: Member, behind: string, slotMin: number): void {
-    this.#nonce += 1
-    this.#pendingRequest = { nonce: this.#nonce, member, behind }
+    this.#requestId += 1
+    this.#pendingRequest = { id: this.#requestId, member, behind }
     this.#dueAt = this.#ticks + REQUEST_TIMEOUT_FACTOR * this.#restTicks
-    const whole = { after: 0, everything: false, whole: true }
-    this.#host.send(member.id, { type: 'syncRequest', nonce: this.#nonce, cursor: behind, ...whole, compares: slotMin })
+    this.#host.send(member.id, { type: 'compareRequest', id: this.#requestId, cursor: behind, slotMin })
   }
 
   /**

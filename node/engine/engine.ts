@@ -11,7 +11,7 @@ import {
   type Request,
   type Respond,
 } from '../exec/index.ts'
-import type { FormMessage, PeerMessage, PingMessage, Standing } from '../peer/index.ts'
+import type { FormMessage, MemberBody, PeerMessage, PingMessage, Standing } from '../peer/index.ts'
 import { StoreError } from '../store/index.ts'
 import type { Watches } from '../watch/index.ts'
 import { AccessControl } from './access-control.ts'
@@ -393,7 +393,7 @@ export class Engine {
     }
   }
 
-  #receive(message: Message): void {
+  #receive(message: Message<MemberBody>): void {
     const { cluster, from, body } = message
     if (this.config !== null && cluster !== this.config.cluster) return this.#log.onForeignNode(from, cluster)
     this.#log.recordContact(this.#addresses.of(from))

@@ -1,5 +1,6 @@
 import type { Core, Message, Role } from '../core/index.ts'
 import type { Leader } from '../exec/index.ts'
+import type { MemberBody } from '../peer/index.ts'
 
 /** A node's logger. `fields` holds structured data, and `message` is one human-readable sentence. */
 export interface Log {
@@ -58,7 +59,7 @@ export class EventLog {
   }
 
   /** Called for each consensus message that this node sends or receives. */
-  onMessage({ body }: Message): void {
+  onMessage({ body }: Message<MemberBody>): void {
     if (body.type === 'handoff') this.#isPlanned = true
   }
 

@@ -2,7 +2,8 @@ import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect, it, onTestFinished } from 'vitest'
-import type { Core, Marks, MessageBody } from '../core/index.ts'
+import type { Core, Marks } from '../core/index.ts'
+import type { RepairBody } from '../peer/index.ts'
 import { openLmdbStore, openMemoryStore, type Store } from '../store/index.ts'
 import { decree, merge, type PatchParts, result } from '../store/testing/conformance.ts'
 import { changeTable } from '../store/testing/damage.ts'
@@ -56,9 +57,9 @@ async function damagedStore(): Promise<Store> {
 function network(): (id: string, store: Store, state: State) => Repair {
   const nodes = new Map<string, { readonly repair: Repair; readonly state: State }>()
   return (id, { view, merged }, state) => {
-    const send = (to: string, body: MessageBody): void => {
+    const send = (to: string, body: RepairBody): void => {
       const node = nodes.get(to)
-      node?.repair.receive({ cluster: '', from: id, to, body }, node.state)
+      node?.repair.receive(id, body, node.state)
     }
     const repair = new Repair({ id, log: LOG, view, merged }, { send, checkpoint: () => undefined })
     nodes.set(id, { repair, state })

@@ -1,15 +1,7 @@
 import { compareKeys } from '../../lang/values.ts'
 import { RowCopies } from '../../proto/gen/decree/v1/record.ts'
-import {
-  type ChosenDecree,
-  type Core,
-  covers,
-  type Member,
-  type Message,
-  type MessageBody,
-  majority,
-  type NodeId,
-} from '../core/index.ts'
+import { type ChosenDecree, type Core, covers, type Member, majority, type NodeId } from '../core/index.ts'
+import type { RepairBody } from '../peer/index.ts'
 import { type MergedRows, mergeCopies, withoutSlotsUpTo } from '../store/index.ts'
 import { recordAt } from './faults.ts'
 import type { EngineOptions } from './host.ts'
@@ -24,11 +16,9 @@ const ROWS_MAX = 256
 const URGENT_SCRUB_BYTES = 128 * 1024
 /** How long to wait for a row whose only readable copies are on members that cannot catch up. */
 const STUCK_TICKS = 1_000
-/** A request's nonce is this number plus the configuration version. The core and `Comparison` use smaller nonces. */
-const NONCE_MIN = 2 ** 53 - 2 ** 32
 
 export interface RepairHost {
-  send(to: NodeId, body: MessageBody): void
+  send(to: NodeId, body: RepairBody): void
   /** Calls `done` once the current state is in the on-disk tables. */
   checkpoint(done: () => void): void
 }
@@ -115,15 +105,8 @@ export class Repair {
     this.#offers.clear()
     this.#wanted = this.#nextRows()
     if (this.#wanted.length === 0) return
-    const request = {
-      nonce: NONCE_MIN + state.config.version,
-      after: state.marks.complete,
-      cursor: '',
-      everything: false,
-      whole: true,
-      compares: 0,
-    }
-    for (const { id } of others) this.#host.send(id, { type: 'syncRequest', ...request, rows: this.#wanted })
+    const request = { version: state.config.version, after: state.marks.complete, rows: this.#wanted }
+    for (const { id } of others) this.#host.send(id, { type: 'repairRequest', ...request })
   }
 
   #nextRows(): readonly string[] {
@@ -215,31 +198,21 @@ export class Repair {
     this.#options.log.error(fields, 'a record is damaged, and no other node could supply a copy')
   }
 
-  /** Handles a message if it belongs to a repair. Returns false for any other message. */
-  receive({ from, to, body }: Message, state: State): boolean {
-    if (to !== this.#options.id) return false
-    if (body.type === 'syncRequest' && body.rows !== undefined) {
+  receive(from: NodeId, body: RepairBody, state: State): void {
+    const { version, after } = body
+    if (body.type === 'repairRequest') {
       const chunk = this.#damage.copiesOf(body.rows.slice(0, ROWS_MAX))
       const { complete } = state.marks
       const floor = state.highestPeerFloor > complete ? state.highestPeerFloor : state.marks.floor
       const upTo = isSettled(state) ? complete : 0
-      this.#host.send(from, { type: 'syncChunk', nonce: body.nonce, after: body.after, cursor: '', upTo, floor, chunk })
-      return true
+      return this.#host.send(from, { type: 'repairCopies', version, after, upTo, floor, chunk })
     }
-    if (body.type !== 'syncChunk' || body.nonce < NONCE_MIN) return false
-    const offer = {
-      ...RowCopies.decode(body.chunk),
-      upTo: body.upTo,
-      floor: body.floor,
-      after: body.after,
-      version: body.nonce - NONCE_MIN,
-    }
+    const offer = { ...RowCopies.decode(body.chunk), upTo: body.upTo, floor: body.floor, after, version }
     this.#offers.set(from, offer)
     for (const { at, row } of offer.copies) this.#damage.repairExactly(at, row)
     this.#use(offer, state)
     // Under load, the decrees since the offers are soon forgotten.
     this.#useUnion(state)
-    return true
   }
 }
 

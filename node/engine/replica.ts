@@ -1,16 +1,7 @@
-import {
-  type Config,
-  Core,
-  type Effects,
-  type Event,
-  type Message,
-  type MessageBody,
-  type NodeId,
-  type Notice,
-} from '../core/index.ts'
+import { type Config, Core, type Effects, type Event, type Message, type NodeId, type Notice } from '../core/index.ts'
 import type { Distances } from '../distance/index.ts'
 import type { Executor, ForwardedRequests, Leader } from '../exec/index.ts'
-import type { PeerMessage } from '../peer/index.ts'
+import type { MemberBody, PeerMessage } from '../peer/index.ts'
 import type { Addresses } from './addresses.ts'
 import type { Comparison } from './comparison.ts'
 import type { Continuity } from './continuity.ts'
@@ -109,10 +100,13 @@ export class Replica {
     executor.isWatched = watching.isWatched
   }
 
-  receive(message: Message): void {
-    if (this.#repair.receive(message, this.core.state)) return
-    if (this.#parts.comparison.receive(message, this.core.state)) return
-    this.step({ type: 'message', message })
+  receive({ cluster, from, to, body }: Message<MemberBody>): void {
+    const isForThisNode = to === this.#options.id
+    if (body.type === 'repairRequest' || body.type === 'repairCopies') {
+      if (isForThisNode) this.#repair.receive(from, body, this.core.state)
+    } else if (body.type === 'compareRequest' || body.type === 'compareChunk') {
+      if (isForThisNode) this.#parts.comparison.receive(from, body, this.core.state)
+    } else this.step({ type: 'message', message: { cluster, from, to, body } })
   }
 
   /** Passes an event to the consensus core. If another event is still being handled, the new one waits in a queue. */
@@ -238,7 +232,7 @@ export class Replica {
   }
 
   /** Sends a message that does not originate in the core. */
-  send(to: NodeId, body: MessageBody): void {
+  send(to: NodeId, body: MemberBody): void {
     if (this.#isStopped) return
     const message = { cluster: this.#config.cluster, from: this.#options.id, to, body }
     this.#parts.post(to, { type: 'core', message })

@@ -4,10 +4,10 @@ import { PeerMessage as WireMessage } from '../../proto/gen/decree/v1/peer.ts'
 import { Config as WireConfig } from '../../proto/gen/decree/v1/record.ts'
 import { encoded } from '../../proto/wire/encode.ts'
 import { ProtocolError } from '../codec/protocol-error.ts'
-import type { MessageBody } from '../core/messages.ts'
 import { type Ballot, type Config, type Decree, NO_BALLOT } from '../core/types.ts'
 import { decodePeerMessage, encodePeerMessage } from './codec.ts'
 import { encodeFrame, helloOf } from './frame.ts'
+import type { MemberBody } from './row-messages.ts'
 import type { PeerMessage } from './transport.ts'
 
 const nodeId = fc.bigInt({ min: 1n, max: (1n << 63n) - 1n }).map((n) => n.toString(16).padStart(16, '0'))
@@ -19,6 +19,8 @@ const cursor = fc.oneof(
   fc.tuple(fc.constantFrom('e', 's'), text).map(([table, key]) => table + key),
 )
 const bytes = fc.uint8Array({ maxLength: 100 })
+const nonce = fc.integer({ min: 0, max: 2 ** 51 })
+const rows = { upTo: count, floor: count, chunk: bytes }
 const address = fc.string({ minLength: 1 })
 const realBallot: fc.Arbitrary<Ballot> = fc.record({ counter: slot, node: nodeId })
 const ballot: fc.Arbitrary<Ballot> = fc.oneof(fc.constant(NO_BALLOT), realBallot)
@@ -46,7 +48,7 @@ const decree: fc.Arbitrary<Decree> = fc.record({
 const accepted = fc.record({ ballot, slot, origin: ballot, decree })
 
 /** One generator per message type. Adding a message type without a generator causes a compile error. */
-const bodies: { [Type in MessageBody['type']]: fc.Arbitrary<Extract<MessageBody, { type: Type }>> } = {
+const bodies: { [Type in MemberBody['type']]: fc.Arbitrary<Extract<MemberBody, { type: Type }>> } = {
   prepare: fc.record({ type: fc.constant('prepare'), ballot }),
   promise: fc.record({
     type: fc.constant('promise'),
@@ -92,28 +94,25 @@ const bodies: { [Type in MessageBody['type']]: fc.Arbitrary<Extract<MessageBody,
   }),
   handoff: fc.record({ type: fc.constant('handoff'), ballot }),
   chosen: fc.record({ type: fc.constant('chosen'), slot, decree }),
-  syncRequest: fc.record(
-    {
-      type: fc.constant('syncRequest'),
-      nonce: count,
-      after: count,
-      cursor,
-      everything: fc.boolean(),
-      whole: fc.boolean(),
-      compares: count,
-    },
-    { requiredKeys: ['type', 'nonce', 'after', 'cursor', 'everything', 'whole'] },
-  ),
-  syncEnd: fc.record({ type: fc.constant('syncEnd'), nonce: count, complete: count }),
-  syncChunk: fc.record({
-    type: fc.constant('syncChunk'),
-    nonce: count,
+  syncRequest: fc.record({
+    type: fc.constant('syncRequest'),
+    nonce,
     after: count,
     cursor,
-    upTo: count,
-    floor: count,
-    chunk: bytes,
+    everything: fc.boolean(),
+    whole: fc.boolean(),
   }),
+  repairRequest: fc.record({
+    type: fc.constant('repairRequest'),
+    version: fc.nat(),
+    after: count,
+    rows: fc.array(cursor, { minLength: 1 }),
+  }),
+  repairCopies: fc.record({ type: fc.constant('repairCopies'), version: fc.nat(), after: count, ...rows }),
+  compareRequest: fc.record({ type: fc.constant('compareRequest'), id: nonce, cursor, slotMin: count }),
+  compareChunk: fc.record({ type: fc.constant('compareChunk'), id: nonce, cursor, ...rows }),
+  syncEnd: fc.record({ type: fc.constant('syncEnd'), nonce: count, complete: count }),
+  syncChunk: fc.record({ type: fc.constant('syncChunk'), nonce, after: count, cursor, ...rows }),
 }
 
 const form: fc.Arbitrary<PeerMessage> = fc.record({
@@ -129,7 +128,7 @@ const form: fc.Arbitrary<PeerMessage> = fc.record({
   }),
 })
 
-function coreMessage(body: fc.Arbitrary<MessageBody>): fc.Arbitrary<PeerMessage> {
+function coreMessage(body: fc.Arbitrary<MemberBody>): fc.Arbitrary<PeerMessage> {
   const message = fc.record({ cluster: fc.string({ minLength: 1 }), from: nodeId, to: nodeId, body })
   return fc.record({ type: fc.constant('core'), message })
 }
@@ -151,6 +150,20 @@ describe('a message survives encoding and decoding', () => {
   test('form', () => {
     fc.assert(fc.property(form, (message) => expectUnchanged(message)))
   })
+})
+
+test.each([
+  [
+    { type: 'repairRequest', version: 3, after: 7, rows: ['ea'] },
+    { nonce: 2 ** 53 - 2 ** 32 + 3, after: 7, cursor: '', compares: 0, rows: ['ea'] },
+  ],
+  [
+    { type: 'compareRequest', id: 3, cursor: 'ea', slotMin: 7 },
+    { nonce: 2 ** 52 + 3, after: 0, cursor: 'ea', compares: 7, rows: [] },
+  ],
+] as const)('%j has the encoding of released nodes', (body, fields) => {
+  const encoded = encodePeerMessage({ type: 'core', message: { cluster: 'c', from: 'a', to: 'b', body } })
+  expect(encoded.body).toMatchObject({ $case: 'syncRequest', value: { ...fields, everything: false, whole: true } })
 })
 
 /**

@@ -2,7 +2,6 @@ import type { AcceptedDecree, PeerMessage as WireMessage } from '../../proto/gen
 import { ProtocolError } from '../codec/protocol-error.ts'
 import {
   asBuffer,
-  asBytes,
   decodeAccepted,
   decodeBallot,
   decodeConfig,
@@ -12,8 +11,9 @@ import {
   encodeConfig,
   encodeDecree,
 } from '../codec/records.ts'
-import type { Accepted, Ballot, Credentials, MessageBody, NodeId } from '../core/index.ts'
+import type { Accepted, Ballot, Credentials, NodeId } from '../core/index.ts'
 import { LIMITS } from '../shared/limits.ts'
+import { decodeSyncChunk, decodeSyncRequest, encodeRowMessage, type MemberBody } from './row-messages.ts'
 import type { FormMessage, PeerMessage, PeerReport, PingMessage } from './transport.ts'
 
 type WireBody = NonNullable<WireMessage['body']>
@@ -144,7 +144,7 @@ function decodeForm(from: string, to: string | null, wire: WireForm): FormMessag
 }
 
 /** Converts a message body to its wire form. Most bodies already have the right fields and are used as they are. */
-function encodeBody(body: MessageBody): WireBody {
+function encodeBody(body: MemberBody): WireBody {
   switch (body.type) {
     case 'prepare':
       return { $case: 'prepare', value: body }
@@ -177,17 +177,22 @@ function encodeBody(body: MessageBody): WireBody {
     case 'chosen':
       return { $case: 'chosen', value: { slot: body.slot, decree: encodeDecree(body.decree) } }
     case 'syncRequest':
-      return { $case: 'syncRequest', value: { ...body, compares: body.compares, rows: [...(body.rows ?? [])] } }
+      return { $case: 'syncRequest', value: { ...body, rows: [] } }
     case 'syncEnd':
       return { $case: 'syncEnd', value: body }
     case 'syncChunk':
       return { $case: 'syncChunk', value: { ...body, chunk: asBuffer(body.chunk) } }
+    case 'repairRequest':
+    case 'repairCopies':
+    case 'compareRequest':
+    case 'compareChunk':
+      return encodeRowMessage(body)
     default:
       return body satisfies never
   }
 }
 
-function decodeBody(body: Exclude<WireBody, { $case: 'form' | 'ping' | 'pong' }>): MessageBody {
+function decodeBody(body: Exclude<WireBody, { $case: 'form' | 'ping' | 'pong' }>): MemberBody {
   switch (body.$case) {
     case 'prepare':
       return { type: 'prepare', ballot: decodeBallot(body.value.ballot) }
@@ -221,24 +226,14 @@ function decodeBody(body: Exclude<WireBody, { $case: 'form' | 'ping' | 'pong' }>
       return { type: 'handoff', ballot: decodeBallot(body.value.ballot) }
     case 'chosen':
       return { type: 'chosen', slot: decodeSlot(body.value.slot), decree: decodeDecree(body.value.decree) }
-    case 'syncRequest': {
-      const { compares, rows, ...asked } = body.value
-      const request = { type: 'syncRequest', ...asked, cursor: decodeCursor(asked.cursor) } as const
-      return {
-        ...request,
-        ...(compares !== undefined && { compares }),
-        ...(rows.length > 0 && { rows: rows.map(decodeCursor) }),
-      }
-    }
+    case 'syncRequest':
+      for (const cursor of [body.value.cursor, ...body.value.rows]) checkCursor(cursor)
+      return decodeSyncRequest(body.value)
     case 'syncEnd':
       return { type: 'syncEnd', ...body.value }
     case 'syncChunk':
-      return {
-        type: 'syncChunk',
-        ...body.value,
-        cursor: decodeCursor(body.value.cursor),
-        chunk: asBytes(body.value.chunk),
-      }
+      checkCursor(body.value.cursor)
+      return decodeSyncChunk(body.value)
     default:
       return body satisfies never
   }
@@ -252,13 +247,12 @@ function decodePromised({ promised }: { readonly promised: Ballot | undefined })
  * Validates a snapshot cursor, which is either empty or a table letter (`e` for entries, `s` for sessions) followed by
  * a key. Throws a ProtocolError if the cursor is malformed or too long.
  */
-function decodeCursor(cursor: string): string {
+function checkCursor(cursor: string): void {
   if (!/^([es]|$)/.test(cursor)) {
     throw new ProtocolError(`the cursor is ${JSON.stringify(cursor.slice(0, 40))}, which begins with neither e nor s.`)
   }
   const bytes = Buffer.byteLength(cursor)
   if (bytes > CURSOR_BYTES_MAX) throw new ProtocolError(`the cursor has ${bytes} bytes; no key can be that long.`)
-  return cursor
 }
 
 /** Maximum length of peer-supplied text in log messages and responses. */

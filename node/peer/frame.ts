@@ -2,11 +2,11 @@ import { PeerFrame, type PeerHello } from '../../proto/gen/decree/v1/peer.ts'
 import { encodedBy, encodeToSharedBuffer } from '../../proto/wire/encode.ts'
 import { WireReader } from '../../proto/wire/reader.ts'
 import { ProtocolError } from '../codec/protocol-error.ts'
-import type { MessageBody } from '../core/index.ts'
 import { LIMITS } from '../shared/limits.ts'
 import { reasonOf } from '../shared/reason.ts'
 import { decodePeerMessage, encodePeerMessage } from './codec.ts'
 import type { Traffic } from './network.ts'
+import type { MemberBody } from './row-messages.ts'
 import type { PeerMessage } from './transport.ts'
 
 /** The version of the peer protocol that this software speaks. */
@@ -23,7 +23,7 @@ export function describeVersionMismatch({ protocolVersion }: PeerHello): string 
   return `it speaks version ${protocolVersion} of the peer protocol; this node speaks ${PEER_PROTOCOL_VERSION}.`
 }
 
-type Kind = MessageBody['type'] | 'form' | 'ping'
+type Kind = MemberBody['type'] | 'form' | 'ping'
 
 function kindOf(message: PeerMessage): Kind {
   return message.type === 'core' ? message.message.body.type : message.type
@@ -51,6 +51,10 @@ const TRAFFIC: Readonly<Record<Kind, Traffic>> = {
   syncRequest: 'bulk',
   syncEnd: 'bulk',
   syncChunk: 'bulk',
+  repairRequest: 'bulk',
+  repairCopies: 'bulk',
+  compareRequest: 'bulk',
+  compareChunk: 'bulk',
   form: 'bulk',
 }
 

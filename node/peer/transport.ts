@@ -1,5 +1,6 @@
 import type { Pong, Standing } from '../../proto/gen/decree/v1/peer.ts'
 import type { FormAnnouncement, Message, NodeId } from '../core/index.ts'
+import type { MemberBody } from './row-messages.ts'
 
 /** The message that nodes exchange to form or join a cluster. It is used for both requests and replies. */
 export interface FormMessage extends FormAnnouncement {
@@ -34,7 +35,7 @@ export interface PingMessage extends PeerReport {
 
 export type PeerMessage =
   | { readonly type: 'form'; readonly form: FormMessage }
-  | { readonly type: 'core'; readonly message: Message; readonly standing?: Standing }
+  | { readonly type: 'core'; readonly message: Message<MemberBody>; readonly standing?: Standing }
   | { readonly type: 'ping'; readonly ping: PingMessage; readonly standing?: Standing }
 
 export interface PeerEvents {

@@ -1,5 +1,5 @@
 import type { Accepted, Ballot, Message } from '../../node/core/index.ts'
-import type { PeerMessage } from '../../node/peer/index.ts'
+import type { MemberBody, PeerMessage } from '../../node/peer/index.ts'
 
 /** A short description of a message for the event log. */
 export function formatMessage(message: PeerMessage): string {
@@ -10,7 +10,7 @@ export function formatMessage(message: PeerMessage): string {
   return `form ${from.slice(0, 4)}${has}`
 }
 
-function formatBody({ body }: Message): string {
+function formatBody({ body }: Message<MemberBody>): string {
   switch (body.type) {
     case 'prepare':
     case 'handoff':
@@ -43,6 +43,14 @@ function formatBody({ body }: Message): string {
       return `syncEnd complete ${body.complete}`
     case 'syncChunk':
       return `syncChunk after ${body.after} up to ${body.upTo}${body.cursor === '' ? ', the last' : ''}`
+    case 'repairRequest':
+      return `repairRequest after ${body.after}`
+    case 'repairCopies':
+      return `repairCopies after ${body.after} up to ${body.upTo}`
+    case 'compareRequest':
+      return `compareRequest${body.cursor === '' ? '' : ` from ${body.cursor}`}`
+    case 'compareChunk':
+      return `compareChunk up to ${body.upTo}${body.cursor === '' ? ', the last' : ''}`
     default:
       return body satisfies never
   }

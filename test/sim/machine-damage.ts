@@ -184,7 +184,7 @@ export class MachineDamage {
 
   /** Drops or delays a message that contains copies of rows. Returns false if the message is due now. */
   #holdsBack(from: string, message: PeerMessage): boolean {
-    if (message.type !== 'core' || message.message.body.type !== 'syncChunk') return false
+    if (message.type !== 'core' || !('chunk' in message.message.body)) return false
     if (this.losesCopies || this.copyDelayMs === 0 || this.#delayed.has(message)) return this.losesCopies
     this.#delayed.add(message)
     this.#world.schedule.after(this.copyDelayMs, () => this.#machine.receive(from, message))

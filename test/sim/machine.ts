@@ -7,7 +7,7 @@ import type { RetentionOptions } from '../../node/engine/retention.ts'
 import { storageOf } from '../../node/engine-storage.ts'
 import type { ExecutorOptions, Request, Response, RestoreChunk, TokenRequest } from '../../node/exec/index.ts'
 import type { HistoryBounds, RowsRead } from '../../node/history/index.ts'
-import type { PeerMessage } from '../../node/peer/index.ts'
+import type { MemberBody, PeerMessage } from '../../node/peer/index.ts'
 import type { EventLoop } from '../../node/shared/event-loop.ts'
 import { TICK_MS } from '../../node/shared/tick.ts'
 import { type CheckpointerOptions, recover } from '../../node/store/checkpointer.ts'
@@ -125,7 +125,7 @@ export class Machine {
   #shadow: Shadow | null = null
   /** Number of unanswered requests. */
   #waiting = 0
-  readonly #heartbeats = new WeakSet<Message>()
+  readonly #heartbeats = new WeakSet<Message<MemberBody>>()
   #workMs = 0
   readonly #workClock = (): number => {
     this.#workMs += this.#options.workStepMs
@@ -767,7 +767,7 @@ export class Machine {
     return this.joins || isNew ? [...new Set([...present, this.address])].sort() : addresses
   }
 
-  #sent(message: Message): void {
+  #sent(message: Message<MemberBody>): void {
     const { body } = message
     if (body.type === 'heartbeat' && this.#heartbeats.has(message)) this.#world.witness.record('heartbeat repeated')
     if (body.type === 'heartbeat') this.#heartbeats.add(message)

@@ -1,5 +1,6 @@
 import type { Message } from '../../node/core/index.ts'
 import type { Engine } from '../../node/engine/engine.ts'
+import type { MemberBody } from '../../node/peer/index.ts'
 import { Ticker } from '../../node/runtime/ticker.ts'
 import { TICK_MS } from '../../node/shared/tick.ts'
 import { Failure } from './failure.ts'
@@ -47,7 +48,7 @@ export class RestingTicks {
     }))
   }
 
-  sent({ body }: Message): void {
+  sent({ body }: Message<MemberBody>): void {
     if (!this.#isTicking || !URGENT.has(body.type)) return
     this.#urgent = body.type
     // The node must set its timer to wake up for each urgent message. It must not rely on being woken by other events.
@@ -92,7 +93,7 @@ export class RestingTicks {
 }
 
 /** The types of messages that a node must send on time, even when it is idle. `accept` and `handoff` can wait. */
-const URGENT: ReadonlySet<Message['body']['type']> = new Set(['heartbeat', 'preVote', 'prepare'])
+const URGENT: ReadonlySet<MemberBody['type']> = new Set(['heartbeat', 'preVote', 'prepare'])
 
 /** The tolerance in timing checks. A tick may run a millisecond early, and the next timer delay is rounded up. */
 const ROUNDING_MS = 2

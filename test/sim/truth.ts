@@ -8,6 +8,7 @@ import {
   type NodeId,
   type Write,
 } from '../../node/core/index.ts'
+import type { MemberBody } from '../../node/peer/index.ts'
 import { decodePatch, type IdentityWrite, type ReadView, type Restored, unlessDamaged } from '../../node/store/index.ts'
 import { type DecreeBounds, Decrees } from './decrees.ts'
 import { Failure } from './failure.ts'
@@ -212,7 +213,7 @@ export class Truth {
    * - If the message is a vote, the decree is durable too (also rule B).
    * - If the message reports a slot as chosen, that slot really is chosen.
    */
-  sent({ from, body }: Message): void {
+  sent({ from, body }: Message<MemberBody>): void {
     const { promised, accepted } = this.#diskOf(from)
     switch (body.type) {
       case 'prepare':

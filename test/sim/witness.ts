@@ -1,6 +1,7 @@
 import type { Config, CoreOptions, Message, NodeId } from '../../node/core/index.ts'
 import type { State } from '../../node/core/state.ts'
 import type { Engine } from '../../node/engine/engine.ts'
+import type { MemberBody } from '../../node/peer/index.ts'
 import { FILE_TABLES } from '../../node/store/checked/checksum.ts'
 import { decodeChunk } from '../../node/store/chunk.ts'
 import { unlessDamaged } from '../../node/store/errors.ts'
@@ -148,7 +149,7 @@ export class Witness {
   }
 
   /** Records the coverage events for an outgoing message. `state` is the sender's state. */
-  sent({ body }: Message, state: State | undefined): void {
+  sent({ body }: Message<MemberBody>, state: State | undefined): void {
     switch (body.type) {
       case 'accept':
         if (state?.tick === 0) this.record('decree proposed before the first tick')
@@ -165,7 +166,9 @@ export class Witness {
         return this.record('decree sent as chosen')
       case 'syncRequest':
         if (body.everything) this.record('leader caught up from several peers')
-        if ((body.compares ?? 0) > 0) this.record('mismatched rows compared again')
+        return
+      case 'compareRequest':
+        if (body.slotMin > 0) this.record('mismatched rows compared again')
         return
       default:
         return
@@ -176,7 +179,12 @@ export class Witness {
    * Records the coverage events (see `WITNESSES` and `RARE_WITNESSES`) for an incoming message. Call this before
    * `engine` receives the message. `view` and `options` must belong to that engine.
    */
-  delivered(engine: Engine, view: ReadView, { from, to, body }: Message, options: Partial<CoreOptions>): void {
+  delivered(
+    engine: Engine,
+    view: ReadView,
+    { from, to, body }: Message<MemberBody>,
+    options: Partial<CoreOptions>,
+  ): void {
     const state = engine.core?.state
     if (state === undefined) return
     const { rotateTicks = 0, recentSlotsMax = Number.POSITIVE_INFINITY } = options
