@@ -220,6 +220,6 @@ test('after a fork, watches and administrative requests are rejected with that r
   const why = 'the members disagree about slot 1, so this node has stopped serving.'
   expect(engine.watches.accept({} as never)).toBe(why)
   const responses: unknown[] = []
-  engine.administer({ type: 'restore', chunk: null }, (response) => responses.push(response))
+  engine.administer({ type: 'undoRestore' }, (response) => responses.push(response))
   expect(responses).toMatchObject([{ type: 'failed', message: why }])
 })

@@ -5,12 +5,12 @@ import type { ChangeContext } from './host.ts'
 import type { LeaderState } from './leader-state.ts'
 import { manageModules } from './manage-modules.ts'
 import type { Respond, TokenRequest } from './requests.ts'
-import { type RestoreChunk, restoreChunk, undoRestore } from './restore.ts'
+import { type RestoreChunk, type RestoreCommand, restoreChunk, undoRestore } from './restore.ts'
 
 /** An administrative request that the leader orders together with transactions. */
 export type AdminRequest =
-  /** Restores a chunk of a backup, or undoes an unfinished restore if the chunk is null. */
-  | { readonly type: 'restore'; readonly chunk: RestoreChunk | null }
+  | { readonly type: 'restore'; readonly chunk: RestoreChunk }
+  | ({ readonly type: 'undoRestore' } & RestoreCommand)
   | { readonly type: 'tokens'; readonly request: TokenRequest; readonly caller: Caller | undefined }
   | { readonly type: 'modules'; readonly request: ModuleRequest; readonly caller: Caller | undefined }
 
@@ -18,6 +18,6 @@ export type AdminRequest =
 export function administer(state: LeaderState, admin: AdminRequest, respond: Respond, context: ChangeContext): void {
   if (admin.type === 'tokens') changeTokens(state, admin.request, admin.caller, respond, context)
   else if (admin.type === 'modules') manageModules(state, admin.request, admin.caller, respond, context)
-  else if (admin.chunk === null) undoRestore(state, respond, context)
+  else if (admin.type === 'undoRestore') undoRestore(state, admin, respond, context)
   else restoreChunk(state, admin.chunk, respond, context)
 }

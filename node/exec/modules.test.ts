@@ -382,7 +382,7 @@ describe('a restore', () => {
     await restore(count)
     expect(await run('call bank.total')).toMatchObject({ code: 'overloaded' })
     expect(await deploy(nested(1))).toMatchObject({ code: 'overloaded' })
-    await responseTo((respond) => leader.executor.administer({ type: 'restore', chunk: null }, respond, 0))
+    await responseTo((respond) => leader.executor.administer({ type: 'undoRestore' }, respond, 0))
     expect(Array.from(leader.view.scan('', ''), ([key]) => key)).toEqual([GRANTS_KEY])
     expect(await restore()).toMatchObject(COMMITTED)
   })

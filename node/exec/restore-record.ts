@@ -53,10 +53,10 @@ export function latestRestore({ view, flight }: Pick<Layers, 'view' | 'flight'>)
 export function recordRestore(building: Layer, before: Restore | null, progress: RestoreProgress): Restore {
   const session = before?.session ?? sessionName('restore', building.revision)
   const step = (before?.step ?? 0) + 1
-  const { backup, entries, restored, undoing } = progress
-  const result = encoded(RestoreProgress, { backup, entries, restored, undoing })
+  const { backup, entries, restored, undoing, requestIds } = progress
+  const result = encoded(RestoreProgress, { backup, entries, restored, undoing, requestIds })
   recordResult(building, session, step, step, result)
   building.changesRules = true
   building.count += 1
-  return { backup, entries, restored, undoing, session, step }
+  return { backup, entries, restored, undoing, requestIds, session, step }
 }

@@ -3,7 +3,7 @@ import type { Value } from '../../lang/index.ts'
 import { LIMITS } from '../shared/limits.ts'
 import { encodePatch } from '../store/index.ts'
 import type { Response } from './requests.ts'
-import type { RestoreChunk } from './restore.ts'
+import type { RestoreChunk, RestoreCommand } from './restore.ts'
 import { LoneCluster } from './testing/lone-cluster.ts'
 
 const KEYS = ['a', 'b', 'c', 'd']
@@ -31,14 +31,18 @@ function chunk(
   return { backup: 'one', entries: KEYS.length, from, patch, ...rest }
 }
 
-function restore(cluster: LoneCluster, given: RestoreChunk | null): readonly Response[] {
+function restore(cluster: LoneCluster, given: RestoreChunk | RestoreCommand | null): readonly Response[] {
   const responses: Response[] = []
-  cluster.executor.administer({ type: 'restore', chunk: given }, (response) => responses.push(response), cluster.nowMs)
+  cluster.executor.administer(
+    given !== null && 'patch' in given ? { type: 'restore', chunk: given } : { type: 'undoRestore', ...given },
+    (response) => responses.push(response),
+    cluster.nowMs,
+  )
   return responses
 }
 
 /** Submits a chunk. Returns the number of entries restored so far, or the error message if the chunk is rejected. */
-function submitChunk(cluster: LoneCluster, given: RestoreChunk | null): number | string {
+function submitChunk(cluster: LoneCluster, given: RestoreChunk | RestoreCommand | null): number | string {
   const responses = restore(cluster, given)
   if (cluster.executor.hasBatch) cluster.decree()
   else if (responses.length === 0) cluster.confirm()
@@ -57,6 +61,18 @@ function run(cluster: LoneCluster, text: string): Response | undefined {
 }
 
 describe('restoring a backup', () => {
+  it('is not restarted by a retry after an undo, nor undone by the retry of an earlier undo', () => {
+    const cluster = new LoneCluster().lead()
+    const [first, undo] = [chunk(0, 2, { requestId: 1 }), { requestId: 2 }]
+    expect(submitChunk(cluster, first)).toBe(2)
+    expect(submitChunk(cluster, undo)).toBe(0)
+    expect(submitChunk(cluster, first)).toContain('undone by another command')
+    expect(submitChunk(cluster, chunk(0, 2, { requestId: 3 }))).toBe(2)
+    expect(submitChunk(cluster, undo)).toBe(0)
+    expect(submitChunk(cluster, chunk(2, 4, { requestId: 3 }))).toBe(4)
+    expect(Array.from(cluster.view.scan('', ''), ([key]) => key)).toEqual(KEYS)
+  })
+
   it('preserves versions and revisions, and continues from a higher revision and no earlier time', () => {
     const cluster = new LoneCluster().lead()
     expect(submitChunk(cluster, chunk(0, 2))).toBe(2)

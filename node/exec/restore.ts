@@ -16,8 +16,13 @@ import { isRestoreInProgress, type Restore, recordRestore } from './restore-reco
 import { entryBytes } from './size.ts'
 import { FIRST_UNRECORDED } from './unrecorded.ts'
 
+/** Identifies the command that sent a request, so that a retry does not undo a later command. */
+export interface RestoreCommand {
+  readonly requestId?: number | undefined
+}
+
 /** A run of consecutive backup entries, in key order. */
-export interface RestoreChunk {
+export interface RestoreChunk extends RestoreCommand {
   /** Identifies the backup by the checksum of its content. */
   readonly backup: string
   /** Number of entries in the whole backup. */
@@ -34,6 +39,8 @@ type Limits = Omit<ChangeContext, 'isLocalAdmin'>
 const UNDO_KEYS_PER_STEP = 1_000
 /** Upper bound on the size of the restore's progress record in a patch. */
 const RECORD_BYTES = 256
+/** The number of commands whose retries are recognized. */
+const REQUEST_IDS_MAX = 8
 /** A safe upper bound on the number of revisions that a cluster can assign per millisecond. */
 const REVISIONS_PER_MS = 1_000
 /**
@@ -81,7 +88,8 @@ export function restoreChunk(leaderState: LeaderState, chunk: RestoreChunk, resp
       return respondWhenChosen(progressResponse(from + patch.entries.size, layers.revision))
     if (hasEntries(layers, '')) return respondWhenChosen(isDone ? ALREADY_RESTORED : HAS_ENTRIES)
     if (hasEntries(layers, SUMMARY_PREFIX)) return respondWhenChosen(HAS_MODULES)
-    if (from > 0) return respondWhenChosen(isDone ? progressResponse(entries, layers.revision) : UNDONE)
+    if (from > 0 || hasTakenPart(chunk, latest))
+      return respondWhenChosen(isDone ? progressResponse(entries, layers.revision) : UNDONE)
   }
   if (limits.shortage !== null) return respondWhenChosen(overloadedFailure(limits.shortage, RESTORE_RETRY_MS))
   const written = [...patch.entries.keys()].find(
@@ -123,7 +131,13 @@ export function restoreChunk(leaderState: LeaderState, chunk: RestoreChunk, resp
   building.isWhole = false
   const restored = from + patch.entries.size
   if (isLast) activateRestoredTokens(leaderState)
-  leaderState.restore = recordRestore(building, current, { backup, entries, restored, undoing: false })
+  leaderState.restore = recordRestore(building, current, {
+    backup,
+    entries,
+    restored,
+    undoing: false,
+    requestIds: idsWith(chunk, latest),
+  })
   building.responses.push({ respond, response: progressResponse(restored, building.revision) })
 }
 
@@ -131,10 +145,18 @@ export function restoreChunk(leaderState: LeaderState, chunk: RestoreChunk, resp
  * Deletes the next group of entries written by an unfinished restore, and responds with the number that remain. Once
  * none remain, programs can run again.
  */
-export function undoRestore(leaderState: LeaderState, respond: Respond, { batchBytesMax }: Limits): void {
+export function undoRestore(
+  leaderState: LeaderState,
+  command: RestoreCommand,
+  respond: Respond,
+  { batchBytesMax }: Limits,
+): void {
   const { layers, restore: latest } = leaderState
   const respondWhenChosen = (response: Response): void =>
     leaderState.reads.add(respond, response, layers.newestUnchosen)
+  // A new restore has begun, so this command's undo must have finished.
+  if (latest?.undoing === false && hasTakenPart(command, latest))
+    return respondWhenChosen(progressResponse(0, layers.revision))
   if (latest === null || !isRestoreInProgress(latest)) {
     // If the restore is already undone, report success again, because the previous response may have been lost.
     return respondWhenChosen(latest?.undoing === true ? progressResponse(0, layers.revision) : NOTHING_TO_UNDO)
@@ -154,8 +176,21 @@ export function undoRestore(leaderState: LeaderState, respond: Respond, { batchB
   building.isWhole = false
   for (const key of keys) layers.put(key, { revision: building.revision, version: 0, value: null })
   const restored = keys.length < UNDO_KEYS_PER_STEP ? 0 : Math.max(0, latest.restored - keys.length)
-  leaderState.restore = recordRestore(building, latest, { ...latest, restored, undoing: true })
+  leaderState.restore = recordRestore(building, latest, {
+    ...latest,
+    restored,
+    undoing: true,
+    requestIds: idsWith(command, latest),
+  })
   building.responses.push({ respond, response: progressResponse(restored, building.revision) })
+}
+
+function hasTakenPart({ requestId }: RestoreCommand, latest: Restore | null): boolean {
+  return latest?.requestIds.some((id) => id === requestId) === true
+}
+
+function idsWith({ requestId }: RestoreCommand, latest: Restore | null): number[] {
+  return [...new Set((latest?.requestIds ?? []).concat(requestId ?? []))].slice(-REQUEST_IDS_MAX)
 }
 
 /**

@@ -83,7 +83,7 @@ it("a backup's tokens do not replace the cluster's existing tokens", () => {
 
 it('an undone restore leaves no tokens', () => {
   restore(0, 2)
-  responded((respond) => cluster.executor.administer({ type: 'restore', chunk: null }, respond, cluster.nowMs))
+  responded((respond) => cluster.executor.administer({ type: 'undoRestore' }, respond, cluster.nowMs))
   expect([...cluster.view.scan('', '')]).toEqual([])
   expect(get(NOBODY)).toMatchObject({ type: 'committed' })
 })

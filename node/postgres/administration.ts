@@ -54,11 +54,11 @@ export function modulesTask(request: ModuleRequest, caller: Caller | undefined, 
 }
 
 /**
- * Creates a task that restores a backup chunk by calling the executor's `restoreChunk`. If `chunk` is null, the task
+ * Creates a task that restores a backup chunk by calling the executor's `restoreChunk`. With `undo`, the task
  * undoes an unfinished restore instead.
  */
-export function restoreTask(chunk: RestoreChunk | null, respond: Respond): Task {
-  const keys = chunk === null ? [] : keysIn(chunk)
+export function restoreTask(chunk: RestoreChunk & { readonly undo: boolean }, respond: Respond): Task {
+  const keys = chunk.undo ? [] : keysIn(chunk)
   return {
     // Always prefetch the backup's access tokens, which the task reads after modifying the batch. Reading a key that
     // has not been fetched restarts the task, and a restart is unsafe at that point.
@@ -66,7 +66,7 @@ export function restoreTask(chunk: RestoreChunk | null, respond: Respond): Task 
     restores: true,
     needsTypes: keys.includes(TYPES_KEY),
     change: (leaderState, outdated) => {
-      if (chunk === null) undoRestore(leaderState, respond, contextOf(leaderState))
+      if (chunk.undo) undoRestore(leaderState, chunk, respond, contextOf(leaderState))
       else restoreChunk(leaderState, chunk, respond, contextOf(leaderState, outdated))
     },
     deadlineMs: performance.now() + TASK_TIMEOUT_MS,

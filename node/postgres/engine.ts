@@ -193,10 +193,10 @@ export class PostgresEngine implements ApiHandler, AdminHandler, Gatekeeper {
   }
 
   /** Restores a chunk of a backup, or undoes a restore. */
-  restore({ undo, ...chunk }: RestoreRequest): Promise<RestoreResponse> {
+  restore(request: RestoreRequest): Promise<RestoreResponse> {
     return new Promise((resolve) => {
       const respond: Respond = (response) => resolve({ leader: '', ...restoreResponse(response) })
-      this.#writes.do(restoreTask(undo ? null : chunk, respond))
+      this.#writes.do(restoreTask(request, respond))
     })
   }
 

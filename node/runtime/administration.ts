@@ -54,8 +54,9 @@ export function createAdminHandler(engine: Engine, store: Store, log: Log): Admi
     },
     restore: ({ undo, ...chunk }) =>
       new Promise((resolve) => {
-        engine.administer({ type: 'restore', chunk: undo ? null : chunk }, (response) =>
-          resolve({ leader: leader(), ...restoreResponse(response) }),
+        engine.administer(
+          undo ? { type: 'undoRestore', requestId: chunk.requestId } : { type: 'restore', chunk },
+          (response) => resolve({ leader: leader(), ...restoreResponse(response) }),
         )
       }),
   }

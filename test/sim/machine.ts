@@ -5,7 +5,7 @@ import type { CoreOptions, Message } from '../../node/core/index.ts'
 import { Engine } from '../../node/engine/engine.ts'
 import type { RetentionOptions } from '../../node/engine/retention.ts'
 import { storageOf } from '../../node/engine-storage.ts'
-import type { ExecutorOptions, Request, Response, RestoreChunk, TokenRequest } from '../../node/exec/index.ts'
+import type { AdminRequest, ExecutorOptions, Request, Response, TokenRequest } from '../../node/exec/index.ts'
 import type { HistoryBounds, RowsRead } from '../../node/history/index.ts'
 import type { MemberBody, PeerMessage } from '../../node/peer/index.ts'
 import type { EventLoop } from '../../node/shared/event-loop.ts'
@@ -464,11 +464,11 @@ export class Machine {
     this.#act(() => this.#engine?.history?.read({ query, revisionMin, deadlineMs: this.#nowMs() + timeoutMs, respond }))
   }
 
-  /** Restores a chunk of a backup. A stopped node does not respond. */
-  restore(chunk: RestoreChunk, respond: (response: Response) => void): void {
+  /** Restores a chunk of a backup, or undoes a restore. A stopped node does not respond. */
+  restore(request: AdminRequest, respond: (response: Response) => void): void {
     const generation = this.#generation
     this.#act(() => {
-      this.#engine?.administer({ type: 'restore', chunk }, (response) => {
+      this.#engine?.administer(request, (response) => {
         if (generation === this.#generation) respond(response)
       })
     })

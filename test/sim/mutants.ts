@@ -954,6 +954,7 @@ export const MUTANTS: readonly Mutant[] = [
     'layers.get(ACCESS_KEY)',
     'layers.view.get(ACCESS_KEY)',
   ),
+  mutant('a late undo deletes a newer restore', 'node/exec/restore.ts', 'hasTakenPart(command, latest)', 'false'),
   mutant('a late revocation is applied again', 'node/exec/change-tokens.ts', 'applied.includes(requestId)', 'false'),
   {
     ...mutant(

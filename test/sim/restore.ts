@@ -13,6 +13,7 @@ const REVISION = 5_000
 export const LOST_REVISION = 6_000
 /** Timeout in ms after which the client resends the chunk to another node. */
 const TIMEOUT_MS = 400
+const REQUEST_ID = 1
 const NAME = 'c restore'
 
 /** A backup that is restored during fault injection. Its keys do not overlap with any workload's. */
@@ -33,7 +34,7 @@ export class SimBackup {
   chunk(from: number, count: number): RestoreChunk {
     const entries = new Map([...this.entries].slice(from, from + count))
     const patch = encodePatch({ revision: REVISION, timeMs: 1, entries, sessions: new Map() })
-    return { backup: 'the backup', entries: this.#keys.length, from, patch }
+    return { backup: 'the backup', entries: this.#keys.length, from, patch, requestId: REQUEST_ID }
   }
 }
 
@@ -61,6 +62,7 @@ export function restoreInSim(world: World, backup: SimBackup, random: Random, be
         const isFirst = restored === 0
         restored = Number(response.value)
         if (isFirst) begun()
+        sendLateUndo(world)
         return again(0)
       }
       if (response.type === 'failed' && response.code !== 'overloaded') {
@@ -80,7 +82,9 @@ export function restoreInSim(world: World, backup: SimBackup, random: Random, be
     }
     const chunk = backup.chunk(restored, 1 + random.below(4))
     world.network.send(NAME, target, () => {
-      world.machine(target).restore(chunk, (response) => world.network.send(target, NAME, () => responded(response)))
+      world
+        .machine(target)
+        .restore({ type: 'restore', chunk }, (response) => world.network.send(target, NAME, () => responded(response)))
     })
     world.schedule.after(TIMEOUT_MS, () => {
       if (mine !== turn) return
@@ -89,6 +93,15 @@ export function restoreInSim(world: World, backup: SimBackup, random: Random, be
     })
   }
   attempt()
+}
+
+/** Sends an undo whose id the cluster has already recorded, as the retry of an earlier undo would. It must do nothing. */
+function sendLateUndo({ machines, witness }: World): void {
+  for (const machine of machines) {
+    machine.restore({ type: 'undoRestore', requestId: REQUEST_ID }, ({ type }) => {
+      if (type === 'committed') witness.record('late undo of a restore ignored')
+    })
+  }
 }
 
 /**

@@ -54,6 +54,7 @@ export const WITNESSES = [
   'overloaded request abandoned',
   'write rejected because storage is full',
   'backup restored',
+  'late undo of a restore ignored',
   'program rejected during a restore',
   'program aborted',
   'program parsed in the parser thread',

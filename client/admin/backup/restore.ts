@@ -6,6 +6,7 @@ import { invalid } from '../../arguments.ts'
 import { DecreeError } from '../../errors.ts'
 import { countedBytes } from '../../wire/size.ts'
 import { type Failure, type LeaderClient, retryTemporaryFailures } from '../leader-client.ts'
+import { newRequestId } from '../tokens.ts'
 import type { BackupHead } from './format.ts'
 import type { BackupFile } from './reader.ts'
 import { isUnreachable, shiftExpiry } from './source.ts'
@@ -56,12 +57,13 @@ export async function restoreBackup(
   let next: PatchEntry[] = []
   let bytes = 0
   let hasTokens = false
+  const requestId = newRequestId()
   const sendNext = async (): Promise<void> => {
     const isLast = restored + next.length === all
     const format = formatFor(next.map((entry) => [entry.key, entry]))
     const content = { format, revision, timeMs, entries: next, sessions: [], replaced: [], whole: false }
     const patch = Patch.encode(content).finish()
-    const chunk = { backup: sha256, entries: all, from: restored, patch: Buffer.from(patch), undo: false }
+    const chunk = { backup: sha256, entries: all, from: restored, patch: Buffer.from(patch), undo: false, requestId }
     const now = await send(chunk).catch((error: unknown) => {
       throw isLast && hasTokens ? explainFinalRejection(error, restored) : error
     })
@@ -122,7 +124,7 @@ export async function checkFitsPostgres(entries: AsyncIterable<readonly PatchEnt
 
 /** Undoes an unfinished restore. Throws a DecreeError if a request fails. */
 export async function undoRestore(send: SendRestoreChunk, onProgress: (left: number) => void): Promise<void> {
-  const request: RestoreRequest = { backup: '', entries: 0, from: 0, patch: Buffer.alloc(0), undo: true }
+  const request = { backup: '', entries: 0, from: 0, patch: Buffer.alloc(0), undo: true, requestId: newRequestId() }
   for (let left = await send(request); left > 0; left = await send(request)) onProgress(left)
 }
 
