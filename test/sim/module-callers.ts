@@ -112,8 +112,11 @@ export class ModuleCallers {
         machine.changeTokens(request, ADMIN, (response) => {
           if (response.type !== 'committed') return
           const ids = Tokens.decode(response.value).requestIds.filter((id) => id === request.requestId)
-          if (ids.length > 1) throw new Failure('modules', 'a revocation was applied twice')
-          this.#world.witness.record('late revocation ignored')
+          if (ids.length <= 1) return this.#world.witness.record('late revocation ignored')
+          // The executor would catch an exception from this callback.
+          this.#world.schedule.after(0, () => {
+            throw new Failure('modules', 'a revocation was applied twice')
+          })
         })
       }
       done()
