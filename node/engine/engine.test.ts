@@ -221,5 +221,5 @@ test('after a fork, watches and administrative requests are rejected with that r
   expect(engine.watches.accept({} as never)).toBe(why)
   const responses: unknown[] = []
   engine.administer({ type: 'undoRestore' }, (response) => responses.push(response))
-  expect(responses).toMatchObject([{ type: 'failed', message: why }])
+  expect(responses).toMatchObject([{ type: 'failed', code: 'overloaded', message: why }])
 })

@@ -46,7 +46,7 @@ const STORAGE_TICKS = 10
  */
 const REST_TICKS_MAX = 10
 
-/** The stages of an engine's life. `end`, a failure or a removal leads to `ended` from every stage except `forked`. */
+/** The stages of an engine's life. `end`, a failure or a voter's removal leads to `ended`, unless it is `forked`. */
 type Life =
   /** `begin` leads to `member` if the store contains a configuration, and otherwise to `forming`. */
   | { readonly type: 'new' }
@@ -333,7 +333,8 @@ export class Engine {
 
   /** Like `submit`, for an administrative request. */
   administer(request: AdminRequest, respond: Respond): void {
-    if (this.#life.type === 'forked') return respond(failed('internal', `${forkText(this.#life.slot)}.`))
+    // This code makes the rejection temporary, so that the client keeps looking for a leader.
+    if (this.#life.type === 'forked') return respond(failed('overloaded', `${forkText(this.#life.slot)}.`))
     this.#wake()
     this.#guarded(() => this.#executor.administer(request, respond, this.#host.nowMs()))
     this.#proposing.proposeSoon()
@@ -470,7 +471,9 @@ export class Engine {
 
   /** Stops all activity and redirects pending requests. Idempotent. */
   end(): void {
-    if (!this.#hasEnded) this.#stop({ type: 'ended', config: this.config }, 'this node is stopping.')
+    // The rest of the event that ended the engine may have changed the executor's mode again.
+    if (this.#hasEnded) this.#executor.deposed(null)
+    else this.#stop({ type: 'ended', config: this.config }, 'this node is stopping.')
   }
 
   /** Enters a final stage. Watches are rejected with the message `why`. */
