@@ -22,6 +22,8 @@ export type Origin = Coverage & Pick<BackupHead, 'cluster'>
 export interface ChangeFile {
   readonly path: string
   readonly origin: Origin
+  /** Whether the file belongs to a later backup. Retention may have deleted the files before it. */
+  readonly isOptional?: boolean
 }
 
 export const compareCoverage = (a: Coverage, b: Coverage): number => a.revision - b.revision || a.timeMs - b.timeMs
@@ -144,7 +146,8 @@ export class ChangeReader {
     }
   }
 
-  async *#bodiesIn({ path, origin }: ChangeFile): AsyncGenerator<Buffer> {
+  async *#bodiesIn({ path, origin, isOptional }: ChangeFile): AsyncGenerator<Buffer> {
+    if (isOptional && origin.revision > this.coverage.revision) return
     try {
       if (origin.revision > this.coverage.revision) throw new Error('the file before it is missing or truncated')
       for await (const frame of framesIn(path)) {

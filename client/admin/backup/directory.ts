@@ -87,15 +87,34 @@ async function readBackup({ path, namedMs }: Named, shouldVerify: boolean): Prom
 /** Links the sorted files of one cluster. */
 function chainsOf(files: readonly Readable[]): readonly Chain[] {
   const [backups, changes] = [files.filter(({ number }) => number === 0), files.filter(({ number }) => number > 0)]
-  const names = new Set(backups.map(({ namedMs }) => namedMs))
+  const revisionByName = new Map(backups.map(({ namedMs, origin }) => [namedMs, origin.revision]))
   return backups.map((backup) => {
     const { revision } = backup.origin
     const next = backups.find(({ origin }) => origin.revision > revision)?.origin
     const end = next?.revision ?? Number.POSITIVE_INFINITY
     // The writer starts a change file just before each backup. If the backup was renamed, that file has no namesake.
     const before = changes.findLast(({ origin }) => origin.revision <= revision)
-    const isFirst = (file: Readable) => file.namedMs === backup.namedMs || (file === before && !names.has(file.namedMs))
+    const isFirst = (file: Readable) =>
+      file.namedMs === backup.namedMs || (file === before && !revisionByName.has(file.namedMs))
     const own = changes.filter((file) => (file.origin.revision < revision ? isFirst(file) : file.origin.revision < end))
-    return { ...backup, next, changes: own }
+    const linked = own.flatMap((file) => {
+      const itsRevision = revisionByName.get(file.namedMs) ?? revision
+      if (itsRevision === revision) return file
+      return isAcrossRollback(file, backup, backups) ? [] : { ...file, isOptional: itsRevision > revision }
+    })
+    return { ...backup, next, changes: linked }
   })
+}
+
+/**
+ * Whether a change file only seems to follow `backup`. If all nodes are started from older copies of their data, the
+ * cluster keeps its ID and reuses revisions for other transactions.
+ */
+function isAcrossRollback(file: Readable, backup: Readable, backups: readonly Readable[]): boolean {
+  // A file that begins at the backup's last transaction does not cover that millisecond yet.
+  if (file.namedMs < backup.namedMs) return file.origin.timeMs < backup.origin.timeMs - 1
+  return backups.some(
+    ({ namedMs, origin }) =>
+      namedMs > backup.namedMs && namedMs <= file.namedMs && origin.revision < backup.origin.revision,
+  )
 }

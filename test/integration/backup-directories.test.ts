@@ -1,0 +1,69 @@
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { Readable } from 'node:stream'
+import { beforeEach, expect, it } from 'vitest'
+import { saveBackup } from '../../client/admin/backup/backup.ts'
+import { ChangeWriter } from '../../client/admin/backup/change-file.ts'
+import { backupName } from '../../client/admin/backup/series.ts'
+import { runClient } from '../../client/testing/run-client.ts'
+import { encodeValue } from '../../client/value.ts'
+import { BackupState, WatchBatch } from '../../proto/gen/decree/v1/store.ts'
+
+// Synthetic directories, in which a transaction sets `k` to the current second once a second.
+
+const cluster = 'c0ffee'
+let directory: string
+
+beforeEach(() => {
+  directory = mkdtempSync(join(tmpdir(), 'decree-directories-'))
+  return () => rmSync(directory, { recursive: true })
+})
+
+const pathOf = (second: number) => join(directory, backupName(second * 1_000))
+const entriesAt = (second: number, revision: number) => [
+  { key: 'k', value: encodeValue(second, 'k'), revision, version: 0, expiresMs: 0, created: 0, owner: '' },
+]
+const read = (...args: string[]) => runClient([...args, '--from', directory])
+
+async function backUp(second: number, revision = second, named = second): Promise<void> {
+  const state = { ...BackupState.decode(new Uint8Array()), cluster, revision, timeMs: second * 1_000, entries: 1 }
+  await saveBackup(Readable.from([{ state, entries: entriesAt(second, revision) }]), pathOf(named))
+}
+
+/** Records the seconds after `from`, up to `to`. The revisions are lower than the seconds by `rewound`. */
+async function record(named: number, from: number, to: number, { number = 1, rewound = 0 } = {}): Promise<void> {
+  const pointAt = (second: number) => ({ revision: second - rewound, timeMs: second * 1_000 })
+  const writer = new ChangeWriter(`${pathOf(named)}.changes-${number}`, { cluster, ...pointAt(from) })
+  const batches = Array.from({ length: to - from }, (_, n) => from + 1 + n).map((second) => ({
+    ...WatchBatch.decode(new Uint8Array()),
+    ...pointAt(second),
+    changes: entriesAt(second, second - rewound),
+  }))
+  await writer.append(batches, pointAt(to))
+  await writer.close()
+}
+
+it('the gap that a deleted backup leaves is not damage', async () => {
+  for (const second of [10, 30]) {
+    await backUp(second)
+    await record(second, second - 1, second + 9)
+  }
+  expect(await runClient(['backups', directory])).toMatchObject({ status: 0, stdout: expect.stringContaining('gap') })
+  expect((await read('changes', 'k')).stderr).not.toContain('error')
+})
+
+it('the histories before and after a rollback of all nodes are not combined', async () => {
+  await backUp(10)
+  await record(10, 10, 17)
+  await record(10, 17, 30, { number: 2 })
+  await backUp(115, 15)
+  await record(115, 115, 124, { rewound: 100 })
+  expect(await read('get', 'k')).toMatchObject({ status: 1, stderr: expect.stringContaining('an earlier revision') })
+  await backUp(20)
+  await record(20, 20, 30)
+  await backUp(125, 25)
+  await record(125, 124, 140, { rewound: 100 })
+  expect((await read('get', 'k', '--at', new Date(120_000).toISOString())).stdout).toBe('120\n')
+  expect((await read('get', 'k')).stdout).toBe('140\n')
+})
