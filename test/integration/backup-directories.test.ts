@@ -67,3 +67,13 @@ it('the histories before and after a rollback of all nodes are not combined', as
   expect((await read('get', 'k', '--at', new Date(120_000).toISOString())).stdout).toBe('120\n')
   expect((await read('get', 'k')).stdout).toBe('140\n')
 })
+
+it.each([
+  ['header', 20, (bytes: Buffer) => bytes.subarray(0, 5)],
+  ['end', 5, (bytes: Buffer) => bytes.subarray(0, -20)],
+])('a wrong clock does not hide that the %s of the latest backup is damaged', async (_, named, harm) => {
+  await backUp(110, 110, 10)
+  await backUp(120, 120, named)
+  writeFileSync(pathOf(named), harm(readFileSync(pathOf(named))))
+  expect(await read('get', 'k')).toMatchObject({ status: 1, stderr: expect.stringContaining(pathOf(named)) })
+})

@@ -116,9 +116,8 @@ export async function findEnd({ chains, unusable }: Directory): Promise<End | un
   if (end === undefined) return undefined
   const { chain, coverage } = end
   // Without a header, only the name indicates whether a file is recent.
-  const unread = unusable.find(
-    ({ namedMs, number }) => namedMs >= (number > 0 ? chain.namedMs : Math.max(chain.namedMs, coverage.timeMs)),
-  )
+  const isPassed = (ms: number) => ms < coverage.timeMs && chain.changes.some(({ namedMs }) => namedMs >= ms)
+  const unread = unusable.find(({ namedMs, number }) => namedMs >= chain.namedMs && (number > 0 || !isPassed(namedMs)))
   // A cluster keeps its ID if all nodes are started from older copies of their data.
   const rewound = chains.find(
     ({ origin: { cluster, timeMs }, namedMs }) =>

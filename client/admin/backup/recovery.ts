@@ -55,6 +55,7 @@ export async function recover(
   isAllowed = (_chain: Chain) => true,
 ): Promise<BackupFile> {
   const wanted = at === undefined ? 'the latest state' : at instanceof Date ? at.toISOString() : `revision ${at}`
+  let latest: { readonly revision: number; readonly error: DecreeError } | undefined
   for (const suspects = new Set<string>(); ; ) {
     const all = await readDirectory(path, (backup) => suspects.has(backup))
     const { chain, changes, reached, period } = await selectState(
@@ -62,11 +63,13 @@ export async function recover(
       at,
       wanted,
     )
+    if (latest !== undefined && period.to.revision < latest.revision) throw latest.error
     const base = await openBackup(chain.path).catch(DecreeError.from)
     if (base instanceof DecreeError) {
       if (suspects.has(chain.path)) throw base
       // The change files can also lead from an earlier backup to the point.
       suspects.add(chain.path)
+      if (at === undefined) latest ??= { revision: reached.revision, error: base }
       continue
     }
     try {
