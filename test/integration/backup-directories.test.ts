@@ -5,6 +5,7 @@ import { Readable } from 'node:stream'
 import { beforeEach, expect, it } from 'vitest'
 import { saveBackup } from '../../client/admin/backup/backup.ts'
 import { ChangeWriter } from '../../client/admin/backup/change-file.ts'
+import { Retention } from '../../client/admin/backup/retention.ts'
 import { backupName } from '../../client/admin/backup/series.ts'
 import { runClient } from '../../client/testing/run-client.ts'
 import { encodeValue } from '../../client/value.ts'
@@ -76,4 +77,12 @@ it.each([
   await backUp(120, 120, named)
   writeFileSync(pathOf(named), harm(readFileSync(pathOf(named))))
   expect(await read('get', 'k')).toMatchObject({ status: 1, stderr: expect.stringContaining(pathOf(named)) })
+})
+
+it('retention at startup keeps an earlier backup whose changes reach furthest', async () => {
+  await backUp(10)
+  await record(10, 10, 25)
+  await backUp(20)
+  await new Retention(directory, 1).prune()
+  expect((await read('get', 'k')).stdout).toBe('25\n')
 })

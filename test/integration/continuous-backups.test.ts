@@ -122,6 +122,19 @@ it.each(['before', 'after'])('a restart just %s a full backup leaves no gap', as
   expect([stdout, writer.events]).toEqual([when, []])
 })
 
+it('the recording resumes after the latest backup, even if the files of the previous one reach further', async () => {
+  const directory = newDirectory()
+  await using first = record(directory)
+  await first.next()
+  await node.db.put('overlap', 1)
+  await node.admin.backup(join(directory, backupName(Date.now() + 1_000)))
+  await node.db.put('overlap', 2)
+  await first.stop()
+  await node.db.put('overlap', 3)
+  await record(directory).stop()
+  expect((await runClient(['get', 'overlap', '--from', directory])).stdout).toBe('3\n')
+})
+
 it('the recording continues across full backups and their deletion, and a stop saves the last write', async () => {
   const directory = newDirectory()
   await using writer = record(directory, { everyMs: 1_000, keep: 2 })

@@ -4,6 +4,7 @@ import { DecreeError } from '../../errors.ts'
 import { entriesText } from '../words.ts'
 import type { Backup } from './backup.ts'
 import { type Directory, readDirectory } from './directory.ts'
+import { findEnd } from './periods.ts'
 import { openBackup } from './reader.ts'
 import { backupName, isInFuture, outdatedBackups } from './series.ts'
 
@@ -61,8 +62,9 @@ export class Retention {
     const { chains, files } = directory
     const [times, newest] = [countedBackups(directory), chains.at(-1)]
     const recent = new Set(times.slice(0, this.#keep))
-    // Without a new backup, the recording continues after the existing change files, whatever their names.
-    if (madeMs === undefined) for (const { namedMs } of newest?.changes ?? []) recent.add(namedMs)
+    // Without a new backup, the latest state and the resumed recording need their files, whatever their names.
+    for (const chain of madeMs === undefined ? [newest, (await findEnd(directory))?.chain] : [])
+      for (const { namedMs } of chain ? [chain, ...chain.changes] : []) recent.add(namedMs)
     const byAge = outdatedBackups(
       times.toSorted((a, b) => b - a),
       this.#keep,

@@ -171,7 +171,9 @@ export class BackupWriter {
     if (end?.problem !== undefined) throw new Gap(end.problem)
     this.#state = { name: 'awaitingBackup' }
     if (end === undefined) return
-    const { chain, coverage } = end
+    // An earlier backup's files may reach further, but the latest backup must not depend on them.
+    const chains = directory.chains.slice(-1)
+    const { chain, coverage } = (end.chain !== chains[0] && (await findEnd({ ...directory, chains }))) || end
     const sizes = new Map([chain, ...chain.changes].map(({ path }) => [path, 0]))
     // If the recording had not reached the latest backup, also record the changes that lead up to that backup.
     const earlier = directory.chains.filter(
