@@ -269,7 +269,7 @@ it('the backup of an empty replacement cluster does not hide the lost cluster', 
   expect((await runClient(['get', 'k', '--from', directory])).stderr).toContain('several clusters')
 })
 
-it('every use of an approximate state needs consent', async () => {
+it('an approximate state needs consent, unless the requested keys did not change in its period', async () => {
   const directory = newDirectory()
   const file = join(directory, backupName(FIRST_MS))
   const { cluster, revision, time } = await node.admin.backup(file)
@@ -286,6 +286,9 @@ it('every use of an approximate state needs consent', async () => {
   expect(await node.db.get('k')).toBe('newer')
   const at = new Date(later.timeMs - 1)
   await expect(node.admin.restorePrefix(directory, 'k', { at })).rejects.toThrow('recorded as one')
+  expect(await node.admin.restorePrefix(directory, 'z', { at })).toMatchObject({ saved: 1 })
+  for (const command of ['get', 'scan', 'export'])
+    expect(await runClient([command, 'z', '--from', directory, '--at', at.toISOString()])).toMatchObject({ status: 0 })
   for (const command of [
     ['get', 'k', '--from'],
     ['export', '--from'],

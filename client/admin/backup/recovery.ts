@@ -18,12 +18,14 @@ export interface RecoveryPoint {
   /** A time or a revision. No later change is included. Default: the latest state in the directory. */
   readonly at?: Date | bigint | number | undefined
   /**
-   * Called if the transactions around `at` were recorded as one. Return true to use the nearest earlier state. By
-   * default, the call fails.
+   * Called if the transactions around `at` were recorded as one, and changed any of the requested keys. Return true to
+   * use the nearest earlier state. By default, the call fails.
    */
   readonly confirm?: ((warning: string) => boolean | Promise<boolean>) | undefined
 }
 
+/** `prefix` promises that the caller reads only the keys that start with it. */
+type Selection = RecoveryPoint & { readonly prefix?: string }
 type Point = NonNullable<RecoveryPoint['at']>
 
 const PAGE_ENTRIES = 1_000
@@ -34,7 +36,7 @@ export function distanceFrom(point: Point, { revision, timeMs }: Coverage): numb
 }
 
 /** Opens a backup file, or one of the states in a directory of backups. Throws a `DecreeError` if that is impossible. */
-export async function openBackupAt(path: string, point: RecoveryPoint = {}): Promise<BackupFile> {
+export async function openBackupAt(path: string, point: Selection = {}): Promise<BackupFile> {
   const { at } = point
   if (at !== undefined && !(['object', 'bigint', 'number'].includes(typeof at) && Number.isSafeInteger(Number(at))))
     throw invalid(`at is ${describeArgument(at)}; it must be a Date or a revision`)
@@ -51,14 +53,14 @@ export async function openBackupAt(path: string, point: RecoveryPoint = {}): Pro
 /** Opens a state of the chains that `isAllowed` selects in a directory. Throws a `DecreeError` if that is impossible. */
 export async function recover(
   path: string,
-  { at, confirm }: RecoveryPoint,
+  { at, confirm, prefix = '' }: Selection,
   isAllowed = (_chain: Chain) => true,
 ): Promise<BackupFile> {
   const wanted = at === undefined ? 'the latest state' : at instanceof Date ? at.toISOString() : `revision ${at}`
   let latest: { readonly revision: number; readonly error: DecreeError } | undefined
   for (const suspects = new Set<string>(); ; ) {
     const all = await readDirectory(path, (backup) => suspects.has(backup))
-    const { chain, changes, reached, period } = await selectState(
+    const { chain, changes, reached, period, following } = await selectState(
       { ...all, chains: all.chains.filter(isAllowed) },
       at,
       wanted,
@@ -73,7 +75,7 @@ export async function recover(
       continue
     }
     try {
-      if (period.kind !== 'exact') {
+      if (period.kind !== 'exact' && (following?.some(({ key }) => key.startsWith(prefix)) ?? true)) {
         const warning = `The transactions from ${periodText(period)} were recorded as one. For ${wanted}, the backup has no closer state than that of ${pointText(reached)}.`
         if (!(await confirm?.(warning))) throw invalid(warning)
       }
@@ -114,6 +116,8 @@ interface Replay {
   readonly reached: Coverage
   /** The period that contains the point. */
   readonly period: Period
+  /** The first batch that was not applied. In an approximate period, some of its changes may precede the point. */
+  readonly following: readonly KeyChange[] | undefined
 }
 
 /** Replays the chain that comes closest to the point. Returns undefined if no chain contains the point. */
@@ -122,8 +126,12 @@ async function replayBest(chains: readonly Chain[], at: Point): Promise<Replay |
   for (const chain of chains) {
     const changes = new Map<string, KeyChange>()
     let reached: Coverage = chain.origin
+    let following: Replay['following']
     const { periods } = await followChain(chain, (batch) => {
-      if (distanceFrom(at, batch) > 0) return false
+      if (distanceFrom(at, batch) > 0) {
+        following = batch.changes
+        return false
+      }
       for (const change of batch.changes) {
         change.value &&= unshared(change.value)
         changes.set(change.key, change)
@@ -133,9 +141,9 @@ async function replayBest(chains: readonly Chain[], at: Point): Promise<Replay |
     })
     const around = periods.filter(({ from, to }) => distanceFrom(at, from) <= 0 && distanceFrom(at, to) >= 0)
     const period = around.find(({ kind }) => kind === 'exact') ?? around.at(-1)
-    if (period?.kind === 'exact') return { chain, changes, reached, period }
+    if (period?.kind === 'exact') return { chain, changes, reached, period, following }
     if (period !== undefined && reached.revision > (best?.reached.revision ?? -1))
-      best = { chain, changes, reached, period }
+      best = { chain, changes, reached, period, following }
   }
   return best
 }

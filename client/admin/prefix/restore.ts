@@ -85,7 +85,7 @@ export async function restorePrefixFrom(
     const why = 'cannot overwrite an entire live cluster; specify a prefix, or restore into a new cluster'
     throw invalid(why)
   }
-  const backup = await openBackupAt(path, options)
+  const backup = await openBackupAt(path, { ...options, prefix })
   const act = async (programs: BulkRunner) => {
     if (options.exact && !options.check) await confirmSuspiciousBackup(programs, backup, prefix, options)
     return restorePrefix(programs, backup, prefix, options, options.onProgress)

@@ -32,14 +32,15 @@ export function pointOf(
   return { at, confirm: ask }
 }
 
-/** Opens the backup that `--from` names while `act` runs. For a directory, prints which state was selected. */
+/** Opens the backup that `--from` names while `act` reads `prefix`. For a directory, prints the selected state. */
 export async function withBackup<T>(
   path: string,
+  prefix: string,
   given: PointOptions,
   streams: Streams,
   act: (backup: BackupFile) => Promise<T>,
 ): Promise<T> {
-  const backup = await openBackupAt(path, pointOf(given, 'read it', streams))
+  const backup = await openBackupAt(path, { ...pointOf(given, 'read it', streams), prefix })
   const { recovered } = backup
   if (recovered) streams.stderr.write(`as of ${recovered.time.toISOString()}, revision ${recovered.revision}\n`)
   return act(backup).finally(backup.close)

@@ -69,7 +69,7 @@ export function addEntryCommands(define: Define, streams: Streams): void {
   define<ScanOptions>('scan [prefix]', 'lists the entries whose keys start with PREFIX', (given, [text = '']) => {
     const prefix = readKeyArgument(text, 'the prefix', given)
     const options = given.after === undefined ? given : { ...given, after: unquote(given.after, '--after', given) }
-    return withScan(given, streams, (scan) => printScan(scan, prefix, options, streams).then(() => 0))
+    return withScan(prefix, given, streams, (scan) => printScan(scan, prefix, options, streams).then(() => 0))
   })
     .option('--keys-only', 'omit the values')
     .option('--limit <number>', `list at most this many (default: all, or ${TERMINAL_ROWS} on a terminal)`, (text) =>
@@ -112,17 +112,22 @@ function get(key: string, given: SourceOptions, streams: Streams): Promise<numbe
     return withRequests(given, streams, false, async (request) =>
       print(await readKey(request, encodeValue(key, 'the key'))),
     )
-  return withScan(given, streams, async (scan) => {
+  return withScan(key, given, streams, async (scan) => {
     for await (const { entries } of scan(key, { limit: 1 })) if (entries[0]?.key === key) return print(entries[0])
     return print({ value: undefined, revision: 0n })
   })
 }
 
 /** Like `withRequests`, but reads the state that `--from` and `--at` select. */
-function withScan(given: SourceOptions, streams: Streams, act: (scan: Scan) => Promise<number>): Promise<number> {
+function withScan(
+  prefix: string,
+  given: SourceOptions,
+  streams: Streams,
+  act: (scan: Scan) => Promise<number>,
+): Promise<number> {
   const { from, at, json } = given
   if (from !== undefined) {
-    return withBackup(from, given, streams, (backup) => act(scanOfBackup(backup))).catch((error: unknown) =>
+    return withBackup(from, prefix, given, streams, (backup) => act(scanOfBackup(backup))).catch((error: unknown) =>
       reportCommandFailure(error, json, streams),
     )
   }

@@ -80,7 +80,7 @@ function pagedSource(request: Request, prefix: string, why: DecreeError): Export
 
 export function fromBackup(path: string, point: RecoveryPoint, streams: Streams): WithSource {
   return (prefix, act) =>
-    withBackup(path, point, streams, (backup) => {
+    withBackup(path, prefix, point, streams, (backup) => {
       const entries = () => liveEntriesOf(backup, prefix)
       const hasExpiring = async () => {
         if (!backup.head.expires) return false
