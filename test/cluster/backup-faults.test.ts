@@ -128,8 +128,9 @@ const FAULTS: Record<string, (trial: Trial) => Promise<unknown>> = {
     trial.start()
     await trial.expectRecording()
     await trial.restore(missed)
-    const { status, stdout } = await trial.client('changes', 'k/count', '--from', trial.backups)
-    if (status === 0) expect.soft(stdout, 'a history without a warning').toContain(`revision ${missed.revision} `)
+    const { stderr, stdout } = await trial.client('changes', 'k/count', '--from', trial.backups)
+    if (!stderr.includes('warning:'))
+      expect.soft(stdout, 'a history without a warning').toContain(`revision ${missed.revision} `)
   },
 
   async 'a deleted change file'(trial) {

@@ -97,9 +97,10 @@ it('backups and changes report a gap', async () => {
   )
   const args = ['changes', 'k', '--from', directory]
   expect(await runClient(args)).toMatchObject({
-    status: 5,
+    status: 0,
     stderr: expect.stringContaining('no changes were recorded'),
   })
+  expect(await runClient([...args, '--since', revisions[0]!])).toMatchObject({ status: 5 })
   expect(await runClient([...args, '--since', revisions[2]!])).toMatchObject({ status: 0 })
 })
 

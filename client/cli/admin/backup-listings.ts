@@ -104,7 +104,8 @@ async function printChanges(key: string, given: ChangesOptions, { stdout, stderr
   }
   for (const warning of warnings) stderr.write(`warning: ${warning}\n`)
   if (problems.length > 0) throw invalid(problems.join('\n'))
-  return warnings.length === 0 ? 0 : INCOMPLETE_STATUS
+  // Retention leaves gaps in every directory, so only a request for a specific period can be incomplete.
+  return warnings.length === 0 || given.since === undefined ? 0 : INCOMPLETE_STATUS
 }
 
 function changeLine(
