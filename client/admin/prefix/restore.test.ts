@@ -7,7 +7,9 @@ import { openLocal } from '../../local.ts'
 import { openLocalData } from '../../local-data.ts'
 import type { Request } from '../../program/requests.ts'
 import { runClient } from '../../testing/run-client.ts'
+import { saveBackup } from '../backup/backup.ts'
 import { openBackup } from '../backup/reader.ts'
+import { shiftExpiry } from '../backup/source.ts'
 import { createThrottledRequest } from './programs.ts'
 import { restorePrefix } from './restore.ts'
 
@@ -119,6 +121,20 @@ test('owned keys are restored with their owners, unless the owner is missing', a
   expect(await owners('s/')).toEqual({ 's/a': 's/z', 's/b': 'kept', 's/z': null })
 })
 
+test('keys that have expired with their owner do not make a restore incomplete', async () => {
+  await change((db) => db.run('put "lease" 1 ttl 1h; put "s/a" 1 ttl "lease"; put "s/b" 1 ttl "lease";'))
+  const data = await openLocalData(directory)
+  const aged = async function* () {
+    for await (const chunk of data.backup())
+      yield { ...chunk, entries: chunk.entries.map((entry) => shiftExpiry(entry, -2 * HOUR_MS)) }
+  }
+  await saveBackup(aged(), file)
+  await data.close()
+  await change((db) => db.delete('lease'))
+  const restored = await client('restore', file, 's/', '--exact', '--json')
+  expect(JSON.parse(restored)).toMatchObject({ status: 'done', owned: 2, expired: 2 })
+})
+
 test('an exact restore corrects owners, and keeps an added key that still owns other keys', async () => {
   await change((db) => db.run('put "p/a" 1; put "p/b" 1 ttl "p/a"; put "p/c" 1;'))
   await client('backup', file)
@@ -188,6 +204,7 @@ test('reports concurrent writes, and does not overwrite them', async () => {
     written: 1,
     kept: 0,
     concurrent: 4,
+    expired: 0,
   })
   const values = new Map((await entries('u/')).map(([key, value]) => [key, value]))
   expect(['u/0001', 'u/0002', 'u/0003', 'u/new'].map((key) => values.get(key))).toEqual([

@@ -44,6 +44,8 @@ export interface PrefixRestore extends PrefixDifferences {
    * state that never existed.
    */
   readonly concurrent: number
+  /** How many of the `owned` entries have expired with their owners since the backup. */
+  readonly expired: number
 }
 
 /** Options for restoring a prefix. By default, only the entries that are missing from the cluster are restored. */
@@ -142,6 +144,7 @@ export async function restorePrefix(
   const mustMatch = exact && !check
   const began = mustMatch ? stateOf(await request(programOf('', {}))).at : undefined
   const [concurrent, blockedKeys] = [new Set<string>(), new Set<string>()]
+  const missingOwners: string[] = []
   let compared = 0
   const compare = async function* () {
     for await (const key of comparePrefix(programs, backup, prefix)) {
@@ -165,6 +168,7 @@ export async function restorePrefix(
     found.written += written
     for (const { revision } of blocked) found[revision === 0n ? 'owned' : 'kept'] += 1
     for (const { key } of blocked) blockedKeys.add(key)
+    for (const { revision, owner } of blocked) if (revision === 0n) missingOwners.push(owner)
   })
 
   // The first pass restores the entries that have no owner in the backup. Owned entries wait for the second pass,
@@ -206,7 +210,21 @@ export async function restorePrefix(
     missing: found.missing - found.owned,
     kept: found.kept + undeleted.length,
     concurrent: concurrent.size,
+    expired: await countExpired(programs, backup, missingOwners),
   }
+}
+
+/** Counts the elements of `keys` whose entries in the backup have expired. */
+async function countExpired(
+  { request, aheadMs }: BulkRunner,
+  backup: Pick<BackupFile, 'read'>,
+  keys: readonly string[],
+): Promise<number> {
+  if (keys.length === 0) return 0
+  const [unexpired, nowMs] = [new Set(keys), (await createClusterClock(request))() - aheadMs]
+  for await (const page of backup.read())
+    for (const { key, expiresMs } of page) if (expiresMs !== 0 && expiresMs <= nowMs) unexpired.delete(key)
+  return keys.filter((key) => !unexpired.has(key)).length
 }
 
 /** Returns the keys that differ from the backup after an exact restore, except those that were blocked or have expired. */

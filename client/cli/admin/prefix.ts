@@ -58,7 +58,7 @@ export async function restorePrefix(
           )
         }),
   )
-  const isIncomplete = !check && found.concurrent + found.kept + found.owned > 0
+  const isIncomplete = !check && found.concurrent + found.kept + found.owned - found.expired > 0
   const fields = { ...(isIncomplete && { status: 'incomplete' }), ...found }
   const result = { text: describePrefixRestore(found, prefix, { check, exact }), fields }
   return withRevisionBefore(result, found.written > 0 ? revisionBefore : undefined)
