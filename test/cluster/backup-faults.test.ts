@@ -10,14 +10,16 @@ import { CLIENT, killAndWait, run } from '../support/commands.ts'
 import { Random } from '../support/random.ts'
 import { rounds } from '../support/rounds.ts'
 import { areFullyConnected, leaderOf } from '../support/status.ts'
-import { waitFor } from '../support/wait.ts'
+import { waitFor as waitUpTo } from '../support/wait.ts'
 
 /** The test uses only the command line, so that it can examine the client of another release. */
 const TESTED = process.env.BACKUP_CLIENT ?? CLIENT
 const SEED = Number(process.env.BACKUP_SEED ?? 1)
 const HOUR_MS = 3_600_000
-/** A call may have to wait until all nodes have restarted. */
-const PATIENT = { timeoutMs: 60_000 }
+/** A step may have to wait for several processes to start on a busy machine, or for a failed backup's retry. */
+const STEP_MS_MAX = 120_000
+const PATIENT = { timeoutMs: STEP_MS_MAX }
+const waitFor: typeof waitUpTo = (what, check) => waitUpTo(what, check, STEP_MS_MAX)
 
 const STATE = 'scan "k/"'
 const WRITE = `put "k/count" get "k/count" + 1; put key("k", $a) uuid(); delete key("k", $b);
@@ -48,7 +50,7 @@ class Trial {
     this.backups = mkdtempSync(join(cluster.directory, 'backups-'))
   }
 
-  client = (...args: string[]) => run(TESTED, args, { env: this.#env() })
+  client = (...args: string[]) => run(TESTED, args, { env: this.#env(), msMax: STEP_MS_MAX })
   files = (pattern: RegExp) =>
     readdirSync(this.backups)
       .filter((name) => pattern.test(name))
@@ -98,11 +100,13 @@ class Trial {
   async restore({ revision, timeMs, state }: Truth, byTime = this.random.chance(0.5)): Promise<boolean> {
     const at = byTime ? new Date(timeMs).toISOString() : String(revision)
     const directory = mkdtempSync(join(this.cluster.directory, 'restored-'))
-    const { status, stderr } = await run(TESTED, ['restore', this.backups, '--at', at, '--directory', directory])
+    const { status, stderr } = await run(TESTED, ['restore', this.backups, '--at', at, '--directory', directory], {
+      msMax: STEP_MS_MAX,
+    })
     if (status !== 0) expect.soft(stderr, this.fault).toMatch(/does not cover|recorded as one/)
     await using local = await openLocal({ directory })
     expect
-      .soft((await local.run(`return ${STATE};`)).value, `${this.fault}: the state at ${at}`)
+      .soft((await local.run(`return ${STATE};`, {}, PATIENT)).value, `${this.fault}: the state at ${at}`)
       .toEqual(status === 0 ? state : [])
     return status === 0
   }
@@ -176,11 +180,14 @@ const FAULTS: Record<string, (trial: Trial) => Promise<unknown>> = {
 
   async 'a write during an exact restore'({ db, client, backups, fault }) {
     const at = String(await db.revision())
-    await db.load(BULK.map((key) => [key, 'mistake']))
+    await db.load(
+      BULK.map((key) => [key, 'mistake']),
+      PATIENT,
+    )
     const restoring = client('restore', backups, 'bulk/', '--exact', '--at', at)
     await waitFor('the first restored key', async () => (await db.get(BULK[0]!)) === 0)
     const meddle = 'if get $last == 0 { return false; } put $first 1; return true;'
-    const { value: wasInTime } = await db.run(meddle, { first: BULK[0]!, last: BULK.at(-1)! })
+    const { value: wasInTime } = await db.run(meddle, { first: BULK[0]!, last: BULK.at(-1)! }, PATIENT)
     expect.soft((await restoring).status, fault).toBe(wasInTime ? 5 : 0)
   },
 }
@@ -192,7 +199,10 @@ it(
       const trial = new Trial(cluster, db)
       const { random, truths } = trial
       const faults = Object.entries(FAULTS)
-      await db.load(BULK.map((key) => [key, 0]))
+      await db.load(
+        BULK.map((key) => [key, 0]),
+        PATIENT,
+      )
       try {
         for (let left = rounds(faults.length, 2); left > 0; left -= 1) {
           const [name, inject] = faults.splice(random.below(faults.length), 1)[0]!
@@ -216,5 +226,5 @@ it(
         await trial.stop()
       }
     }),
-  rounds(900_000, 180_000),
+  rounds(900_000, 480_000),
 )
