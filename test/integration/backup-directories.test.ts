@@ -61,6 +61,7 @@ it('the histories before and after a rollback of all nodes are not combined', as
   await backUp(115, 15)
   await record(115, 115, 124, { rewound: 100 })
   expect(await read('get', 'k')).toMatchObject({ status: 1, stderr: expect.stringContaining('an earlier revision') })
+  expect((await read('get', 'k', '--at', new Date(28_000).toISOString())).stdout).toBe('28\n')
   await backUp(20)
   await record(20, 20, 30)
   await backUp(125, 25)

@@ -94,9 +94,11 @@ function chainsOf(files: readonly Readable[]): readonly Chain[] {
     const end = next?.revision ?? Number.POSITIVE_INFINITY
     // The writer starts a change file just before each backup. If the backup was renamed, that file has no namesake.
     const before = changes.findLast(({ origin }) => origin.revision <= revision)
-    const isFirst = (file: Readable) =>
-      file.namedMs === backup.namedMs || (file === before && !revisionByName.has(file.namedMs))
-    const own = changes.filter((file) => (file.origin.revision < revision ? isFirst(file) : file.origin.revision < end))
+    const isInRange = (file: Readable) =>
+      file.origin.revision < revision
+        ? file === before && !revisionByName.has(file.namedMs)
+        : file.origin.revision < end
+    const own = changes.filter((file) => file.namedMs === backup.namedMs || isInRange(file))
     const linked = own.flatMap((file) => {
       const itsRevision = revisionByName.get(file.namedMs) ?? revision
       if (itsRevision === revision) return file
