@@ -70,6 +70,15 @@ it('the histories before and after a rollback of all nodes are not combined', as
   expect((await read('get', 'k')).stdout).toBe('140\n')
 })
 
+it('a rollback to the very revision of a backup is reported', async () => {
+  await backUp(10)
+  await record(10, 10, 20)
+  await backUp(110, 10)
+  await record(110, 110, 115, { rewound: 100 })
+  for (const at of [[], ['--at', new Date(113_000).toISOString()]])
+    expect(await read('get', 'k', ...at)).toMatchObject({ status: 1, stderr: expect.stringContaining('rolled back') })
+})
+
 it.each([
   ['header', 20, (bytes: Buffer) => bytes.subarray(0, 5)],
   ['end', 5, (bytes: Buffer) => bytes.subarray(0, -20)],

@@ -127,7 +127,9 @@ export class ChangeReader {
     return this
   }
 
+  /** Throws a `DecreeError` if the files contain different transactions with the same revision. */
   async *batches(): AsyncGenerator<ChangeBatch> {
+    let last: Coverage | undefined
     for (const file of this.#files) {
       let changes: KeyChange[] = []
       for await (const body of this.#bodiesIn(file)) {
@@ -135,6 +137,13 @@ export class ChangeReader {
           if (again) changes = []
           for (const change of part) changes.push(change)
           if (more) continue
+          if (!merged && changes.length > 0) {
+            if (last === undefined || revision > last.revision) last = { revision, timeMs }
+            else if (timeMs > last.timeMs)
+              throw invalid(
+                `the cluster was rolled back before ${file.path}; move the earlier files to another directory`,
+              )
+          }
           const since = this.coverage
           if (revision > since.revision && changes.length > 0) {
             this.coverage = furthest(since, { revision, timeMs: timeCoveredBy({ merged, timeMs }) })
