@@ -38,7 +38,7 @@ export async function* readBackup(connector: Connector): AsyncGenerator<Uint8Arr
       expires: Number(found?.expiring) > 0,
       tokens: tokens.some(({ value }) => value !== null),
       tracked: false,
-      modules: Number(meta?.format) >= FEATURES.modules.postgres,
+      modules: Number(meta?.format) >= statements.baseFormat + FEATURES.modules.postgres,
     }
     yield encoded(BackupPiece, { state, entries: [] })
     for (let from: Buffer | null = Buffer.alloc(0); from !== null; ) {

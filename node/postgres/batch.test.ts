@@ -5,6 +5,7 @@ import { Compiler, StoredPrograms } from '../exec/index.ts'
 import { type Task, transact } from './batch.ts'
 import type { Connection } from './connection.ts'
 import { REVISIONS_PER_TRANSACTION, type Statement, statementsFor } from './statements.ts'
+import { Stripe } from './stripes.ts'
 
 /** Encodes a parameter as the driver sends it. */
 const { prepareValue }: { prepareValue(value: unknown): string } = createRequire(import.meta.url)('pg/lib/utils')
@@ -13,7 +14,7 @@ const { prepareValue }: { prepareValue(value: unknown): string } = createRequire
 const MESSAGE_BYTES_MAX = 16 * 2 ** 20
 
 it('sends the keys, entries and sessions of a large batch in messages that CockroachDB accepts', async () => {
-  const statements = statementsFor('cockroach', 'decree', REVISIONS_PER_TRANSACTION)
+  const statements = statementsFor('postgres', 'decree', REVISIONS_PER_TRANSACTION)
   const sent: { readonly statement: Statement; readonly values: readonly unknown[] }[] = []
   const run = async (statement: Statement, values: readonly unknown[] = []) => {
     sent.push({ statement, values })
@@ -39,6 +40,8 @@ it('sends the keys, entries and sessions of a large batch in messages that Cockr
     ...calls,
     mayWrite: true,
     inTurn: false,
+    stripe: new Stripe(),
+    conflicts: 0,
     ended: 0,
     nowMs: 0,
     committing: succeed,

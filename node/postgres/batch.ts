@@ -29,7 +29,8 @@ import { failureKindOf } from './failures.ts'
 import { FetchedView, FetchSet, memberBelow, NotFetched } from './fetched-view.ts'
 import { predictReads, RepeatableIds } from './predict-reads.ts'
 import { encodeValue, endsRange, entryOf, splitArrays, toBytes, toName } from './rows.ts'
-import type { Statement } from './statements.ts'
+import { REVISIONS_PER_TRANSACTION, type Statement } from './statements.ts'
+import { blockOf, blocksOf, revisionAfter, type Stripe } from './stripes.ts'
 
 /** The outcome of a committed batch. */
 export interface BatchResult {
@@ -74,6 +75,10 @@ export interface BatchOptions
    * each other. The lock is used for retries and when contention is high.
    */
   readonly inTurn: boolean
+  /** Used only on distributed databases. */
+  readonly stripe: Stripe
+  /** How many earlier attempts failed with a conflict. */
+  readonly conflicts: number
   /** All transactions up to this revision had finished before the batch began. */
   readonly ended: number
   readonly nowMs: number
@@ -90,20 +95,21 @@ export class WriteRequired extends Error {}
  * Thrown when an entry's revision is ahead of the database's revision counter. Overwriting the entry would lower its
  * revision, so `Connector.raise` must advance the counter first.
  *
- * This can happen if the data was copied from another server. On CockroachDB and YugabyteDB, it can also happen with
- * data from an earlier Decree release.
+ * This can happen if the data was copied from another server. With stripes, `Batch` chooses a higher block instead.
  */
 export class RevisionCounterBehind extends Error {
-  readonly revision: number
-
   constructor(revision: number) {
     super(`an entry has the revision ${revision}`)
-    this.revision = revision
   }
 }
 
 /** How long tombstones are retained, so that a resumed watch can see the deletions that it missed. */
 const TOMBSTONE_RETENTION_MS = 600_000
+/**
+ * After this many conflicts, a batch locks its stripe from the start. All new batches then wait at their barriers, so
+ * that even a slow batch can commit.
+ */
+const CONFLICTS_BEFORE_LOCKING = 3
 /** Rows in the first page of a scan. Each subsequent page is four times as large. */
 const PAGE_ROWS = 64
 const PAGE_GROWTH = 4
@@ -183,9 +189,7 @@ class Batch {
 
   async run(works: readonly Work[], tasks: readonly Task[], first: FetchSet): Promise<BatchResult> {
     await this.#begin(first, tasks)
-    const leaderState = new LeaderState(this.#view, 1, null, this.#options.nowMs)
-    leaderState.established = true
-    const left = await this.#execute(leaderState, works, tasks)
+    const { leaderState, left } = await this.#executeInBlock(works, tasks)
     try {
       if (!this.#commitsEarly) await this.#writeAndCommit(leaderState)
     } catch (error) {
@@ -223,6 +227,31 @@ class Batch {
     return { ...work, respond }
   }
 
+  /** Executes the batch. With stripes, starts over in a higher block if the batch fetches a newer entry. */
+  async #executeInBlock(works: readonly Work[], tasks: readonly Task[]) {
+    for (;;) {
+      const leaderState = new LeaderState(this.#view, 1, null, this.#options.nowMs)
+      leaderState.established = true
+      try {
+        return { leaderState, left: await this.#execute(leaderState, works, tasks) }
+      } catch (error) {
+        if (!(error instanceof RevisionCounterBehind && this.#connection.statements.stripes)) throw error
+      }
+      this.#useBlockAbove(blockOf(this.#view.highest))
+      this.#immediateResponses.length = 0
+      this.#unparsed.clear()
+    }
+  }
+
+  #useBlockAbove(block: number): void {
+    this.#view.revision = this.#options.stripe.blockAbove(block) * REVISIONS_PER_TRANSACTION
+  }
+
+  #checkRevisions(): void {
+    const { highest, revision } = this.#view
+    if (this.#options.mayWrite && highest > revision) throw new RevisionCounterBehind(highest)
+  }
+
   /** Executes the requests and then the tasks. Returns the requests that did not fit into the batch. */
   async #execute(leaderState: LeaderState, works: readonly Work[], tasks: readonly Task[]): Promise<readonly Work[]> {
     const left: Work[] = []
@@ -230,8 +259,7 @@ class Batch {
     const deleted = new Set<string>()
     let waiting = works
     for (;;) {
-      const { highest, revision } = this.#view
-      if (this.#options.mayWrite && highest > revision) throw new RevisionCounterBehind(highest)
+      this.#checkRevisions()
       this.#deleteExpired(leaderState, deleted)
       const unready: Work[] = []
       // Limit how long we block the event loop. The first request always runs, so the batch is guaranteed to make
@@ -272,6 +300,7 @@ class Batch {
         if (!(error instanceof NotFetched)) throw error
       }
       await this.#fetch(this.#view.takeWanted())
+      this.#checkRevisions()
     }
   }
 
@@ -306,12 +335,16 @@ class Batch {
   }
 
   async #begin(wanted: FetchSet, tasks: readonly Task[]): Promise<void> {
-    const { mayWrite, inTurn } = this.#options
-    const { begin, beginReading, takeTurn, head, readingHead } = this.#connection.statements
-    const [, , [row]] = await Promise.all([
-      this.#connection.begin(mayWrite ? begin : beginReading),
-      inTurn && takeTurn !== null ? this.#connection.run(takeTurn) : [],
-      this.#connection.run(mayWrite ? head : readingHead),
+    const { mayWrite, inTurn, stripe, conflicts } = this.#options
+    const { begin, beginReading, takeTurn, head, readingHead, stripes } = this.#connection.statements
+    const locksStripe = mayWrite && conflicts >= CONFLICTS_BEFORE_LOCKING
+    // A reader that includes the stripes in its snapshot can report an exact revision, but may conflict with any writer.
+    const includesStripes = !mayWrite && conflicts === 0
+    const [, , , [row]] = await Promise.all([
+      this.#beginWithBarrier(mayWrite ? begin : beginReading, includesStripes),
+      inTurn && this.#connection.run(takeTurn),
+      locksStripe && stripes && this.#connection.run(stripes.raise, [[stripe.id], 0]),
+      mayWrite ? this.#connection.run(head, stripes && [stripe.id]) : this.#connection.run(readingHead),
       this.#fetch(wanted),
       this.#commitsEarly ? this.#connection.commit() : undefined,
     ])
@@ -322,11 +355,30 @@ class Batch {
       this.#view.addRestores((await this.#connection.run(this.#connection.statements.restores)).map(decodeSessionRow))
     }
     this.#view.timeMs = Number(row?.ms)
+    if (stripes !== undefined) {
+      const horizon = revisionAfter(Math.min(...stripe.blocks)) - 1
+      if (!includesStripes || new Set(stripe.blocks).size > 1) this.#seenAtLeast = horizon
+      if (mayWrite) this.#useBlockAbove(Number(row?.block))
+      else this.#view.revision = horizon
+      return
+    }
     const revision = Number(row?.revision) - 1
     this.#view.revision = mayWrite ? revision : Math.max(revision, this.#options.ended)
-    if (row?.xmin === undefined) return
-    const seen = Math.max(Number(row.xmin) - 1, this.#options.ended)
-    if (mayWrite || seen < Number(row.xmax) - 1) this.#seenAtLeast = seen
+    const seen = Math.max(Number(row?.xmin) - 1, this.#options.ended)
+    if (mayWrite || seen < Number(row?.xmax) - 1) this.#seenAtLeast = seen
+  }
+
+  /** Sends `begin`. If there are stripes, reads them either before the transaction or inside it. */
+  async #beginWithBarrier(begin: string, isInside: boolean): Promise<void> {
+    const { run, statements } = this.#connection
+    if (statements.stripes === undefined) return void (await this.#connection.begin(begin))
+    // The barrier can wait for locks, so the short timeout that detects a dead connection must come before it.
+    const [, [row]] = await Promise.all([
+      this.#connection.begin(isInside ? begin : ''),
+      run(statements.stripes.barrier),
+      !isInside && run(begin),
+    ])
+    this.#options.stripe.blocks = blocksOf(row)
   }
 
   async #fetch({ keys, sessions, scans }: FetchSet): Promise<void> {
@@ -393,6 +445,7 @@ class Batch {
 
   async #writeAndCommit({ layers: { building }, restore }: LeaderState): Promise<void> {
     const { statements } = this.#connection
+    const ownStripes = statements.stripes ? [this.#options.stripe.id] : []
     const sent: Promise<unknown>[] = []
     const restoring = restore !== null && isRestoreInProgress(restore) ? restore.session : null
     if (restoring !== this.#restoring) sent.push(this.#connection.run(statements.restoring, [restoring]))
@@ -408,15 +461,19 @@ class Batch {
       if (entries.some(([key]) => isModuleKey(key))) sent.push(this.#connection.run(statements.useModulesFormat))
       if (building.entries.has(TYPES_KEY)) sent.push(this.#connection.run(statements.useTypesFormat))
       sent.push(
-        this.#runInChunks(statements.writeEntries, [
-          entries.map(([key]) => toBytes(key)),
-          entries.map(([, { value }]) => encodeValue(value)),
-          entries.map(([, { version }]) => version),
-          entries.map(([, { revision }]) => revision),
-          entries.map(([, { value, expiresMs = null }]) =>
-            value === null ? timeMs + TOMBSTONE_RETENTION_MS : expiresMs,
-          ),
-        ]),
+        this.#runInChunks(
+          statements.writeEntries,
+          [
+            entries.map(([key]) => toBytes(key)),
+            entries.map(([, { value }]) => encodeValue(value)),
+            entries.map(([, { version }]) => version),
+            entries.map(([, { revision }]) => revision),
+            entries.map(([, { value, expiresMs = null }]) =>
+              value === null ? timeMs + TOMBSTONE_RETENTION_MS : expiresMs,
+            ),
+          ],
+          ...ownStripes,
+        ),
       )
     }
     if (building.sessions.size > 0) {
@@ -432,6 +489,9 @@ class Batch {
         ),
       )
     }
+    // The stripe comes last, because every barrier waits from this statement until the commit.
+    if (statements.stripes)
+      sent.push(this.#connection.run(statements.stripes.raise, [ownStripes, blockOf(this.#view.revision)]))
     this.#options.committing()
     sent.push(this.#connection.commit())
     await Promise.all(sent)

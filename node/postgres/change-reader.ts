@@ -1,8 +1,20 @@
+import type { Connection, Row } from './connection.ts'
 import type { Connector } from './connector.ts'
 import { failureKindOf } from './failures.ts'
+import type { Range } from './horizons.ts'
 import { lazyConnection } from './lazy-connection.ts'
+import { STRIPES } from './statements.ts'
 
-type ReadStatementName = 'changes' | 'names' | 'range'
+/** A statement (see `Statements`) and its parameters. */
+interface Query {
+  readonly name: 'changes' | 'names' | 'range'
+  /** The revisions to read, for `changes` and `names`. */
+  readonly unseen?: readonly Range[]
+  /** The row at which the previous page of `changes` ended. */
+  readonly last?: Row | undefined
+  /** The remaining parameters. */
+  readonly values: readonly unknown[]
+}
 
 /** Maximum attempts per read in case of conflicts or broken connections. */
 const TRIES_MAX = 10
@@ -21,18 +33,10 @@ export function changeReader(connector: Connector) {
   let last: Promise<unknown> = Promise.resolve()
 
   /** Reads from a single snapshot. */
-  const readOnce = async (name: ReadStatementName, values: readonly unknown[]) => {
+  const readOnce = async (query: Query) => {
     const connection = await lazy.get()
-    const { beginReading, horizon, collected, [name]: statement } = connection.statements
-    if (horizon === null || statement === null) throw new Error('this engine has no watches')
     const { floor } = horizons
-    const [, [shown], [gone], rows] = await Promise.all([
-      connection.begin(beginReading),
-      connection.run(horizon),
-      connection.run(collected),
-      connection.run(statement, values),
-      connection.commit(),
-    ])
+    const { shown, collected, rows } = await readSnapshot(connection, query)
     connection.check(shown)
     return {
       horizon: horizons.from(shown, floor),
@@ -40,15 +44,15 @@ export function changeReader(connector: Connector) {
        * Changes up to this revision are no longer available. A client that missed any of them must reload the full
        * state.
        */
-      forgotten: Math.max(Number(gone?.revision), horizons.since),
+      forgotten: Math.max(Number(collected), horizons.since),
       rows,
     }
   }
 
-  const readWithRetries = async (name: ReadStatementName, values: readonly unknown[]) => {
+  const readWithRetries = async (query: Query) => {
     for (let tries = 1; ; tries += 1) {
       try {
-        return await readOnce(name, values)
+        return await readOnce(query)
       } catch (error) {
         const failure = failureKindOf(error)
         if (failure !== 'conflict') lazy.drop()
@@ -59,15 +63,15 @@ export function changeReader(connector: Connector) {
 
   return {
     horizons,
-    /** Runs the statement with the given name (see `Statements`). Throws if the database cannot be reached. */
-    read: (statement: ReadStatementName, values: readonly unknown[]): ReturnType<typeof readWithRetries> => {
-      const shown = values.map((value) => (Buffer.isBuffer(value) ? value.toString('hex') : value))
-      const name = `${statement} ${shown.join(' ')}`
+    /** Runs a query. Throws if the database cannot be reached. */
+    read: (query: Query): ReturnType<typeof readWithRetries> => {
+      const shown = query.values.map((value) => (Buffer.isBuffer(value) ? value.toString('hex') : value))
+      const name = `${query.name} ${query.unseen} ${shown.join(' ')}`
       const same = waiting.get(name)
       if (same !== undefined) return same
       const read = last.then(() => {
         waiting.delete(name)
-        return readWithRetries(statement, values)
+        return readWithRetries(query)
       })
       // Let later callers share this read, because watches on the same prefix usually issue identical reads.
       waiting.set(name, read)
@@ -79,4 +83,32 @@ export function changeReader(connector: Connector) {
       await lazy.close()
     },
   }
+}
+
+/** Returns a query's rows, with the results of `Statements.horizon` and `Statements.collected` in the same snapshot. */
+async function readSnapshot(connection: Connection, { name, unseen, last, values }: Query) {
+  const { beginReading, horizon, collected, stripes, [name]: statement } = connection.statements
+  if (stripes !== undefined) {
+    const rows = await connection.run(stripes[name], [...values, ...(unseen ? firstOfEachStripe(unseen, last) : [])])
+    return { shown: rows[0], collected: rows[0]?.collected, rows: rows.filter(({ key }) => key !== null) }
+  }
+  const bounds = unseen ? [unseen.map(([from]) => from), unseen.map(([, to]) => to)] : []
+  const [, [shown], [gone], rows] = await Promise.all([
+    connection.begin(beginReading),
+    connection.run(horizon),
+    connection.run(collected),
+    connection.run(statement, [...bounds, ...values]),
+    connection.commit(),
+  ])
+  return { shown, collected: gone?.revision, rows }
+}
+
+/** Returns the revision from which to read each stripe. A stripe commits in order, so no upper bound is needed. */
+function firstOfEachStripe(unseen: readonly Range[], last: Row | undefined): readonly number[] {
+  const lastStripe = Number(last?.stripe ?? -1)
+  return Array.from({ length: STRIPES }, (_, id) => {
+    if (id === lastStripe) return Number(last?.revision)
+    const ranges = id < lastStripe ? [] : unseen.filter(([, , stripe = id]) => stripe === id)
+    return Math.min(Number.MAX_SAFE_INTEGER, ...ranges.map(([first]) => first))
+  })
 }

@@ -1,7 +1,8 @@
 import { setTimeout as pause } from 'node:timers/promises'
 import type { Client } from 'pg'
 import { ConnectionLost, describeDatabaseError, failureKindOf, PostgresRejection, sqlStateOf } from './failures.ts'
-import { type Statement, type Statements, storeIdOf } from './statements.ts'
+import { type Statement, storeIdOf } from './statements.ts'
+import type { Statements } from './striped-statements.ts'
 
 export type Row = Readonly<Record<string, unknown>>
 
@@ -72,7 +73,9 @@ export function wrapClient(
   const send = async (statement: Statement | string | StatementWithTimeout, values?: readonly unknown[]) => {
     const query = typeof statement === 'string' ? { text: statement } : statement
     try {
-      const result = await client.query<Row>(values === undefined ? query : { ...query, values: [...values] })
+      const result = await client.query<Row>(
+        values === undefined ? query : { ...query, values: values.map(statements.dialect.parameter) },
+      )
       lastResponseMs = performance.now()
       return result
     } catch (error) {

@@ -3,6 +3,7 @@ import type { Client } from 'pg'
 import { LATEST } from '../../proto/wire/features.ts'
 import { addressIn } from './address.ts'
 import { type Connection, type ServerState, wrapClient } from './connection.ts'
+import { detectEngine, type Engine } from './dialect.ts'
 import {
   ConnectionLost,
   describeDatabaseError,
@@ -12,14 +13,8 @@ import {
   sqlStateOf,
 } from './failures.ts'
 import { Horizons } from './horizons.ts'
-import {
-  APPLICATION_NAME,
-  type Engine,
-  REVISIONS_PER_TRANSACTION,
-  type Statements,
-  statementsFor,
-  storeIdOf,
-} from './statements.ts'
+import { APPLICATION_NAME, REVISIONS_PER_TRANSACTION, statementsFor, storeIdOf } from './statements.ts'
+import { type Statements, stripedStatementsFor } from './striped-statements.ts'
 
 export interface ConnectorOptions {
   /** `postgres://user:password@host:port/database`, optionally with `?schema=name`. */
@@ -74,8 +69,6 @@ export class Connector {
   readonly #Client: typeof Client
   /** The store's id; null before the first connection. */
   #store: string | null = null
-  /** The server's database engine. Known after the first connection. */
-  engine: Engine = 'postgres'
   #server: ServerState = { isLost: false, isRaised: false }
 
   /**
@@ -162,10 +155,14 @@ export class Connector {
   }
 
   async #initializeConnection(client: Client, server: ServerState, mayWrite: boolean): Promise<Connection> {
-    const { engine, revisions = REVISIONS_PER_TRANSACTION } = this.#options
-    this.engine = engine ?? detectEngine(String((await client.query('SELECT version()')).rows[0]?.version))
-    const acceptsWrites = this.engine !== 'postgres' || (await this.#checkServer(client, mayWrite))
-    const statements = statementsFor(this.engine, this.#schema, revisions)
+    const { revisions = REVISIONS_PER_TRANSACTION } = this.#options
+    const engine =
+      this.#options.engine ?? detectEngine(String((await client.query('SELECT version()')).rows[0]?.version))
+    const acceptsWrites = engine !== 'postgres' || (await this.#checkServer(client, mayWrite))
+    const statements =
+      engine === 'postgres'
+        ? statementsFor(engine, this.#schema, revisions)
+        : stripedStatementsFor(engine, this.#schema)
     const connection = wrapClient(client, statements, server, acceptsWrites, this)
     const store = await this.#ensureTables(connection, statements)
     await this.#rejectIfDistributed(connection)
@@ -182,11 +179,11 @@ export class Connector {
 
   /**
    * Advances the revision counter past all revisions in use, so that none is issued twice. This is needed when the data
-   * was copied from another database server. `seen` is a revision that the caller knows to be in use.
+   * was copied from another database server. Stripes are copied with the data, and need no adjustment.
    */
-  async raise(connection: Connection, seen = 0): Promise<void> {
-    const { behind, raise, continueAbove } = connection.statements
-    if (behind === null) return void (await connection.run(continueAbove, [seen]))
+  async raise(connection: Connection): Promise<void> {
+    const { behind, raise } = connection.statements
+    if (behind === null) return
     const [row] = await connection.run(behind, [this.horizons.highest])
     const missing = Number(row?.missing)
     if (missing <= 0) return
@@ -194,12 +191,17 @@ export class Connector {
     this.horizons.invalidateRevisions()
   }
 
-  /** Citus has no distributed snapshots, so a transaction could see half of another one. */
+  /**
+   * Citus has no distributed snapshots, so a transaction could see half of another one. Even if all tables are on one
+   * worker, the coordinator cannot report which of our transactions are still running there.
+   */
   async #rejectIfDistributed({ run, statements: { citus, distributed } }: Connection): Promise<void> {
     if (citus === null || (await run(citus)).length === 0) return
     const [table] = await run(distributed)
     if (table === undefined) return
-    const remedy = `Run undistribute_table('${table.name}'), or use schema-based sharding`
+    const forSchema =
+      table.partkey === null ? `, or citus_schema_undistribute('${this.#schema}') for a distributed schema` : ''
+    const remedy = `Run undistribute_table('${table.name}')${forSchema}`
     throw this.#rejection(
       'invalid_argument',
       ` distributes ${table.name} with Citus, which is not serializable. ${remedy}.`,
@@ -264,12 +266,14 @@ export class Connector {
     }
   }
 
-  /** Creates the tables if they are missing. Returns the store's id. */
+  /** Creates the tables if they are missing, and adds the stripes to an older store. Returns the store's id. */
   async #ensureTables(connection: Connection, statements: Statements): Promise<string> {
     for (let tries = 1; ; tries += 1) {
+      let changes = statements.create
       try {
         const [meta] = await connection.run(statements.meta)
-        if (meta !== undefined) return this.#checkFormat(meta)
+        if (statements.stripes && Number(meta?.format) < statements.baseFormat) changes = statements.stripes.upgrade
+        else if (meta !== undefined) return this.#checkFormat(meta, statements.baseFormat + LATEST.postgres)
       } catch (error) {
         if (!MISSING_TABLE_CODES.has(sqlStateOf(error) ?? '')) throw error
       }
@@ -278,21 +282,23 @@ export class Connector {
         throw new PostgresRejection('closed', `the tables in ${this.address} are gone. Restore them, or reconnect.`)
       }
       try {
-        for (const text of statements.create) await connection.run({ text, query_timeout: SCHEMA_CHANGE_MS_MAX })
+        for (const text of changes) await connection.run({ text, query_timeout: SCHEMA_CHANGE_MS_MAX })
       } catch (error) {
         // Another process may be creating the tables at the same time. Such a race can cause many different errors, so
         // retry unless permission was denied.
         if (sqlStateOf(error) === INSUFFICIENT_PRIVILEGE || tries === CREATE_ATTEMPTS_MAX) throw error
+        // ROLLBACK fails on CockroachDB if no transaction is open.
+        await connection.run('ROLLBACK').catch(() => undefined)
         await pause(Math.random() * CREATE_RETRY_DELAY_MS_MAX)
       }
     }
   }
 
-  #checkFormat({ format, store }: Readonly<Record<string, unknown>>): string {
-    if (Number(format) <= LATEST.postgres) return storeIdOf(store)
+  #checkFormat({ format, store }: Readonly<Record<string, unknown>>, formatMax: number): string {
+    if (Number(format) <= formatMax) return storeIdOf(store)
     throw new PostgresRejection(
       'version_mismatch',
-      `the tables in ${this.address} have the format ${format}, and this server supports formats up to ${LATEST.postgres}. Use a newer version.`,
+      `the tables in ${this.address} have the format ${format}, and this server supports formats up to ${formatMax}. Use a newer version.`,
     )
   }
 
@@ -334,12 +340,6 @@ export class Connector {
 /** The SQLSTATE codes for a missing schema and a missing table. */
 const MISSING_TABLE_CODES: ReadonlySet<string> = new Set(['3F000', '42P01'])
 const INSUFFICIENT_PRIVILEGE = '42501'
-
-function detectEngine(version: string): Engine {
-  // Check for YugabyteDB first, because its version string also starts with "PostgreSQL".
-  if (version.includes('-YB-')) return 'yugabyte'
-  return version.startsWith('PostgreSQL') ? 'postgres' : 'cockroach'
-}
 
 /** Loads the `pg` package on demand, because it is installed only by applications that use PostgreSQL. */
 async function loadClient(): Promise<typeof Client> {

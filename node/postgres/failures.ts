@@ -49,8 +49,9 @@ const CONFLICT_CODES: ReadonlySet<string> = new Set(['40001', '40P01', '55P03', 
  * - 25006: the server has become a standby
  * - 26000: the server behind a pooler does not know the prepared statement
  * - 40003: result unknown (CockroachDB)
+ * - 58C: a range or another node is unavailable (CockroachDB)
  */
-const CONNECTION_LOST_CODES: readonly string[] = ['08', '57P', '53300', '25P03', '25006', '26000', '40003']
+const CONNECTION_LOST_CODES: readonly string[] = ['08', '57P', '53300', '25P03', '25006', '26000', '40003', '58C']
 
 export function failureKindOf(error: unknown): FailureKind {
   if (error instanceof ConnectionLost) return 'lost'

@@ -1,8 +1,10 @@
 import type { Connection, Row } from './connection.ts'
-import { REVISIONS_PER_TRANSACTION } from './statements.ts'
+import { failureKindOf } from './failures.ts'
+import { REVISIONS_PER_TRANSACTION, STRIPES } from './statements.ts'
+import { blockOf, blocksOf, revisionAfter } from './stripes.ts'
 
-/** An inclusive range of revisions. */
-export type Range = readonly [first: number, last: number]
+/** An inclusive range of revisions. With `stripe`, it contains only that stripe's revisions. */
+export type Range = readonly [first: number, last: number, stripe?: number]
 
 /**
  * A horizon records which database transactions had begun and which had finished when a snapshot was taken.
@@ -14,7 +16,7 @@ export interface Horizon {
   readonly ended: number
   /** When the snapshot was taken, no transaction with this revision or a higher one had finished. */
   readonly next: number
-  /** When the snapshot was taken, no transaction with this revision or a higher one had begun. */
+  /** Every transaction with this revision or a higher one is ordered after the snapshot. */
   readonly unassigned: number
   /** The revisions of the transactions that are not visible in the snapshot. */
   readonly unseen: readonly Range[]
@@ -25,6 +27,8 @@ export type SeenChanges = Pick<Horizon, 'ended' | 'unseen'>
 
 /** The number of `Horizon` samples to retain. At two samples per second, they cover ten minutes. */
 const HORIZONS_MAX = 1_200
+/** Raising a stripe aborts any batch that is using it, so a stripe must first be idle for about a second. */
+const IDLE_SAMPLES = 3
 
 /** Returns the range that covers `revision` and all later revisions. */
 export function allFrom(revision: number): Range {
@@ -81,6 +85,12 @@ export class Horizons {
    * was still running during the query could be mistaken for a finished one.
    */
   from(row: Row | undefined, floor: number): Horizon {
+    if (row?.blocks !== undefined) {
+      const firsts = blocksOf(row).map(revisionAfter)
+      const next = Math.max(...firsts)
+      const unseen = firsts.map((first, stripe): Range => [first, Number.MAX_SAFE_INTEGER, stripe])
+      return { ended: Math.min(...firsts) - 1, next, unassigned: next, unseen }
+    }
     const running = Array.isArray(row?.running) ? row.running.map(Number) : []
     const next = Number(row?.next)
     this.#highest = Math.max(this.#highest, next - 1)
@@ -102,6 +112,13 @@ export class Horizons {
     return horizon.ended + 1 < Math.min(horizon.next, last?.next ?? horizon.next)
   }
 
+  /** Returns the stripes that hold back the horizon and have not changed in the last `IDLE_SAMPLES` samples. */
+  idleStripes(): readonly number[] {
+    const [before, now] = [this.#horizons.at(-IDLE_SAMPLES), this.#horizons.at(-1)]
+    if (before === undefined || now === undefined) return []
+    return now.unseen.flatMap(([first], id) => (first < now.next && first === before.unseen[id]?.[0] ? [id] : []))
+  }
+
   raiseFloor(floor: number): void {
     this.#floor = Math.max(this.#floor, floor)
   }
@@ -118,19 +135,29 @@ export class Horizons {
     // reserves revisions, so go back one more sample.
     const seen = this.#horizons[index - 1]
     if (seen === undefined) return null
-    const earlier = seen.unseen.map(([from, to]): Range => [from, Math.min(to, first - 1)])
+    const earlier = seen.unseen
+      // The transactions of one stripe commit in order, so the write has seen all earlier ones in its stripe.
+      .filter(([, , stripe]) => stripe !== blockOf(revision) % STRIPES)
+      .map(([from, to, ...stripe]): Range => [from, Math.min(to, first - 1), ...stripe])
     return { ended: seen.ended, unseen: [...earlier, allFrom(revision + 1)] }
   }
 }
 
 /** Asks the database which transactions have finished, and records the result in `horizons`. */
 export async function sampleHorizon(connection: Connection, horizons: Horizons): Promise<void> {
-  const { horizon, floor } = connection.statements
-  if (horizon === null || floor === null) return
+  const { horizon, floor, stripes } = connection.statements
   const [row] = await connection.run(horizon)
   connection.check(row)
   const hasLongTransaction = horizons.add(horizons.from(row, horizons.floor))
   // A long-running transaction holds back the horizon. We can ignore the transaction if it belongs to another
   // application.
-  if (hasLongTransaction) horizons.raiseFloor(Number((await connection.run(floor))[0]?.floor))
+  if (hasLongTransaction && floor !== null) horizons.raiseFloor(Number((await connection.run(floor))[0]?.floor))
+  if (stripes === undefined) return
+  const idle = horizons.idleStripes()
+  try {
+    if (idle.length > 0) await connection.run(stripes.raise, [idle, Math.max(...blocksOf(row))])
+  } catch (error) {
+    // After a conflict, the next sample shows which stripes are still idle.
+    if (failureKindOf(error) !== 'conflict') throw error
+  }
 }

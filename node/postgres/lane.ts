@@ -23,7 +23,8 @@ import type { Connector } from './connector.ts'
 import { Contention } from './contention.ts'
 import { describeDatabaseError, failureKindOf, PostgresRejection } from './failures.ts'
 import { lazyConnection } from './lazy-connection.ts'
-import { batchMaxOf } from './statements.ts'
+import { REVISIONS_PER_TRANSACTION } from './statements.ts'
+import { Stripe } from './stripes.ts'
 
 export interface LaneHost extends Pick<BatchOptions, 'stored' | 'logRedacted' | 'audit'> {
   readonly connector: Connector
@@ -46,6 +47,8 @@ interface Attempt {
   readonly mayBeCommitted: boolean
 }
 
+/** The most requests in a batch. The other half of the batch's revisions is for deleting expired keys. */
+const BATCH_MAX = REVISIONS_PER_TRANSACTION / 2
 /** The maximum retry delays. Conflicts and lost connections have separate limits. */
 const CONFLICT_BACKOFF_MS_MAX = 64
 const RECONNECT_BACKOFF_MS_MAX = 500
@@ -61,15 +64,11 @@ export type Lane = ReturnType<typeof openLane>
 /**
  * Creates a `Lane`. `first` is its initial connection, or null to connect on demand. Only tests override `batchMax`.
  */
-export function openLane(
-  host: LaneHost,
-  mayWrite: boolean,
-  first: Connection | null,
-  batchMax = batchMaxOf(host.connector.engine),
-) {
+export function openLane(host: LaneHost, mayWrite: boolean, first: Connection | null, batchMax = BATCH_MAX) {
   const lazy = lazyConnection(host.connector, mayWrite, first)
   const queue = new WorkQueue(host.room)
   const contention = new Contention()
+  const stripe = new Stripe()
   let waiting: Task[] = []
   /** The running loop that processes batches; null while the lane is idle. */
   let working: Promise<void> | null = null
@@ -105,6 +104,7 @@ export function openLane(
 
   const settle = async (attempt: Attempt): Promise<void> => {
     let { works, tasks, mayBeCommitted } = attempt
+    let conflicts = 0
     for (let tries = 0; ; tries += 1) {
       ;({ works, tasks } = unexpired({ works, tasks, mayBeCommitted }, tries > 0))
       if (works.length + tasks.length === 0) return
@@ -118,6 +118,8 @@ export function openLane(
           audit: host.audit,
           mayWrite,
           inTurn: mayWrite && (tries > 0 || contention.isHigh),
+          stripe,
+          conflicts,
           ended: host.connector.horizons.floor - 1,
           nowMs: performance.now(),
           committing: () => {
@@ -136,11 +138,16 @@ export function openLane(
         if (error instanceof WriteRequired) return host.onNeedsWrite(works)
         reason = describeDatabaseError(error)
         if (error instanceof RevisionCounterBehind && connection !== null) {
-          if (await succeeds(host.connector.raise(connection, error.revision))) continue
+          if (await succeeds(host.connector.raise(connection))) continue
         }
         if (failure === 'failed') return fail({ works, tasks, mayBeCommitted }, error)
         if (failure === 'lost') mayBeCommitted ||= isCommitting
-        else if (tries === 0) contention.conflicted()
+        else {
+          // A single conflict may only mean that another process has used or raised our stripe.
+          if (tries === (connection?.statements.stripes ? 1 : 0)) contention.conflicted()
+          conflicts += 1
+          stripe.move()
+        }
         const pauseMsMax = Math.min(
           2 ** (tries + 1),
           failure === 'lost' ? RECONNECT_BACKOFF_MS_MAX : CONFLICT_BACKOFF_MS_MAX,

@@ -1,5 +1,6 @@
 import { hash, randomUUID } from 'node:crypto'
 import { FEATURES, LATEST } from '../../proto/wire/features.ts'
+import { dialectOf, type Engine } from './dialect.ts'
 
 /** A statement that is prepared once for each connection. */
 export interface Statement {
@@ -7,11 +8,13 @@ export interface Statement {
   readonly text: string
 }
 
-/**
- * The supported SQL dialects. Any other PostgreSQL-compatible database is treated as `cockroach`, because that dialect
- * uses the fewest features.
- */
-export type Engine = 'postgres' | 'cockroach' | 'yugabyte'
+/** The number of rows in the table `stripes`, and so the number of batches that can commit concurrently. */
+export const STRIPES = 16
+
+/** Added to the format of a store with stripes, so that versions up to 0.3.0 do not open the store. */
+export const STRIPED_FORMAT = 100
+/** Precedes the id of a store with stripes. Unlike `FORMAT_SUFFIX`, it also locks out a connected 0.3.0. */
+export const STRIPED_PREFIX = 'striped '
 
 /**
  * Appended to the store's id, with the number, whenever the format is raised. Changing the id locks out older Decree
@@ -29,19 +32,11 @@ function raiseFormat(meta: string, format: number): string {
 
 /** The id of a store, from the column `meta.store`. */
 export function storeIdOf(column: unknown): string {
-  return String(column).split(FORMAT_SUFFIX)[0] ?? ''
+  return String(column).replace(STRIPED_PREFIX, '').split(FORMAT_SUFFIX)[0] ?? ''
 }
 
 /** Each database transaction reserves this many revisions, and assigns them to the client requests that it executes. */
 export const REVISIONS_PER_TRANSACTION = 1_024
-
-/**
- * The number of revisions to skip at the start of each reserved range on CockroachDB and YugabyteDB.
- *
- * An older Decree server may reserve the same range as we do, and it derives session ids from the first revisions in
- * that range. Skipping those revisions prevents duplicate session ids.
- */
-const DISTRIBUTED_REVISION_OFFSET = 520
 
 /**
  * An upper bound on how many transactions can begin during the lifetime of a single transaction.
@@ -67,48 +62,24 @@ const BEGIN_READ_ONLY = 'BEGIN ISOLATION LEVEL SERIALIZABLE READ ONLY'
 const SCHEMA_LOCK_KEY = 0x6465_6372_6565
 
 /**
- * The YugabyteDB setting that orders new tables by a hash of the primary key. In such a table, a range scan has to read
- * every row.
- */
-const HASH_SPLITTING_SETTING = 'yb_use_hash_splitting_by_default'
-
-/**
- * Returns the maximum number of requests per database transaction. Each transaction reserves a block of revisions: half
- * for requests, and half for deleting expired keys.
- */
-export function batchMaxOf(engine: Engine): number {
-  return (
-    (engine === 'postgres' ? REVISIONS_PER_TRANSACTION : REVISIONS_PER_TRANSACTION - DISTRIBUTED_REVISION_OFFSET) / 2
-  )
-}
-
-/** The SQL statements for the store in one schema. A statement is null if the database engine does not support it. */
-export type Statements = ReturnType<typeof statementsFor>
-
-/**
- * Builds the SQL statements for an engine and schema.
+ * Builds the SQL statements for PostgreSQL. For a distributed database, `stripedStatementsFor` replaces those that
+ * create the tables or order transactions. A statement is null if the engine does not need it.
  *
  * Transaction number `n` reserves a block of revisions starting at `n * revisions`. The block size, `revisions`, must
- * be the same on all servers that share a store.
- *
- * On PostgreSQL, `n` is the transaction id plus `meta.base`. Transactions can commit out of order, so readers must ask
- * the database which ones are still running.
- *
- * The other engines cannot list running transactions, so writers must commit in order, or clients could miss conflicts.
- * To enforce this order, each writer obtains `n` by incrementing `meta.base`, which stays locked until the writer
- * commits.
- *
- * The SQL sequence in the schema exists only for compatibility with older releases.
+ * be the same on all servers that share a store. `n` is the transaction id plus `meta.base`. Transactions can commit
+ * out of order, so readers must ask the database which ones are still running.
  */
 export function statementsFor(engine: Engine, schema: string, revisions: number) {
   const name = (table: string): string => `${quoteIdentifier(schema)}.${table}`
   const [meta, entries, sessions] = [name('meta'), name('entries'), name('sessions')]
   const isPostgres = engine === 'postgres'
   const isYugabyte = engine === 'yugabyte'
-  const sequence = name('revisions')
+  const dialect = dialectOf(engine)
+  const baseFormat = isPostgres ? 0 : STRIPED_FORMAT
+  const millisecondsOf = (timestamp: string): string => `floor(${dialect.seconds(timestamp)} * 1000)::int8`
   const onlyPostgres = <T>(statement: T): T | null => (isPostgres ? statement : null)
   // The offset of a transaction's first write within its block of revisions. Read-only transactions use offset 0.
-  const first = Math.min(revisions - 1, isPostgres ? 1 : DISTRIBUTED_REVISION_OFFSET)
+  const first = Math.min(revisions - 1, 1)
   const ms = `${millisecondsOf('clock_timestamp()')} AS ms`
   // Unlike `clock_timestamp()`, `statement_timestamp()` is constant during a statement, so comparisons with it can use
   // an index.
@@ -118,38 +89,36 @@ export function statementsFor(engine: Engine, schema: string, revisions: number)
   const snapshot = ['xmin', 'xmax']
     .map((bound) => `(base + pg_snapshot_${bound}(pg_current_snapshot())::text::int8) * ${revisions} AS ${bound}`)
     .join(', ')
-  return {
-    create: [
-      ...(isPostgres ? ['BEGIN', `SELECT pg_advisory_xact_lock(${SCHEMA_LOCK_KEY})`] : []),
-      // Make YugabyteDB order the new tables by key rather than by hash. Some versions do not have this setting, so a
-      // plain SET could fail.
-      ...(isYugabyte
-        ? [
-            `SELECT set_config('${HASH_SPLITTING_SETTING}', 'off', false) WHERE current_setting('${HASH_SPLITTING_SETTING}', true) IS NOT NULL`,
-          ]
-        : []),
-      `CREATE SCHEMA IF NOT EXISTS ${quoteIdentifier(schema)}`,
-      `CREATE TABLE IF NOT EXISTS ${meta} (
+  const tables = [
+    `CREATE ${dialect.namespace} IF NOT EXISTS ${quoteIdentifier(schema)}`,
+    `CREATE TABLE IF NOT EXISTS ${meta} (
         id int PRIMARY KEY, format int NOT NULL, store text NOT NULL, base int8 NOT NULL, restoring text)`,
-      `CREATE TABLE IF NOT EXISTS ${name('collected')} (id int PRIMARY KEY, revision int8 NOT NULL)`,
-      `INSERT INTO ${name('collected')} VALUES (1, 0) ON CONFLICT DO NOTHING`,
-      `CREATE TABLE IF NOT EXISTS ${entries} (
-        key bytea PRIMARY KEY, value bytea, version int8 NOT NULL, revision int8 NOT NULL, expires int8)`,
-      `CREATE INDEX IF NOT EXISTS entries_expires ON ${entries} (expires ASC) WHERE expires IS NOT NULL`,
-      `CREATE TABLE IF NOT EXISTS ${sessions} (id bytea PRIMARY KEY, changed int8 NOT NULL, record bytea NOT NULL)`,
-      ...(isPostgres
-        ? [
-            `CREATE INDEX IF NOT EXISTS entries_revision ON ${entries} (revision)`,
-            `CREATE TABLE IF NOT EXISTS ${name('turn')} ()`,
-          ]
-        : [`CREATE SEQUENCE IF NOT EXISTS ${sequence}`, `SELECT nextval(${literal(sequence)})`]),
-      // Generate the store id here, because YugabyteDB before 2025.1 provides `gen_random_uuid()` only in an extension.
+    `CREATE TABLE IF NOT EXISTS ${name('collected')} (id int PRIMARY KEY, revision int8 NOT NULL)`,
+    `INSERT INTO ${name('collected')} VALUES (1, 0) ON CONFLICT DO NOTHING`,
+    `CREATE TABLE IF NOT EXISTS ${entries} (
+        key bytea PRIMARY KEY, value bytea, version int8 NOT NULL, revision int8 NOT NULL, expires int8
+        ${isPostgres ? '' : ', stripe int8'})`,
+    `CREATE INDEX IF NOT EXISTS entries_expires ON ${entries} (expires ASC) ${dialect.partialIndex('expires IS NOT NULL')}`,
+    `CREATE TABLE IF NOT EXISTS ${sessions} (id bytea PRIMARY KEY, changed int8 NOT NULL, record bytea NOT NULL)`,
+  ]
+  return {
+    dialect,
+    /** The parts that `stripedStatementsFor` builds on. */
+    parts: { name, tables, ms },
+    /** The number that is added to the formats in `FEATURES`. */
+    baseFormat,
+    create: [
+      'BEGIN',
+      `SELECT pg_advisory_xact_lock(${SCHEMA_LOCK_KEY})`,
+      ...tables,
+      `CREATE INDEX IF NOT EXISTS entries_revision ON ${entries} (revision)`,
+      `CREATE TABLE IF NOT EXISTS ${name('turn')} ()`,
       `INSERT INTO ${meta} VALUES (1, ${FEATURES.base.postgres}, '${randomUUID()}', 0, NULL) ON CONFLICT DO NOTHING`,
-      ...(isPostgres ? ['COMMIT'] : []),
+      'COMMIT',
     ],
     meta: `SELECT format, store FROM ${meta}`,
-    useModulesFormat: raiseFormat(meta, FEATURES.modules.postgres),
-    useTypesFormat: raiseFormat(meta, FEATURES.types.postgres),
+    useModulesFormat: raiseFormat(meta, baseFormat + FEATURES.modules.postgres),
+    useTypesFormat: raiseFormat(meta, baseFormat + FEATURES.types.postgres),
     /** Returns a row if `useTypesFormat` might lock out a running process. */
     outdated: isPostgres
       ? `SELECT pid FROM pg_stat_activity, ${meta} WHERE format < ${FEATURES.types.postgres}
@@ -157,8 +126,8 @@ export function statementsFor(engine: Engine, schema: string, revisions: number)
       : null,
     /** Returns a row if Citus is installed. */
     citus: isPostgres ? `SELECT 1 WHERE to_regclass('pg_dist_partition') IS NOT NULL` : null,
-    /** Returns the names of our tables that Citus distributes by a column. */
-    distributed: `SELECT logicalrelid::text AS name FROM pg_dist_partition WHERE partkey IS NOT NULL AND logicalrelid IN (
+    /** Returns the names of our tables that Citus manages. `partkey` is null unless a column distributes them. */
+    distributed: `SELECT logicalrelid::text AS name, partkey FROM pg_dist_partition WHERE logicalrelid IN (
       ${[meta, entries, sessions, name('collected')].map((table) => `to_regclass(${literal(table)})`).join(', ')})`,
     /**
      * Returns a row if the entries are ordered by a hash of their keys. This statement exists only for YugabyteDB,
@@ -193,21 +162,14 @@ export function statementsFor(engine: Engine, schema: string, revisions: number)
      * their old revisions, so a watch would not see them as changes.
      */
     continueAbove: prepared(
-      isPostgres
-        ? `WITH told AS (UPDATE ${name('collected')} SET revision = greatest(revision, $1::int8))
-            UPDATE ${meta} SET base = greatest(base, $1::int8 / ${revisions} + ${CONCURRENT_MAX} - pg_current_xact_id()::text::int8)`
-        : // On CockroachDB, `/` returns a decimal. `setval` is not atomic, so the margin keeps it from moving the sequence back.
-          `WITH raised AS (
-              UPDATE ${meta} SET base = greatest(base, div($1::int8, ${revisions})::int8, (SELECT last_value FROM ${sequence}))
-              WHERE id = 1 RETURNING base)
-            SELECT setval(${literal(sequence)}, base + ${CONCURRENT_MAX}) FROM raised, ${sequence}
-            WHERE last_value < div($1::int8, ${revisions})::int8`,
+      `WITH told AS (UPDATE ${name('collected')} SET revision = greatest(revision, $1::int8))
+            UPDATE ${meta} SET base = greatest(base, $1::int8 / ${revisions} + ${CONCURRENT_MAX} - pg_current_xact_id()::text::int8)`,
     ),
     /** Returns the special sessions that record the progress of restores. */
     restores: `SELECT id, record FROM ${sessions} WHERE id >= 'b'::bytea AND id < 'c'::bytea`,
     /** Begins the transaction for a backup, which may sit idle while it waits for the client. */
     beginBackup: [
-      'SET idle_in_transaction_session_timeout = 90000',
+      ...dialect.idleTimeout(90_000),
       ...(isPostgres || isYugabyte ? ['SET enable_seqscan = on'] : []),
       // On PostgreSQL, a serializable transaction would conflict with writers, so use REPEATABLE READ. That level never
       // blocks, and still sees everything committed before the backup began.
@@ -228,7 +190,7 @@ export function statementsFor(engine: Engine, schema: string, revisions: number)
       FROM ${entries} WHERE value IS NOT NULL`,
     settings: [
       // Time out abandoned transactions, so that they do not block other transactions.
-      'SET idle_in_transaction_session_timeout = 10000',
+      ...dialect.idleTimeout(10_000),
       // Disable sequential scans, because reading the whole table would conflict with every transaction that writes.
       ...(isPostgres || isYugabyte ? ['SET enable_seqscan = off'] : []),
       // Disable JIT compilation. Some statements cannot avoid a sequential scan, and `enable_seqscan = off` gives them
@@ -247,32 +209,26 @@ export function statementsFor(engine: Engine, schema: string, revisions: number)
      * Takes an exclusive lock, so that competing transactions run one at a time. This must come before the first query.
      * Otherwise the transaction would take its snapshot before it has the lock.
      */
-    takeTurn: onlyPostgres(`LOCK TABLE ${name('turn')} IN EXCLUSIVE MODE`),
+    takeTurn: isPostgres ? `LOCK TABLE ${name('turn')} IN EXCLUSIVE MODE` : dialect.lockRow(name('turn')),
     /**
      * Reads the metadata that a transaction starts with:
      * - `store`: the store id.
      * - `restoring`: the session id of the running restore, if any.
      * - `ms`: the server's time.
      * - `revision`: the first revision assigned to this transaction.
-     * - `reading`: whether the server has become read-only (PostgreSQL only).
-     * - `xmin`, `xmax`: the snapshot's bounds, as revisions (PostgreSQL only).
+     * - `reading`: whether the server has become read-only.
+     * - `xmin`, `xmax`: the snapshot's bounds, as revisions.
      */
     head: prepared(
-      isPostgres
-        ? `SELECT ${ms}, store, ${reading}, restoring, ${snapshot}, (base + pg_current_xact_id()::text::int8) * ${revisions} + ${first} AS revision FROM ${meta}`
-        : // YugabyteDB caches sequence values per connection, so `nextval` can lag behind `base`.
-          `UPDATE ${meta} SET base = greatest(base + 1, nextval(${literal(sequence)})) WHERE id = 1
-            RETURNING ${ms}, store, restoring, base * ${revisions} + ${first} AS revision`,
+      `SELECT ${ms}, store, ${reading}, restoring, ${snapshot}, (base + pg_current_xact_id()::text::int8) * ${revisions} + ${first} AS revision FROM ${meta}`,
     ),
     /**
      * The read-only variant of `head`. All writes with a revision lower than the returned `revision` have already
      * committed and are visible to this transaction.
      */
     readingHead: prepared(
-      isPostgres
-        ? `SELECT ${ms}, store, ${reading}, restoring, ${snapshot}, (base + pg_snapshot_xmin(pg_current_snapshot())::text::int8) * ${revisions} AS revision
-            FROM ${meta} WHERE id = 1`
-        : `SELECT ${ms}, store, restoring, (base + 1) * ${revisions} AS revision FROM ${meta} WHERE id = 1`,
+      `SELECT ${ms}, store, ${reading}, restoring, ${snapshot}, (base + pg_snapshot_xmin(pg_current_snapshot())::text::int8) * ${revisions} AS revision
+            FROM ${meta} WHERE id = 1`,
     ),
     /** Returns the entries for the array of keys in `$1`. */
     entries: prepared(`SELECT key, value, version, revision, expires FROM ${entries} WHERE key = ANY($1::bytea[])`),
@@ -292,22 +248,18 @@ export function statementsFor(engine: Engine, schema: string, revisions: number)
      * - `$5`, `$6`: the key range, `$5 <= key < $6`.
      * - `$7`: the row limit.
      */
-    changes: onlyPostgres(
-      prepared(`SELECT changed.* FROM unnest($1::int8[], $2::int8[]) AS unseen (first, last), LATERAL (
+    changes: prepared(`SELECT changed.* FROM unnest($1::int8[], $2::int8[]) AS unseen (first, last), LATERAL (
             SELECT key, value, version, revision, expires FROM ${entries}
             WHERE revision BETWEEN greatest(first, $3::int8) AND last AND (revision, key) > ($3::int8, $4::bytea)
               AND key >= $5::bytea AND key < $6::bytea ORDER BY revision, key LIMIT $7::int8) AS changed
           ORDER BY revision, key LIMIT $7::int8`),
-    ),
     /**
      * Returns up to `$3` keys whose revisions are in the given ranges. The arrays `$1` and `$2` contain the first and
      * last revision of each range.
      */
-    names: onlyPostgres(
-      prepared(`SELECT key FROM unnest($1::int8[], $2::int8[]) AS unseen (first, last), LATERAL (
+    names: prepared(`SELECT key FROM unnest($1::int8[], $2::int8[]) AS unseen (first, last), LATERAL (
             SELECT key FROM ${entries} WHERE revision BETWEEN first AND last ORDER BY revision LIMIT $3::int8) AS changed
           LIMIT $3::int8`),
-    ),
     /**
      * Reports which transactions have finished and which are still running:
      * - `store`, `revision`, `reading`: the same as in `readingHead`.
@@ -318,13 +270,12 @@ export function statementsFor(engine: Engine, schema: string, revisions: number)
      * The query uses `age()` to find the next unused transaction id. This works only if the calling transaction has not
      * been assigned an id.
      */
-    horizon: onlyPostgres(
+    horizon:
       prepared(`SELECT store, ${reading}, (base + pg_snapshot_xmin(pg_current_snapshot())::text::int8) * ${revisions} AS revision,
             (base + next_id::text::int8 + age(next_id::xid)) * ${revisions} AS unassigned,
             (base + next_id::text::int8) * ${revisions} AS next, ARRAY(
               SELECT (base + xip::text::int8) * ${revisions} FROM pg_snapshot_xip(pg_current_snapshot()) AS xip) AS running
           FROM ${meta}, pg_snapshot_xmax(pg_current_snapshot()) AS next_id WHERE id = 1`),
-    ),
     /**
      * Returns a lower bound on the revisions that can be written by Decree transactions that are still running.
      *
@@ -384,12 +335,8 @@ export function statementsFor(engine: Engine, schema: string, revisions: number)
 }
 
 /** Defines a prepared statement. Its name is a hash of its text, so that different statements never share a name. */
-function prepared(text: string): Statement {
+export function prepared(text: string): Statement {
   return { name: `decree ${hash('sha256', text, 'hex').slice(0, 16)}`, text }
-}
-
-function millisecondsOf(timestamp: string): string {
-  return `floor(extract(epoch FROM ${timestamp}) * 1000)::int8`
 }
 
 function rangeOf(entries: string, order: string): string {

@@ -38,20 +38,14 @@ export function postgresWatch(
   let stopWaiting: (() => void) | null = null
   let isClosed = false
 
-  /**
-   * Reads one page of changes whose revisions fall within `ranges`. `last` is the last row of the previous page, if
-   * any.
-   */
-  const changesIn = (ranges: readonly Range[], last?: Row) => {
+  /** Reads the page of changes with `unseen` revisions that follows the page `previous`. */
+  const changesIn = (unseen: readonly Range[], previous: readonly Row[] = []) => {
+    // If there are stripes, they are read one after another.
+    const last = previous.toSorted((a, b) => Number(a.stripe ?? 0) - Number(b.stripe ?? 0)).at(-1)
     const from = toBytes(maxKey(prefix, FIRST_USER_KEY))
     const behind = [Number(last?.revision ?? 0), last?.key ?? Buffer.alloc(0)]
-    return reader.read('changes', [
-      ...rangeParameters(ranges),
-      ...behind,
-      from,
-      prefixUpperBound(toBytes(prefix)),
-      ROWS_MAX,
-    ])
+    const values = [...behind, from, prefixUpperBound(toBytes(prefix)), ROWS_MAX]
+    return reader.read({ name: 'changes', unseen, last, values })
   }
 
   /**
@@ -73,7 +67,7 @@ export function postgresWatch(
       let page = rows
       while (page.length > 0 && !isClosed) {
         yield { ...batchOf(horizon.ended, page), merged: true, more: true }
-        page = page.length < ROWS_MAX ? [] : (await changesIn(known.unseen, page.at(-1))).rows
+        page = page.length < ROWS_MAX ? [] : (await changesIn(known.unseen, page)).rows
       }
       known = horizon
     }
@@ -90,7 +84,8 @@ export function postgresWatch(
     let since: Horizon | null = null
     let again = true
     while (from !== null && !isClosed) {
-      const { horizon, rows } = await reader.read('range', [from, prefixUpperBound(toBytes(prefix)), ROWS_MAX])
+      const values: readonly unknown[] = [from, prefixUpperBound(toBytes(prefix)), ROWS_MAX]
+      const { horizon, rows } = await reader.read({ name: 'range', values })
       since ??= horizon
       yield { ...batchOf(since.ended, rows), reset: true, more: true, again }
       again = false
@@ -160,11 +155,6 @@ export function postgresWatch(
       return next === null ? 'idle' : new EncodedBatches([next])
     },
   } satisfies StreamedWatch & Record<string, unknown>
-}
-
-/** Converts revision ranges to two SQL array parameters: one for the lower bounds and one for the upper bounds. */
-export function rangeParameters(ranges: readonly Range[]): readonly (readonly number[])[] {
-  return [ranges.map(([first]) => first), ranges.map(([, last]) => last)]
 }
 
 function batchOf(revision: number, rows: readonly Row[]): Batch {

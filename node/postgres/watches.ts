@@ -4,7 +4,7 @@ import { changeReader } from './change-reader.ts'
 import type { Connector } from './connector.ts'
 import { allFrom, type SeenChanges } from './horizons.ts'
 import { toName } from './rows.ts'
-import { type PostgresWatch, postgresWatch, rangeParameters } from './watch.ts'
+import { type PostgresWatch, postgresWatch } from './watch.ts'
 
 /**
  * How often to poll the database for changes while any watch is open, in ms. A write through this server also triggers
@@ -19,14 +19,10 @@ const HEARTBEAT_INTERVAL_MS = 900
  */
 const POLLED_KEYS_MAX = 1_000
 
-const WATCHES_UNSUPPORTED =
-  'watches, locks and elections need PostgreSQL itself: other engines do not expose a global transaction order'
-
 /** Serves clients that watch for changes. Stays idle while no watch is open. */
 export type PostgresWatches = ReturnType<typeof postgresWatches>
 
 export function postgresWatches(connector: Connector) {
-  const hasOrder = connector.engine === 'postgres'
   const reader = changeReader(connector)
   const work = new SlicedWork()
   const streams = new Set<WatchStream<PostgresWatch>>()
@@ -61,7 +57,7 @@ export function postgresWatches(connector: Connector) {
   /** Wakes the watches whose keys have changed. */
   const pollOnce = async (): Promise<void> => {
     const { ended, unseen } = known
-    const { horizon, forgotten, rows } = await reader.read('names', [...rangeParameters(unseen), POLLED_KEYS_MAX])
+    const { horizon, forgotten, rows } = await reader.read({ name: 'names', unseen, values: [POLLED_KEYS_MAX] })
     known = horizon
     const changed = rows.map(({ key }) => toName(key))
     const areAllNamed = rows.length < POLLED_KEYS_MAX && ended >= forgotten
@@ -90,7 +86,6 @@ export function postgresWatches(connector: Connector) {
       return stream
     },
     begin: (stream: WatchStream<PostgresWatch>, id: number, prefix: string, after: number | null): void => {
-      if (!hasOrder) return stream.deny(id, WATCHES_UNSUPPORTED)
       stream.add(id, (wake) => {
         const watch = postgresWatch(prefix, after, reader, fail, wake)
         watches.add(watch)

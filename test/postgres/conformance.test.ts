@@ -8,6 +8,7 @@ import { dialEngine } from '../../client/postgres-engine.ts'
 import { encodeProgram } from '../../client/program/program.ts'
 import type { Session } from '../../client/session/session.ts'
 import { Connector } from '../../node/postgres/connector.ts'
+import { detectEngine, dialectOf } from '../../node/postgres/dialect.ts'
 import { type EngineOptions, PostgresEngine } from '../../node/postgres/index.ts'
 import { REVISIONS_PER_TRANSACTION } from '../../node/postgres/statements.ts'
 import { BackupPiece } from '../../proto/gen/decree/v1/store.ts'
@@ -45,10 +46,10 @@ beforeAll(async () => {
 afterAll(() => server?.stop())
 
 /** Runs a statement on a separate connection. */
-async function query(sql: string): Promise<void> {
+async function query(sql: string) {
   const client = new Client(url)
   await client.connect()
-  await client.query(sql).finally(() => client.end())
+  return (await client.query(sql).finally(() => client.end())).rows
 }
 
 /**
@@ -60,7 +61,8 @@ function inNewSchema(options: Partial<EngineOptions>) {
   const engines: PostgresEngine[] = []
   afterAll(async () => {
     await Promise.all(engines.map((engine) => engine.stop()))
-    await query(`DROP SCHEMA IF EXISTS ${schema} CASCADE`)
+    const { namespace } = dialectOf(detectEngine(String((await query('SELECT version()'))[0]?.version)))
+    await query(`DROP ${namespace} IF EXISTS ${schema} CASCADE`)
   })
   return {
     schema,

@@ -1,0 +1,110 @@
+import { randomUUID } from 'node:crypto'
+import { FEATURES } from '../../proto/wire/features.ts'
+import type { Engine } from './dialect.ts'
+import {
+  prepared,
+  REVISIONS_PER_TRANSACTION,
+  STRIPED_FORMAT,
+  STRIPED_PREFIX,
+  STRIPES,
+  statementsFor,
+} from './statements.ts'
+
+/** The SQL statements for the store in one schema. Only distributed databases have `stripes`. */
+export type Statements = ReturnType<typeof statementsFor> &
+  Partial<Pick<ReturnType<typeof stripedStatementsFor>, 'stripes'>>
+
+/** Builds the SQL statements for a distributed database. See `statementsFor` and docs/internals/stripes.md. */
+export function stripedStatementsFor(engine: Engine, schema: string) {
+  const common = statementsFor(engine, schema, REVISIONS_PER_TRANSACTION)
+  const { name, tables, ms } = common.parts
+  const [meta, entries, stripes, collected] = [name('meta'), name('entries'), name('stripes'), name('collected')]
+  const blocks = `array_to_string(ARRAY(SELECT block FROM ${stripes} ORDER BY id), ',') AS blocks`
+  const barrier = prepared(`SELECT ${blocks}`)
+  const addStripes = [
+    `ALTER TABLE ${entries} ADD COLUMN IF NOT EXISTS stripe int8`,
+    // An index that began with the revision would send all writes to the server that stores its end.
+    `CREATE INDEX IF NOT EXISTS entries_stripe ON ${entries} (stripe ASC, revision ASC, key ASC)`,
+    `CREATE TABLE IF NOT EXISTS ${name('turn')} (id int8 PRIMARY KEY, taken bool)`,
+    `INSERT INTO ${name('turn')} VALUES (1, true) ON CONFLICT DO NOTHING`,
+    `CREATE TABLE IF NOT EXISTS ${stripes} (id int8 PRIMARY KEY, block int8 NOT NULL)`,
+    `INSERT INTO ${stripes} SELECT generate_series(0, ${STRIPES - 1}), 0 ON CONFLICT DO NOTHING`,
+  ]
+  /** Matches the unseen revisions. The parameters from `$first` onwards are the first such revision of each stripe. */
+  const isUnseen = (first: number): string =>
+    Array.from({ length: STRIPES }, (_, id) => `stripe = ${id} AND revision >= $${first + id}::int8`).join(' OR ')
+  /**
+   * Adds the columns of `horizon`, and `collected`, to every row of a query. An empty result becomes one row without a
+   * key. The database retries a single statement until it succeeds, whereas a transaction of several could fail whenever
+   * a write commits between them.
+   */
+  const withHorizon = (query: string, order: string) =>
+    prepared(`SELECT store, ${blocks}, (${common.collected}) AS collected, found.*
+      FROM ${meta} LEFT JOIN (${query}) AS found ON true ORDER BY ${order}`)
+  return {
+    ...common,
+    create: [
+      // Make YugabyteDB order the tables by key. In a table that is ordered by hash, a range scan reads every row.
+      turnOff('yb_use_hash_splitting_by_default'),
+      ...tables,
+      ...addStripes,
+      `INSERT INTO ${meta} VALUES (1, ${STRIPED_FORMAT + FEATURES.base.postgres}, '${STRIPED_PREFIX}${randomUUID()}', 0, NULL)
+        ON CONFLICT DO NOTHING`,
+    ],
+    // The barrier must read current data, and must do so from the CockroachDB node that we are connected to.
+    settings: [...common.settings, turnOff('default_transaction_use_follower_reads'), turnOff('distsql')],
+    beginBackup: [barrier.text, ...common.beginBackup],
+    /** Returns `ms`, `store`, `restoring`, and the `block` of stripe `$1`. */
+    head: prepared(`SELECT ${ms}, store, restoring, (SELECT block FROM ${stripes} WHERE id = $1::int8) AS block
+      FROM ${meta} WHERE id = 1`),
+    readingHead: prepared(`SELECT ${ms}, store, restoring FROM ${meta} WHERE id = 1`),
+    horizon: prepared(`SELECT store, ${blocks} FROM ${meta} WHERE id = 1`),
+    // On CockroachDB, `/` returns a decimal.
+    continueAbove: prepared(`WITH told AS (
+        UPDATE ${collected} SET revision = greatest(revision, $1::int8) WHERE id = 1 RETURNING id)
+      UPDATE ${stripes} SET block = greatest(block, div($1::int8, ${REVISIONS_PER_TRANSACTION})::int8)
+      WHERE EXISTS (SELECT id FROM told)`),
+    /** `$6` is the writer's stripe. */
+    writeEntries: prepared(`INSERT INTO ${entries} (key, value, version, revision, expires, stripe)
+      SELECT unnest($1::bytea[]), unnest($2::bytea[]), unnest($3::int8[]), unnest($4::int8[]), unnest($5::int8[]), $6::int8
+      ON CONFLICT (key) DO UPDATE SET value = excluded.value, version = excluded.version,
+        revision = excluded.revision, expires = excluded.expires, stripe = excluded.stripe`),
+    stripes: {
+      /** Returns the `blocks` of all stripes. The connection's next transaction is ordered after all earlier commits. */
+      barrier,
+      /** Raises the stripes in the array `$1` to at least the block `$2`, and locks them. */
+      raise: prepared(`UPDATE ${stripes} SET block = greatest(block, $2::int8) WHERE id = ANY($1::int8[])`),
+      /**
+       * Converts a store of version 0.3.0 or earlier, which took its blocks from `meta.base` and a sequence. Existing
+       * entries have no stripe, so watches cannot start before the conversion.
+       */
+      upgrade: [
+        ...addStripes,
+        `${common.begin};
+        UPDATE ${meta} SET format = format + ${STRIPED_FORMAT}, store = '${STRIPED_PREFIX}' || store,
+          base = greatest(base, (SELECT last_value FROM ${name('revisions')})) + 1 WHERE format < ${STRIPED_FORMAT};
+        UPDATE ${stripes} SET block = greatest(block, (SELECT base FROM ${meta}));
+        UPDATE ${collected} SET revision = greatest(revision, (SELECT base FROM ${meta}) * ${REVISIONS_PER_TRANSACTION});
+        COMMIT`,
+      ],
+      range: withHorizon(common.range.text, 'key'),
+      /** Returns up to `$1` keys with unseen revisions. */
+      names: withHorizon(`SELECT key FROM ${entries} WHERE ${isUnseen(2)} LIMIT $1::int8`, 'key'),
+      /**
+       * Returns up to `$5` entries and tombstones with unseen revisions and `$3 <= key < $4`. Pages follow the order of
+       * the index. `$1` and `$2` are the revision and key at which the previous page ended.
+       */
+      changes: withHorizon(
+        `SELECT key, value, version, revision, expires, stripe FROM ${entries}
+          WHERE (${isUnseen(6)}) AND (revision <> $1::int8 OR key > $2::bytea) AND key >= $3::bytea AND key < $4::bytea
+          ORDER BY stripe, revision, key LIMIT $5::int8`,
+        'revision, key',
+      ),
+    },
+  }
+}
+
+/** Turns off a session setting that only some databases or versions have. */
+function turnOff(setting: string): string {
+  return `SELECT set_config('${setting}', 'off', false) WHERE current_setting('${setting}', true) IS NOT NULL`
+}
