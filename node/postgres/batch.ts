@@ -30,7 +30,7 @@ import { FetchedView, FetchSet, memberBelow, NotFetched } from './fetched-view.t
 import { predictReads, RepeatableIds } from './predict-reads.ts'
 import { encodeValue, endsRange, entryOf, splitArrays, toBytes, toName } from './rows.ts'
 import { REVISIONS_PER_TRANSACTION, type Statement } from './statements.ts'
-import { blockOf, blocksOf, revisionAfter, type Stripe } from './stripes.ts'
+import { blockAbove, blockOf, blocksOf, revisionAfter, type Stripe, TURN_STRIPE } from './stripes.ts'
 
 /** The outcome of a committed batch. */
 export interface BatchResult {
@@ -109,7 +109,7 @@ const TOMBSTONE_RETENTION_MS = 600_000
  * After this many conflicts, a batch locks its stripe from the start. All new batches then wait at their barriers, so
  * that even a slow batch can commit.
  */
-const CONFLICTS_BEFORE_LOCKING = 3
+const CONFLICTS_BEFORE_LOCKING = 2
 /** Rows in the first page of a scan. Each subsequent page is four times as large. */
 const PAGE_ROWS = 64
 const PAGE_GROWTH = 4
@@ -243,8 +243,12 @@ class Batch {
     }
   }
 
+  get #stripe(): number {
+    return this.#options.inTurn ? TURN_STRIPE : this.#options.stripe.id
+  }
+
   #useBlockAbove(block: number): void {
-    this.#view.revision = this.#options.stripe.blockAbove(block) * REVISIONS_PER_TRANSACTION
+    this.#view.revision = blockAbove(block, this.#stripe) * REVISIONS_PER_TRANSACTION
   }
 
   #checkRevisions(): void {
@@ -343,8 +347,8 @@ class Batch {
     const [, , , [row]] = await Promise.all([
       this.#beginWithBarrier(mayWrite ? begin : beginReading, includesStripes),
       inTurn && this.#connection.run(takeTurn),
-      locksStripe && stripes && this.#connection.run(stripes.raise, [[stripe.id], 0]),
-      mayWrite ? this.#connection.run(head, stripes && [stripe.id]) : this.#connection.run(readingHead),
+      locksStripe && stripes && this.#connection.run(stripes.raise, [this.#stripe, 0]),
+      mayWrite ? this.#connection.run(head, stripes && [this.#stripe]) : this.#connection.run(readingHead),
       this.#fetch(wanted),
       this.#commitsEarly ? this.#connection.commit() : undefined,
     ])
@@ -358,7 +362,7 @@ class Batch {
     if (stripes !== undefined) {
       const horizon = revisionAfter(Math.min(...stripe.blocks)) - 1
       if (!includesStripes || new Set(stripe.blocks).size > 1) this.#seenAtLeast = horizon
-      if (mayWrite) this.#useBlockAbove(Number(row?.block))
+      if (mayWrite) this.#useBlockAbove(Math.max(Number(row?.block), ...stripe.blocks))
       else this.#view.revision = horizon
       return
     }
@@ -445,7 +449,7 @@ class Batch {
 
   async #writeAndCommit({ layers: { building }, restore }: LeaderState): Promise<void> {
     const { statements } = this.#connection
-    const ownStripes = statements.stripes ? [this.#options.stripe.id] : []
+    const stripeParameter = statements.stripes ? [this.#stripe] : []
     const sent: Promise<unknown>[] = []
     const restoring = restore !== null && isRestoreInProgress(restore) ? restore.session : null
     if (restoring !== this.#restoring) sent.push(this.#connection.run(statements.restoring, [restoring]))
@@ -472,7 +476,7 @@ class Batch {
               value === null ? timeMs + TOMBSTONE_RETENTION_MS : expiresMs,
             ),
           ],
-          ...ownStripes,
+          ...stripeParameter,
         ),
       )
     }
@@ -491,7 +495,7 @@ class Batch {
     }
     // The stripe comes last, because every barrier waits from this statement until the commit.
     if (statements.stripes)
-      sent.push(this.#connection.run(statements.stripes.raise, [ownStripes, blockOf(this.#view.revision)]))
+      sent.push(this.#connection.run(statements.stripes.raise, [this.#stripe, blockOf(this.#view.revision)]))
     this.#options.committing()
     sent.push(this.#connection.commit())
     await Promise.all(sent)

@@ -134,6 +134,15 @@ export function wrapClient(
       const { command } = await send('COMMIT')
       if (command !== 'COMMIT') throw failure ?? new Error(`the server answered COMMIT with ${command}`)
     },
+    /** Rolls back the transaction, if one is open. */
+    rollback: async (): Promise<void> => {
+      try {
+        await run('ROLLBACK')
+      } catch (error) {
+        // PostgreSQL only warns about this. CockroachDB reports an error, and old releases give it no specific code.
+        if (!describeDatabaseError(error).includes('no transaction in progress')) throw error
+      }
+    },
     /** Closes the connection. Waits at most `CLOSE_MS_MAX` for the server to respond. */
     close: async (): Promise<void> => {
       isClosing = true

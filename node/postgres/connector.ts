@@ -287,8 +287,7 @@ export class Connector {
         // Another process may be creating the tables at the same time. Such a race can cause many different errors, so
         // retry unless permission was denied.
         if (sqlStateOf(error) === INSUFFICIENT_PRIVILEGE || tries === CREATE_ATTEMPTS_MAX) throw error
-        // ROLLBACK fails on CockroachDB if no transaction is open.
-        await connection.run('ROLLBACK').catch(() => undefined)
+        await connection.rollback()
         await pause(Math.random() * CREATE_RETRY_DELAY_MS_MAX)
       }
     }

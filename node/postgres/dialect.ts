@@ -12,6 +12,8 @@ export function detectEngine(version: string): Engine {
   return /^CockroachDB \w+ v?(19|20\.1)\./.test(version) ? 'cockroach-19' : 'cockroach'
 }
 
+type Qualify = (table: string) => string
+
 const CURRENT = {
   /** What contains a store's tables. `name.table` finds a table in either a schema or a database. */
   namespace: 'SCHEMA',
@@ -19,8 +21,12 @@ const CURRENT = {
   idleTimeout: (ms: number): string[] => [`SET idle_in_transaction_session_timeout = ${ms}`],
   /** Converts a timestamp to seconds since 1970, with fractions. */
   seconds: (timestamp: string): string => `extract(epoch FROM ${timestamp})`,
-  /** Locks the row with the id 1, and queues behind other transactions that do the same. */
-  lockRow: (table: string): string => `UPDATE ${table} SET taken = true WHERE id = 1`,
+  /** Creates what `queueFor` needs. `name` qualifies the name of a table. */
+  createQueue: (_name: Qualify): string[] => [],
+  /** Makes transactions get a `lock`, which is their first statement, in order of arrival. */
+  queueFor: (lock: string, _name: Qualify): string => lock,
+  /** Follows the SELECT of an upsert. An upsert that scans its table conflicts with every other writer. */
+  avoidScan: '',
   parameter: (value: unknown): unknown => value,
 }
 
@@ -29,8 +35,16 @@ const COCKROACH_19: typeof CURRENT = {
   partialIndex: () => '',
   idleTimeout: () => [],
   seconds: (timestamp) => `${timestamp}::float8`,
-  // UPDATE reads the row without locking it, so all waiters would race whenever the row is released.
-  lockRow: (table) => `UPSERT INTO ${table} VALUES (1, true)`,
+  createQueue: (name) => [`CREATE SEQUENCE IF NOT EXISTS ${name('tickets')}`],
+  // A lock with several waiters starves some of them. So each transaction draws a ticket, locks that ticket's row, and
+  // waits for the previous ticket's row. The final restart renews the transaction's timestamp, and keeps its locks.
+  queueFor: (lock, name) => `SELECT nextval('${name('tickets').replaceAll("'", "''")}'); COMMIT;
+    BEGIN; SAVEPOINT cockroach_restart;
+    UPSERT INTO ${name('turn')} VALUES (2 + lastval() % 1024, true);
+    UPSERT INTO ${name('turn')} VALUES (2 + (lastval() - 1) % 1024, true);
+    ROLLBACK TO SAVEPOINT cockroach_restart; ${lock}`,
+  // The planner scans small tables, and has no hint against it. These conditions are true, but lower its row estimate.
+  avoidScan: `WHERE ${[1, 2, 3, 4, 5, 6].map((bound) => `random() < ${bound}`).join(' AND ')}`,
   // Binary parameters must be valid UTF-8, which the end of a key range is not.
   parameter: (value) => (Buffer.isBuffer(value) ? `\\x${value.toString('hex')}` : value),
 }

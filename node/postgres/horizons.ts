@@ -154,8 +154,11 @@ export async function sampleHorizon(connection: Connection, horizons: Horizons):
   if (hasLongTransaction && floor !== null) horizons.raiseFloor(Number((await connection.run(floor))[0]?.floor))
   if (stripes === undefined) return
   const idle = horizons.idleStripes()
+  if (idle.length === 0) return
+  const blocks = blocksOf(row)
+  const idleMax = Math.max(...blocks.filter((_, id) => idle.includes(id)))
   try {
-    if (idle.length > 0) await connection.run(stripes.raise, [idle, Math.max(...blocksOf(row))])
+    await connection.run(stripes.raiseIdle, [idle, idleMax, Math.max(...blocks)])
   } catch (error) {
     // After a conflict, the next sample shows which stripes are still idle.
     if (failureKindOf(error) !== 'conflict') throw error

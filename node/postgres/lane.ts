@@ -24,7 +24,7 @@ import { Contention } from './contention.ts'
 import { describeDatabaseError, failureKindOf, PostgresRejection } from './failures.ts'
 import { lazyConnection } from './lazy-connection.ts'
 import { REVISIONS_PER_TRANSACTION } from './statements.ts'
-import { Stripe } from './stripes.ts'
+import { blocksOf, Stripe } from './stripes.ts'
 
 export interface LaneHost extends Pick<BatchOptions, 'stored' | 'logRedacted' | 'audit'> {
   readonly connector: Connector
@@ -105,9 +105,11 @@ export function openLane(host: LaneHost, mayWrite: boolean, first: Connection | 
   const settle = async (attempt: Attempt): Promise<void> => {
     let { works, tasks, mayBeCommitted } = attempt
     let conflicts = 0
+    let needsTurn = false
     for (let tries = 0; ; tries += 1) {
       ;({ works, tasks } = unexpired({ works, tasks, mayBeCommitted }, tries > 0))
       if (works.length + tasks.length === 0) return
+      const inTurn: boolean = mayWrite && (needsTurn || contention.isHigh)
       let isCommitting = false
       let connection: Connection | null = null
       try {
@@ -117,7 +119,7 @@ export function openLane(host: LaneHost, mayWrite: boolean, first: Connection | 
           logRedacted: host.logRedacted,
           audit: host.audit,
           mayWrite,
-          inTurn: mayWrite && (tries > 0 || contention.isHigh),
+          inTurn,
           stripe,
           conflicts,
           ended: host.connector.horizons.floor - 1,
@@ -133,8 +135,12 @@ export function openLane(host: LaneHost, mayWrite: boolean, first: Connection | 
         return
       } catch (error) {
         const failure = failureKindOf(error)
-        if (failure === 'lost' || connection === null) lazy.drop()
-        else await succeeds(connection.run('ROLLBACK'))
+        const hasMoved = await cleanUp(failure === 'lost' ? null : connection, mayWrite && !inTurn)
+        // A conflict over the stripe says nothing about the keys, so the batch first tries another stripe.
+        const isContended = failure === 'conflict' && !hasMoved
+        if (isContended && !needsTurn) contention.conflicted()
+        if (isContended) conflicts += 1
+        needsTurn = !hasMoved || tries > 0
         if (error instanceof WriteRequired) return host.onNeedsWrite(works)
         reason = describeDatabaseError(error)
         if (error instanceof RevisionCounterBehind && connection !== null) {
@@ -142,12 +148,6 @@ export function openLane(host: LaneHost, mayWrite: boolean, first: Connection | 
         }
         if (failure === 'failed') return fail({ works, tasks, mayBeCommitted }, error)
         if (failure === 'lost') mayBeCommitted ||= isCommitting
-        else {
-          // A single conflict may only mean that another process has used or raised our stripe.
-          if (tries === (connection?.statements.stripes ? 1 : 0)) contention.conflicted()
-          conflicts += 1
-          stripe.move()
-        }
         const pauseMsMax = Math.min(
           2 ** (tries + 1),
           failure === 'lost' ? RECONNECT_BACKOFF_MS_MAX : CONFLICT_BACKOFF_MS_MAX,
@@ -155,6 +155,25 @@ export function openLane(host: LaneHost, mayWrite: boolean, first: Connection | 
         await pause(Math.random() * pauseMsMax)
       }
     }
+  }
+
+  /**
+   * Rolls back a failed attempt, or drops the connection if it is null. Returns true if the attempt used this process's
+   * stripe and has lost it to another process.
+   */
+  const cleanUp = async (connection: Connection | null, usedStripe: boolean): Promise<boolean> => {
+    if (connection === null) {
+      lazy.drop()
+      return false
+    }
+    const { stripes } = connection.statements
+    const results = Promise.all([
+      connection.rollback(),
+      usedStripe &&
+        stripes !== undefined &&
+        connection.run(stripes.barrier).then(([row]) => stripe.moveIfChanged(blocksOf(row))),
+    ])
+    return (await succeeds(results)) && (await results)[1]
   }
 
   /**

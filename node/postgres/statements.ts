@@ -209,7 +209,7 @@ export function statementsFor(engine: Engine, schema: string, revisions: number)
      * Takes an exclusive lock, so that competing transactions run one at a time. This must come before the first query.
      * Otherwise the transaction would take its snapshot before it has the lock.
      */
-    takeTurn: isPostgres ? `LOCK TABLE ${name('turn')} IN EXCLUSIVE MODE` : dialect.lockRow(name('turn')),
+    takeTurn: `LOCK TABLE ${name('turn')} IN EXCLUSIVE MODE`,
     /**
      * Reads the metadata that a transaction starts with:
      * - `store`: the store id.
@@ -305,7 +305,7 @@ export function statementsFor(engine: Engine, schema: string, revisions: number)
     /** Upserts sessions from parallel arrays of ids and records. `$3` is the time of the change. */
     writeSessions:
       prepared(`INSERT INTO ${sessions} (id, record, changed) SELECT unnest($1::bytea[]), unnest($2::bytea[]), $3::int8
-        ON CONFLICT (id) DO UPDATE SET record = excluded.record, changed = excluded.changed`),
+        ${dialect.avoidScan} ON CONFLICT (id) DO UPDATE SET record = excluded.record, changed = excluded.changed`),
     /**
      * Returns the entry count (`entries`), the session count (`sessions`), and the combined size of the two tables
      * (`bytes`). For large tables, the counts are estimates.

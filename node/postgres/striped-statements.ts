@@ -17,6 +17,7 @@ export type Statements = ReturnType<typeof statementsFor> &
 /** Builds the SQL statements for a distributed database. See `statementsFor` and docs/internals/stripes.md. */
 export function stripedStatementsFor(engine: Engine, schema: string) {
   const common = statementsFor(engine, schema, REVISIONS_PER_TRANSACTION)
+  const { dialect } = common
   const { name, tables, ms } = common.parts
   const [meta, entries, stripes, collected] = [name('meta'), name('entries'), name('stripes'), name('collected')]
   const blocks = `array_to_string(ARRAY(SELECT block FROM ${stripes} ORDER BY id), ',') AS blocks`
@@ -27,6 +28,7 @@ export function stripedStatementsFor(engine: Engine, schema: string) {
     `CREATE INDEX IF NOT EXISTS entries_stripe ON ${entries} (stripe ASC, revision ASC, key ASC)`,
     `CREATE TABLE IF NOT EXISTS ${name('turn')} (id int8 PRIMARY KEY, taken bool)`,
     `INSERT INTO ${name('turn')} VALUES (1, true) ON CONFLICT DO NOTHING`,
+    ...dialect.createQueue(name),
     `CREATE TABLE IF NOT EXISTS ${stripes} (id int8 PRIMARY KEY, block int8 NOT NULL)`,
     `INSERT INTO ${stripes} SELECT generate_series(0, ${STRIPES - 1}), 0 ON CONFLICT DO NOTHING`,
   ]
@@ -54,6 +56,7 @@ export function stripedStatementsFor(engine: Engine, schema: string) {
     // The barrier must read current data, and must do so from the CockroachDB node that we are connected to.
     settings: [...common.settings, turnOff('default_transaction_use_follower_reads'), turnOff('distsql')],
     beginBackup: [barrier.text, ...common.beginBackup],
+    takeTurn: dialect.queueFor(`UPDATE ${name('turn')} SET taken = true WHERE id = 1`, name),
     /** Returns `ms`, `store`, `restoring`, and the `block` of stripe `$1`. */
     head: prepared(`SELECT ${ms}, store, restoring, (SELECT block FROM ${stripes} WHERE id = $1::int8) AS block
       FROM ${meta} WHERE id = 1`),
@@ -67,13 +70,15 @@ export function stripedStatementsFor(engine: Engine, schema: string) {
     /** `$6` is the writer's stripe. */
     writeEntries: prepared(`INSERT INTO ${entries} (key, value, version, revision, expires, stripe)
       SELECT unnest($1::bytea[]), unnest($2::bytea[]), unnest($3::int8[]), unnest($4::int8[]), unnest($5::int8[]), $6::int8
-      ON CONFLICT (key) DO UPDATE SET value = excluded.value, version = excluded.version,
+      ${dialect.avoidScan} ON CONFLICT (key) DO UPDATE SET value = excluded.value, version = excluded.version,
         revision = excluded.revision, expires = excluded.expires, stripe = excluded.stripe`),
     stripes: {
       /** Returns the `blocks` of all stripes. The connection's next transaction is ordered after all earlier commits. */
       barrier,
-      /** Raises the stripes in the array `$1` to at least the block `$2`, and locks them. */
-      raise: prepared(`UPDATE ${stripes} SET block = greatest(block, $2::int8) WHERE id = ANY($1::int8[])`),
+      /** Raises stripe `$1` to at least the block `$2`, and locks it. */
+      raise: prepared(`UPDATE ${stripes} SET block = greatest(block, $2::int8) WHERE id = $1::int8`),
+      /** Raises the stripes in the array `$1` to the block `$3`, unless they have passed the lower block `$2`. */
+      raiseIdle: prepared(`UPDATE ${stripes} SET block = $3::int8 WHERE id = ANY($1::int8[]) AND block <= $2::int8`),
       /**
        * Converts a store of version 0.3.0 or earlier, which took its blocks from `meta.base` and a sequence. Existing
        * entries have no stripe, so watches cannot start before the conversion.

@@ -21,22 +21,29 @@ export function revisionAfter(block: number): number {
   return (block + 1) * REVISIONS_PER_TRANSACTION
 }
 
+/** Returns the first block of `stripe` above `block`. No two stripes have a block in common. */
+export function blockAbove(block: number, stripe: number): number {
+  return block + STRIPES - ((block + STRIPES - stripe) % STRIPES)
+}
+
+/** Reserved for batches that take turns. They never overlap, and together they keep the stripe from becoming idle. */
+export const TURN_STRIPE = 0
+
 /** The stripe that a process writes to. Processes may share a stripe, but then their concurrent batches conflict. */
 export class Stripe {
-  id = Math.floor(Math.random() * STRIPES)
+  id = 1 + Math.floor(Math.random() * (STRIPES - 1))
   /** The blocks of all stripes, as read before the latest batch. */
   blocks: readonly number[] = []
 
-  /** Returns this stripe's first block above both `block` and `blocks`. No two stripes have a block in common. */
-  blockAbove(block: number): number {
-    const lowest = Math.max(block, ...this.blocks) + 1
-    return lowest + ((this.id - (lowest % STRIPES) + STRIPES) % STRIPES)
-  }
-
-  /** Switches to one of the stripes with the lowest blocks, which are the least likely to be in use. */
-  move(): void {
-    const limit = this.blocks.toSorted((a, b) => a - b)[STRIPES / 4] ?? 0
-    const idle = this.blocks.flatMap((block, id) => (block <= limit ? [id] : []))
+  /**
+   * Call this after a conflict, with the current blocks. If another process has changed the stripe, returns true and
+   * switches to one of the lowest stripes, which are the least likely to be in use.
+   */
+  moveIfChanged(blocks: readonly number[]): boolean {
+    if (blocks[this.id] === this.blocks[this.id]) return false
+    const limit = blocks.toSorted((a, b) => a - b)[STRIPES / 4] ?? 0
+    const idle = blocks.flatMap((block, id) => (block <= limit && id !== TURN_STRIPE ? [id] : []))
     this.id = idle[Math.floor(Math.random() * idle.length)] ?? this.id
+    return true
   }
 }
