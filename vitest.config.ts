@@ -67,11 +67,15 @@ class LongestFirst extends BaseSequencer {
 /** These need Chromium, and run only with `--mode browser`. */
 const BROWSER = ['test/browser/**/*.test.ts']
 
+/** These need CockroachDB, and run only with `--mode cockroach` or `--mode cockroach-short`. */
+const COCKROACH = ['test/cockroach/*.test.ts']
+
 export default defineConfig(({ mode }) => ({
   test: {
-    include: mode === 'browser' ? BROWSER : mode === 'slow' ? SLOW : ALL,
+    include: mode === 'browser' ? BROWSER : mode.startsWith('cockroach') ? COCKROACH : mode === 'slow' ? SLOW : ALL,
     exclude: [
       ...(mode === 'browser' ? [] : BROWSER),
+      ...(mode.startsWith('cockroach') ? [] : COCKROACH),
       ...(mode === 'quick' ? SLOW : []),
       ...(mode === 'slow' ? LONG : []),
     ],

@@ -17,6 +17,7 @@ import { type Mode, type Options, parseOptions } from './options.ts'
 import { drawPlot } from './plot.ts'
 import { queue } from './queue.ts'
 import { asJson, type Findings, markdownPageOf, pageOf, type Report, type ReportProgress } from './report.ts'
+import { ROUND_TRIP_MS, scaleOut } from './scale-out.ts'
 import { Stage } from './stage.ts'
 import { backup, overload, replace, soak } from './steady.ts'
 import { watch } from './watch/rounds.ts'
@@ -36,6 +37,7 @@ const BENCHMARKS: Readonly<Record<Mode, (stage: Stage, options: Options, say: Re
   idle,
   light,
   modules,
+  'scale-out': scaleOut,
 }
 
 /**
@@ -123,6 +125,8 @@ function workloadLine(options: Options): string {
       return 'One-shot Execute requests, each of which leaves a record for ten minutes, on 10,000 keys of 1,000 bytes.'
     case 'modules':
       return `Transfers and reads of two of ${keys} accounts, by ${Math.max(...callers)} callers in one process; ${options.rounds} rounds of ${times}`
+    case 'scale-out':
+      return `Applications with ${Math.max(...callers)} callers each increment counters on three CockroachDB nodes, with a round trip of ${ROUND_TRIP_MS} ms; ${options.rounds} rounds of ${times}`
     case 'light':
       return `${LIGHT_LOAD.rate} rmw transactions per second. ${values}; all processes on one machine; ${times} at full speed`
     case 'idle':

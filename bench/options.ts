@@ -47,7 +47,7 @@ const FLAG_MODES = ['soak', 'overload', 'queue', 'oneShots', 'replace', 'backup'
 export type Mode = 'rounds' | (typeof NAMED_MODES)[number] | (typeof FLAG_MODES)[number]
 
 /** Special benchmarks that the user selects by passing the benchmark's name instead of a workload name. */
-const NAMED_MODES = ['watch', 'http', 'idle', 'light', 'documents', 'modules'] as const
+const NAMED_MODES = ['watch', 'http', 'idle', 'light', 'documents', 'modules', 'scale-out'] as const
 
 /** The options specified on the command line. */
 interface CommandLineOptions {
@@ -121,6 +121,7 @@ const DEFAULTS_BY_MODE: Partial<Record<Mode, CommandLineOptions>> = {
   idle: IDLE,
   light: LIGHT,
   modules: MODULES,
+  'scale-out': { callers: [4], warmUp: 3 },
 }
 
 /** The options of a benchmark. */
@@ -148,6 +149,7 @@ export async function parseOptions(args: readonly string[]): Promise<Options> {
         '`npm run bench -- http` reads and writes over HTTP, with and without Idempotency-Key, compared with the library and a no-op HTTP server;\n' +
         '`npm run bench -- light` measures latency at 50 writes per second, on new and on warm nodes, compared with etcd;\n' +
         '`npm run bench -- modules` compares db.run, generated code and calls by name, and handoffs with 0 and 100 modules;\n' +
+        '`npm run bench -- scale-out` compares one and eight applications on CockroachDB;\n' +
         '`npm run bench -- idle` measures idle resource usage for 30 s, compared with etcd, and the first runs of programs on new nodes.',
     )
     .argument(
@@ -248,7 +250,7 @@ function formatMode(mode: Mode): string {
 
 function workloadsOf(mode: Mode, names: readonly string[], hasDocuments: boolean): readonly Workload[] {
   if (mode === 'watch') return ['put']
-  if (mode === 'idle' || mode === 'modules') return []
+  if (mode === 'idle' || mode === 'modules' || mode === 'scale-out') return []
   if (mode === 'light') return ['rmw']
   if (mode === 'http') return ['read', 'put']
   if (mode === 'documents') return DOCUMENT_WORKLOADS

@@ -77,12 +77,12 @@ export class Stage {
 
   /** Starts a Decree cluster, but no load generators. */
   system(way?: ClusterVariant, options?: readonly string[]): Promise<DecreeSystem> {
-    return this.#withCleanup(DecreeSystem.start(way, options), (system) => system.stop())
+    return this.withCleanup(DecreeSystem.start(way, options), (system) => system.stop())
   }
 
   /** Starts three Decree nodes, each under the wrapper command `prefix`. */
   wrappedNodes(prefix: readonly string[], options: readonly string[]): Promise<ProcessCluster> {
-    return this.#withCleanup(ProcessCluster.start(3, options, prefix), (nodes) => nodes.stop())
+    return this.withCleanup(ProcessCluster.start(3, options, prefix), (nodes) => nodes.stop())
   }
 
   /** Starts callers for a Decree cluster. If `system` is omitted, starts a new cluster first. */
@@ -107,7 +107,7 @@ export class Stage {
     const system = await this.system('http')
     const keys = new Keys(this.#keys({}))
     const entry = { value: keys.firstValue(0), version: 0, revision: 1 }
-    const empty = await this.#withCleanup(startEmptyHandler(entry), (started) => started.stop())
+    const empty = await this.withCleanup(startEmptyHandler(entry), (started) => started.stop())
     const driver = 'http-keys'
     const remarks = ['http: `GET` and `PUT /v1/kv/…` at one node, over a connection for each caller.']
     const connections = [system.nodes.addresses]
@@ -139,7 +139,7 @@ export class Stage {
       this.absent.push('etcd is not installed (Debian: apt-get install etcd-server).')
       return null
     }
-    return this.#withCleanup(startEtcd(version), (started) => started.stop())
+    return this.withCleanup(startEtcd(version), (started) => started.stop())
   }
 
   /** Starts an etcd cluster and its callers. Returns null if etcd is not installed. */
@@ -248,7 +248,7 @@ export class Stage {
       this.absent.push('Redis is not installed (Debian: apt-get install redis-server).')
       return []
     }
-    const start = (hasReplica: boolean) => this.#withCleanup(startRedis(version, hasReplica), (system) => system.stop())
+    const start = (hasReplica: boolean) => this.withCleanup(startRedis(version, hasReplica), (system) => system.stop())
     const alone = `redis is a single Redis server, accessed through @redis/client over one connection. If its machine is lost, so is the data. ${SEPARATE_KEYS_NOTE}`
     // Run the `append-hot` workload only if all callers share one connection. Its checks rely on responses arriving in
     // transaction order, which is not guaranteed across connections.
@@ -291,7 +291,7 @@ export class Stage {
     if (database === null) return []
     const addresses = await freeAddresses(count)
     const starting = Promise.resolve(startGateways(addresses, database, database.url))
-    const system = await this.#withCleanup(starting, (started) => started.stop())
+    const system = await this.withCleanup(starting, (started) => started.stop())
     const name = count === 1 ? 'decree + postgres' : `decree + postgres, ${count} servers`
     const remarks = [
       `${name}: accessed through Decree's public client library; callers use the gateways in turn, on the same keys.`,
@@ -310,7 +310,7 @@ export class Stage {
       return null
     }
     const callersMax = Math.max(...this.#options.callers) * this.#options.loadProcesses
-    return this.#withCleanup(startPostgres(version, callersMax), (system) => system.stop())
+    return this.withCleanup(startPostgres(version, callersMax), (system) => system.stop())
   }
 
   async #startContestant<S extends System>(entry: Entry<S>, keys: Partial<KeyOptions> = {}): Promise<Contestant<S>> {
@@ -327,7 +327,7 @@ export class Stage {
       callersMax: Math.max(...counts),
       timeoutMs: overload ? OVERLOAD_TIMEOUT_MS : undefined,
     }
-    const callers = await this.#withCleanup(Callers.start(setup, { processes: loadProcesses, died }), (started) =>
+    const callers = await this.withCleanup(Callers.start(setup, { processes: loadProcesses, died }), (started) =>
       started.end(),
     )
     return {
@@ -348,7 +348,8 @@ export class Stage {
     return { keys, valueBytes, rows, hasAccounts: workloads.includes('transfer'), prefix: '', ...more }
   }
 
-  async #withCleanup<T>(starting: Promise<T>, end: (started: T) => Promise<void>): Promise<T> {
+  /** Calls `end` when the benchmark finishes or is interrupted. */
+  async withCleanup<T>(starting: Promise<T>, end: (started: T) => Promise<void>): Promise<T> {
     const ending = starting.then((started) => () => end(started))
     // If startup fails, the caller gets the error from `starting`. Prevent an unhandled rejection of `ending`.
     ending.catch(() => undefined)

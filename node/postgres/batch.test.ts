@@ -41,7 +41,7 @@ it('sends the keys, entries and sessions of a large batch in messages that Cockr
     mayWrite: true,
     inTurn: false,
     stripe: new Stripe(),
-    conflicts: 0,
+    hasConflicted: false,
     ended: 0,
     nowMs: 0,
     committing: succeed,

@@ -42,6 +42,8 @@ export interface BatchResult {
   readonly unparsed: ReadonlyMap<Work, NotParsed>
   readonly tokens: Tokens | null
   readonly hasWritten: boolean
+  /** Whether the batch read an entry that was written after its barrier, so that waiting for its turn was necessary. */
+  readonly wasOvertaken: boolean
 }
 
 /** An administrative or maintenance operation that runs in a batch alongside client requests. */
@@ -77,8 +79,11 @@ export interface BatchOptions
   readonly inTurn: boolean
   /** Used only on distributed databases. */
   readonly stripe: Stripe
-  /** How many earlier attempts failed with a conflict. */
-  readonly conflicts: number
+  /**
+   * Whether an earlier attempt had a conflict that taking turns cannot prevent. A writer then locks all stripes, and a
+   * reader leaves them out of its snapshot.
+   */
+  readonly hasConflicted: boolean
   /** All transactions up to this revision had finished before the batch began. */
   readonly ended: number
   readonly nowMs: number
@@ -105,11 +110,6 @@ export class RevisionCounterBehind extends Error {
 
 /** How long tombstones are retained, so that a resumed watch can see the deletions that it missed. */
 const TOMBSTONE_RETENTION_MS = 600_000
-/**
- * After this many conflicts, a batch locks its stripe from the start. All new batches then wait at their barriers, so
- * that even a slow batch can commit.
- */
-const CONFLICTS_BEFORE_LOCKING = 2
 /** Rows in the first page of a scan. Each subsequent page is four times as large. */
 const PAGE_ROWS = 64
 const PAGE_GROWTH = 4
@@ -208,6 +208,7 @@ class Batch {
       unparsed: this.#unparsed,
       tokens: leaderState.tokens,
       hasWritten: leaderState.layers.building.entries.size > 0,
+      wasOvertaken: this.#options.stripe.hasMissed(this.#view.highest),
     }
   }
 
@@ -339,15 +340,14 @@ class Batch {
   }
 
   async #begin(wanted: FetchSet, tasks: readonly Task[]): Promise<void> {
-    const { mayWrite, inTurn, stripe, conflicts } = this.#options
+    const { mayWrite, inTurn, stripe, hasConflicted } = this.#options
     const { begin, beginReading, takeTurn, head, readingHead, stripes } = this.#connection.statements
-    const locksStripe = mayWrite && conflicts >= CONFLICTS_BEFORE_LOCKING
+    const lock = stripes && hasConflicted ? stripes.takeAll : takeTurn
     // A reader that includes the stripes in its snapshot can report an exact revision, but may conflict with any writer.
-    const includesStripes = !mayWrite && conflicts === 0
-    const [, , , [row]] = await Promise.all([
+    const includesStripes = !mayWrite && !hasConflicted
+    const [, , [row]] = await Promise.all([
       this.#beginWithBarrier(mayWrite ? begin : beginReading, includesStripes),
-      inTurn && this.#connection.run(takeTurn),
-      locksStripe && stripes && this.#connection.run(stripes.raise, [this.#stripe, 0]),
+      inTurn && this.#connection.run(lock),
       mayWrite ? this.#connection.run(head, stripes && [this.#stripe]) : this.#connection.run(readingHead),
       this.#fetch(wanted),
       this.#commitsEarly ? this.#connection.commit() : undefined,
@@ -451,6 +451,9 @@ class Batch {
     const { statements } = this.#connection
     const stripeParameter = statements.stripes ? [this.#stripe] : []
     const sent: Promise<unknown>[] = []
+    // The stripe comes first. Otherwise we could lock an entry that the holder of all stripes needs, and deadlock.
+    if (statements.stripes)
+      sent.push(this.#connection.run(statements.stripes.raise, [this.#stripe, blockOf(this.#view.revision)]))
     const restoring = restore !== null && isRestoreInProgress(restore) ? restore.session : null
     if (restoring !== this.#restoring) sent.push(this.#connection.run(statements.restoring, [restoring]))
     const hasRestored = [...building.sessions.keys()].some((id) => isOfKind('restore', id))
@@ -493,9 +496,6 @@ class Batch {
         ),
       )
     }
-    // The stripe comes last, because every barrier waits from this statement until the commit.
-    if (statements.stripes)
-      sent.push(this.#connection.run(statements.stripes.raise, [this.#stripe, blockOf(this.#view.revision)]))
     this.#options.committing()
     sent.push(this.#connection.commit())
     await Promise.all(sent)

@@ -104,7 +104,7 @@ export function openLane(host: LaneHost, mayWrite: boolean, first: Connection | 
 
   const settle = async (attempt: Attempt): Promise<void> => {
     let { works, tasks, mayBeCommitted } = attempt
-    let conflicts = 0
+    let hasConflicted = false
     let needsTurn = false
     for (let tries = 0; ; tries += 1) {
       ;({ works, tasks } = unexpired({ works, tasks, mayBeCommitted }, tries > 0))
@@ -121,7 +121,7 @@ export function openLane(host: LaneHost, mayWrite: boolean, first: Connection | 
           mayWrite,
           inTurn,
           stripe,
-          conflicts,
+          hasConflicted,
           ended: host.connector.horizons.floor - 1,
           nowMs: performance.now(),
           committing: () => {
@@ -130,7 +130,7 @@ export function openLane(host: LaneHost, mayWrite: boolean, first: Connection | 
         })
         if (tasks.some(({ restores }) => restores)) await host.connector.raise(connection)
         for (const left of [...done.left].reverse()) queue.putBack(queued(left))
-        contention.committed()
+        if (!done.wasOvertaken) contention.committed()
         host.committed(done)
         return
       } catch (error) {
@@ -139,7 +139,7 @@ export function openLane(host: LaneHost, mayWrite: boolean, first: Connection | 
         // A conflict over the stripe says nothing about the keys, so the batch first tries another stripe.
         const isContended = failure === 'conflict' && !hasMoved
         if (isContended && !needsTurn) contention.conflicted()
-        if (isContended) conflicts += 1
+        hasConflicted ||= isContended && (inTurn || !mayWrite)
         needsTurn = !hasMoved || tries > 0
         if (error instanceof WriteRequired) return host.onNeedsWrite(works)
         reason = describeDatabaseError(error)

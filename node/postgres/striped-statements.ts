@@ -22,6 +22,7 @@ export function stripedStatementsFor(engine: Engine, schema: string) {
   const [meta, entries, stripes, collected] = [name('meta'), name('entries'), name('stripes'), name('collected')]
   const blocks = `array_to_string(ARRAY(SELECT block FROM ${stripes} ORDER BY id), ',') AS blocks`
   const barrier = prepared(`SELECT ${blocks}`)
+  const takeTurn = dialect.queueFor(`UPDATE ${name('turn')} SET taken = true WHERE id = 1`, name)
   const addStripes = [
     `ALTER TABLE ${entries} ADD COLUMN IF NOT EXISTS stripe int8`,
     // An index that began with the revision would send all writes to the server that stores its end.
@@ -56,7 +57,7 @@ export function stripedStatementsFor(engine: Engine, schema: string) {
     // The barrier must read current data, and must do so from the CockroachDB node that we are connected to.
     settings: [...common.settings, turnOff('default_transaction_use_follower_reads'), turnOff('distsql')],
     beginBackup: [barrier.text, ...common.beginBackup],
-    takeTurn: dialect.queueFor(`UPDATE ${name('turn')} SET taken = true WHERE id = 1`, name),
+    takeTurn,
     /** Returns `ms`, `store`, `restoring`, and the `block` of stripe `$1`. */
     head: prepared(`SELECT ${ms}, store, restoring, (SELECT block FROM ${stripes} WHERE id = $1::int8) AS block
       FROM ${meta} WHERE id = 1`),
@@ -75,7 +76,9 @@ export function stripedStatementsFor(engine: Engine, schema: string) {
     stripes: {
       /** Returns the `blocks` of all stripes. The connection's next transaction is ordered after all earlier commits. */
       barrier,
-      /** Raises stripe `$1` to at least the block `$2`, and locks it. */
+      /** Like `takeTurn`, but also locks all stripes, so that no other batch can begin or commit. */
+      takeAll: `${takeTurn}; UPDATE ${stripes} SET block = block WHERE id >= 0`,
+      /** Raises stripe `$1` to at least the block `$2`. */
       raise: prepared(`UPDATE ${stripes} SET block = greatest(block, $2::int8) WHERE id = $1::int8`),
       /** Raises the stripes in the array `$1` to the block `$3`, unless they have passed the lower block `$2`. */
       raiseIdle: prepared(`UPDATE ${stripes} SET block = $3::int8 WHERE id = ANY($1::int8[]) AND block <= $2::int8`),

@@ -35,6 +35,12 @@ export class Stripe {
   /** The blocks of all stripes, as read before the latest batch. */
   blocks: readonly number[] = []
 
+  /** Whether the write with this revision committed after `blocks` were read. */
+  hasMissed(revision: number): boolean {
+    const block = blockOf(revision)
+    return block > (this.blocks[block % STRIPES] ?? block)
+  }
+
   /**
    * Call this after a conflict, with the current blocks. If another process has changed the stripe, returns true and
    * switches to one of the lowest stripes, which are the least likely to be in use.

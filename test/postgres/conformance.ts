@@ -14,39 +14,12 @@ import { REVISIONS_PER_TRANSACTION } from '../../node/postgres/statements.ts'
 import { BackupPiece } from '../../proto/gen/decree/v1/store.ts'
 import { checkOnSession } from '../conformance/check-on-session.ts'
 import { readCases } from '../conformance/read-cases.ts'
-import { PostgresServer } from '../support/postgres-server.ts'
-import { rounds } from '../support/rounds.ts'
 import { waitFor } from '../support/wait.ts'
 
-/**
- * True under `npm run test:database`, which tests the database specified by `DECREE_STORE`. Other test runs start their
- * own PostgreSQL server.
- */
-const isUsersDatabase = process.env.MODE === 'database'
-
-const TARGETS: readonly (readonly [name: string, options: Partial<EngineOptions>])[] = isUsersDatabase
-  ? [['the database in DECREE_STORE', {}]]
-  : [
-      // Revisions normally have gaps, because each PostgreSQL transaction reserves a block of them. With a block size
-      // of 1 and a private server, the tests can expect consecutive revisions.
-      ['PostgreSQL', { revisions: 1, batchMax: 1 }],
-      ['PostgreSQL, with the statements for distributed databases', { engine: 'yugabyte' }],
-    ]
-
-let server: PostgresServer | undefined
-let url = process.env.DECREE_STORE ?? ''
-if (isUsersDatabase && url === '')
-  throw new Error('Set DECREE_STORE to a URL such as postgres://user@host:5432/database.')
-
-beforeAll(async () => {
-  if (isUsersDatabase) return
-  server = await PostgresServer.start('autovacuum = off\nfsync = off')
-  url = server.url()
-})
-afterAll(() => server?.stop())
+const PATIENT = { timeoutMs: 30_000 }
 
 /** Runs a statement on a separate connection. */
-async function query(sql: string) {
+async function query(url: string, sql: string) {
   const client = new Client(url)
   await client.connect()
   return (await client.query(sql).finally(() => client.end())).rows
@@ -56,28 +29,36 @@ async function query(sql: string) {
  * Creates a schema that is dropped when the enclosing suite finishes. Returns helpers that open the store in that
  * schema.
  */
-function inNewSchema(options: Partial<EngineOptions>) {
+function inNewSchema(urlOf: (process: number) => string, options: Partial<EngineOptions>) {
   const schema = `decree_test_${randomBytes(8).toString('hex')}`
   const engines: PostgresEngine[] = []
   afterAll(async () => {
     await Promise.all(engines.map((engine) => engine.stop()))
-    const { namespace } = dialectOf(detectEngine(String((await query('SELECT version()'))[0]?.version)))
-    await query(`DROP ${namespace} IF EXISTS ${schema} CASCADE`)
+    const { namespace } = dialectOf(detectEngine(String((await query(urlOf(0), 'SELECT version()'))[0]?.version)))
+    await query(urlOf(0), `DROP ${namespace} IF EXISTS ${schema} CASCADE`)
   })
   return {
     schema,
-    connect: async () => (await Connector.at({ ...options, url, schema })).open(),
+    connect: async () => (await Connector.at({ ...options, url: urlOf(engines.length), schema })).open(),
     open: async (): Promise<PostgresEngine> => {
-      const engine = await PostgresEngine.open({ ...options, url, schema })
+      const engine = await PostgresEngine.open({ ...options, url: urlOf(engines.length), schema })
       engines.push(engine)
       return engine
     },
   }
 }
 
-describe.each(TARGETS)('on %s,', (_, options) => {
+/**
+ * Defines the tests that every database must pass. `urlOf` returns the URL for the first or second process. A `stride`
+ * of n runs every nth case of the language, which loses little because all cases run nearly the same SQL.
+ */
+export function describeConformance(
+  urlOf: (process: number) => string,
+  options: Partial<EngineOptions>,
+  stride: number,
+): void {
   describe('the language:', () => {
-    const { open } = inNewSchema(options)
+    const { open } = inNewSchema(urlOf, options)
     let session: Session
     beforeAll(async () => {
       session = await connectSession('postgres', undefined, dialEngine(await open()))
@@ -87,9 +68,6 @@ describe.each(TARGETS)('on %s,', (_, options) => {
       return () => session.close()
     })
 
-    // For the distributed-database variant, short test runs save time by trying only every eighth case. We lose little
-    // coverage, because all cases run nearly the same SQL.
-    const stride = options.engine === undefined ? 1 : rounds(1, 8)
     describe.each([...readCases()])('%s:', (_, all) => {
       const cases = all.filter((_, index) => index % stride === 0)
       it.each(cases)('$title', (one) => checkOnSession(session, one, { hasGaps: options.revisions !== 1 }))
@@ -98,7 +76,7 @@ describe.each(TARGETS)('on %s,', (_, options) => {
 
   /** These tests cover the SQL statements that run only when several processes share the database. */
   describe('two processes', () => {
-    const { schema, open, connect } = inNewSchema({ ...options, revisions: REVISIONS_PER_TRANSACTION })
+    const { schema, open, connect } = inNewSchema(urlOf, { ...options, revisions: REVISIONS_PER_TRANSACTION })
     let engine: PostgresEngine
     let both: readonly [Database, Database]
     beforeAll(async () => {
@@ -111,7 +89,7 @@ describe.each(TARGETS)('on %s,', (_, options) => {
 
     it('never lose an update', async () => {
       const add = async (db: Database) => {
-        for (let n = 0; n < 10; n += 1) await db.run('put "n" (get "n" ?? 0) + 1;')
+        for (let n = 0; n < 10; n += 1) await db.run('put "n" (get "n" ?? 0) + 1;', {}, PATIENT)
       }
       await Promise.all(both.map(add))
       expect(await both[0].get('n')).toBe(20)
@@ -120,7 +98,7 @@ describe.each(TARGETS)('on %s,', (_, options) => {
     it('avoid the write skew that snapshot isolation would allow', async () => {
       const take = 'if len(scan $round) == 0 { put ($round + str($mine)) 1; return 1; } return 0;'
       for (let n = 0; n < 10; n += 1) {
-        const results = await Promise.all(both.map((db, mine) => db.run(take, { round: `round ${n}/`, mine })))
+        const results = await Promise.all(both.map((db, mine) => db.run(take, { round: `round ${n}/`, mine }, PATIENT)))
         expect(results.map(({ value }) => value).sort()).toEqual([0, 1])
       }
     })
@@ -132,13 +110,46 @@ describe.each(TARGETS)('on %s,', (_, options) => {
         const stored = async () => (await connection.run(entries, [[Buffer.from('brief')]]))[0]
         await both[0].put('brief', 1, { ttlMs: 1 })
         await waitFor('the tombstone', async () => (await stored())?.value === null)
-        await query(`UPDATE ${schema}.entries SET expires = 0 WHERE key = 'brief'::bytea`)
+        await query(urlOf(0), `UPDATE ${schema}.entries SET expires = 0 WHERE key = 'brief'::bytea`)
         await connection.run(dropTombstones, [100])
         await connection.run(dropSessions, [3_600_000, 3_600_000])
         expect(await stored()).toBeUndefined()
       } finally {
         await connection.close()
       }
+    })
+
+    it('deliver several pages of changes to a resumed watch, each change once', async () => {
+      const { revision } = await both[0].put('page/start', 0, PATIENT)
+      const fill = 'for n in range(600) { put ("page/" + str($from + n)) n; }'
+      await Promise.all(both.map((db, n) => db.run(fill, { from: 600 * n }, PATIENT)))
+      await both[1].delete('page/start', PATIENT)
+      for await (const { changes, reset } of both[1].watch('page/', { after: revision })) {
+        const keys = new Set(changes.map(({ key }) => key))
+        expect([reset, changes.length, keys.size]).toEqual([false, 1_201, 1_201])
+        break
+      }
+    })
+
+    it('retry a transact whose scan the other process has outdated', async () => {
+      await both[0].put('scanned/1', 0, PATIENT)
+      let attempts = 0
+      await both[0].transact(async (tx) => {
+        for await (const { value } of tx.scan('scanned/')) tx.put('total', value)
+        if (attempts++ === 0) await both[1].put('scanned/1', 10, PATIENT)
+      }, PATIENT)
+      expect(await both[1].get('total')).toBe(10)
+    })
+
+    it('hand over the leadership of an election', async () => {
+      const first = await both[0].elect('e', 'first')
+      const second = both[1].elect('e', 'second')
+      for await (const leader of both[0].leader('e')) {
+        if (leader?.value === 'first') await first.release()
+        if (leader?.value === 'second') break
+      }
+      await using held = await second
+      expect(held.token).toBeGreaterThan(first.token)
     })
 
     it('both have their writes included in a backup', async () => {
@@ -148,4 +159,4 @@ describe.each(TARGETS)('on %s,', (_, options) => {
       expect(keys.filter((key) => key.startsWith('saved'))).toEqual(['saved 0', 'saved 1'])
     })
   })
-})
+}

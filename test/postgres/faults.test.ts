@@ -9,12 +9,7 @@ import { PostgresServer } from '../support/postgres-server.ts'
 import { Random } from '../support/random.ts'
 import { rounds } from '../support/rounds.ts'
 import { waitFor } from '../support/wait.ts'
-import { appendWorkload } from '../workload/append.ts'
-import { clockWorkload } from '../workload/clock.ts'
-import { counterWorkload } from '../workload/counter.ts'
-import { bankWorkload, skewWorkload } from '../workload/invariants.ts'
-import { leasesWorkload } from '../workload/leases.ts'
-import { registerWorkload } from '../workload/register.ts'
+import { CHECKERS, databaseWorkloads } from './workloads.ts'
 
 let directory: string
 beforeEach(() => {
@@ -27,17 +22,14 @@ test('histories are strictly serializable and each call runs once, despite crash
   await using server = await PostgresServer.start()
   await using gateways = ProcessCluster.gateways(await freeAddresses(2), server.url())
   const [first = '', second = ''] = gateways.addresses
-  const workloads = [
-    appendWorkload(),
-    registerWorkload(),
-    bankWorkload(),
-    counterWorkload(),
-    skewWorkload(),
-    clockWorkload(),
-    leasesWorkload(false),
-  ]
   const options = { clients: 4, lanes: 1, timeoutMs: 3_000, thinkMs: 0 }
-  const clients = new JudgedClients(gateways.addresses, workloads, options, random, join(directory, 'history'))
+  const clients = new JudgedClients(
+    gateways.addresses,
+    databaseWorkloads(),
+    options,
+    random,
+    join(directory, 'history'),
+  )
   const { record } = clients
   await clients.connect()
   /** Waits for this many more calls to succeed. */
@@ -60,7 +52,5 @@ test('histories are strictly serializable and each call runs once, despite crash
   await progress(150)
   await clients.finish()
   clients.end([])
-  // Skip the replay checker, because it assumes that programs ran in revision order. On PostgreSQL, that holds only for
-  // programs that write the same key.
-  expect(clients.problems({ checkers: ['append', 'register', 'end'] })).toEqual([])
+  expect(clients.problems(CHECKERS)).toEqual([])
 }, 180_000)

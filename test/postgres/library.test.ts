@@ -11,8 +11,9 @@ import { connectPostgres, type PostgresOptions } from '../../client/postgres.ts'
 import { dialEngine } from '../../client/postgres-engine.ts'
 import { programOf } from '../../client/program/requests.ts'
 import { encodeValue } from '../../client/value.ts'
+import type { Engine } from '../../node/postgres/dialect.ts'
 import { type EngineOptions, PostgresEngine } from '../../node/postgres/index.ts'
-import { type Engine, REVISIONS_PER_TRANSACTION, statementsFor } from '../../node/postgres/statements.ts'
+import { REVISIONS_PER_TRANSACTION, statementsFor } from '../../node/postgres/statements.ts'
 import { BackupPiece, type RestoreRequest } from '../../proto/gen/decree/v1/store.ts'
 import { PostgresServer } from '../support/postgres-server.ts'
 import { waitFor } from '../support/wait.ts'
@@ -371,16 +372,6 @@ test.each(['postgres', 'cockroach', 'yugabyte'] as const)(
   },
 )
 
-test('watches and waiting for locks are rejected on databases without a global transaction order', async () => {
-  const engine = await PostgresEngine.open({ url: server.url(), schema: 'other engine', engine: 'cockroach' })
-  await using db = await openOwned({ servers: 'postgres' }, dialEngine(engine), () => engine.stop())
-  expect(await db.change('n', (n) => Number(n ?? 0) + 1)).toBe(1)
-  const refusal = { code: 'not_allowed', message: expect.stringMatching(/need PostgreSQL itself/) }
-  await expect(db.watch('n')[Symbol.asyncIterator]().next()).rejects.toMatchObject(refusal)
-  await using _ = await db.lock('free')
-  await expect(db.lock('free')).rejects.toMatchObject(refusal)
-})
-
 /** Opens a store that uses the SQL statements for `kind`. */
 async function openAs(kind: Engine, schema: string, more: Partial<EngineOptions> = {}): Promise<Database> {
   const engine = await PostgresEngine.open({ url: server.url(), schema, engine: kind, ...more })
@@ -444,51 +435,37 @@ describe('with the statements for distributed databases', () => {
     await engine.stop()
   })
 
-  test('revisions follow commit order, even if each connection caches sequence values', async () => {
-    await openAs('yugabyte', 'cached')
-    server.query('ALTER SEQUENCE cached.revisions CACHE 100')
-    const both = [await openAs('yugabyte', 'cached'), await openAs('yugabyte', 'cached')]
-    const drawn = () => Number(server.query('SELECT last_value FROM cached.revisions'))
-    const before = drawn()
-    let last = 0n
-    for (let n = 0; n < 10; n += 1) {
-      const { revision } = await both[n % 2]!.put(n < 5 ? 'same' : `other ${n}`, n)
-      expect(revision).toBeGreaterThan(last)
-      // Revisions are reserved in blocks of 1,024. The server must skip the lower half of each block, because a server
-      // running an older release may use those revisions. See `DISTRIBUTED_REVISION_OFFSET`.
-      expect(revision % 1_024n).toBeGreaterThan(514n)
-      last = revision
+  test.each([
+    ['version 0.3.0', 5_000, 1],
+    ['a preview', 0, 5_000],
+  ])('a store of %s is converted, which locks out older processes', async (_, base, sequence) => {
+    const schema = `counter_${base}`
+    await (await openAs('postgres', schema)).put('k', 0)
+    const revision = 5_000n * 1_024n + 520n
+    server.query(`SET search_path = ${schema}; DROP TABLE turn; DROP INDEX entries_revision;
+      CREATE SEQUENCE revisions; SELECT setval('revisions', ${sequence});
+      UPDATE meta SET base = ${base}, format = 2, store = 'id, format 2'; UPDATE entries SET revision = ${revision}`)
+    const [db, other] = await Promise.all([openAs('cockroach', schema), openAs('cockroach', schema)])
+    expect(server.query(`SELECT format, store FROM ${schema}.meta`)).toBe('102|striped id, format 2')
+    expect((await db.put('new', 1)).revision).toBeGreaterThan(revision)
+    for await (const batch of other.watch('k', { after: 5_000n * 1_024n - 1n })) {
+      expect(batch).toMatchObject({ reset: true, changes: [{ key: 'k', value: 0, revision }] })
+      break
     }
-    // Each of the two connections should have fetched just one batch of 100 sequence values.
-    expect(drawn()).toBe(before + 200)
   })
 
-  test('transact detects a write to a scanned range from a connection with lower cached sequence values', async () => {
-    await openAs('yugabyte', 'scanned')
-    server.query('ALTER SEQUENCE scanned.revisions CACHE 100')
-    const [early, late] = [await openAs('yugabyte', 'scanned'), await openAs('yugabyte', 'scanned')]
-    await early.put('n/1', 0)
-    let attempts = 0
-    await late.transact(async (tx) => {
-      attempts += 1
-      for await (const { key, value } of tx.scan('n/')) tx.put(key, Number(value) + 1)
-      if (attempts === 1) await early.put('n/1', 10)
-    })
-    expect(await late.get('n/1')).toBe(11)
-  })
-
-  test('revisions continue above those that an earlier release allocated from the sequence', async () => {
-    const db = await openAs('yugabyte', 'shared')
-    await db.put('k', 0)
-    server.query('UPDATE shared.entries SET revision = 5000 * 1024 + 1')
-    expect((await db.put('k', 1)).revision).toBeGreaterThan(5_000n * 1_024n + 1n)
-    expect(Number(server.query('SELECT last_value FROM shared.revisions'))).toBeGreaterThan(5_000)
-    // Simulate a store from an earlier release, which left the revision counter `meta.base` at 0. Even then, a read
-    // must not report a revision lower than the key's revision.
-    server.query('UPDATE shared.meta SET base = 0')
-    const read = await (await openAs('yugabyte', 'shared')).run('return revision "k";')
-    expect(read.status === 'committed' && read.revision).toBeGreaterThanOrEqual(Number(read.value))
-  })
+  test.each(['put "k" 1;', 'put (get "name") 1;'])(
+    '%s exceeds a revision that is newer than its barrier',
+    async (text) => {
+      const db = await openAs('cockroach', 'overtaken')
+      await db.run('put "k" 0; put "name" "k";')
+      server.query(`UPDATE overtaken.entries SET revision = revision + 1000000 WHERE key = 'k'`)
+      const stored = () => Number(server.query(`SELECT revision FROM overtaken.entries WHERE key = 'k'`))
+      const before = stored()
+      await db.run(text)
+      expect(stored()).toBeGreaterThan(before)
+    },
+  )
 
   test('on YugabyteDB, primary keys are created range-sharded, and a hash-sharded one causes a warning', async () => {
     const url = imitating(

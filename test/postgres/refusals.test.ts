@@ -41,13 +41,18 @@ describe('connectPostgres', () => {
     }
   })
 
-  test('rejects tables that Citus distributes by a column, but accepts a distributed schema', async () => {
+  test('rejects tables that Citus distributes by a column or by schema', async () => {
     await (await connectPostgres(server.url(), { schema: 'sharded' })).close()
     // These are the columns of Citus's catalog that Decree reads.
     server.query('CREATE TABLE pg_dist_partition (logicalrelid regclass, partkey text)')
     onTestFinished(() => void server.query('DROP TABLE pg_dist_partition'))
-    server.query(`INSERT INTO pg_dist_partition VALUES ('sharded.entries', NULL), ('pg_dist_partition', 'id')`)
+    server.query(`INSERT INTO pg_dist_partition VALUES ('pg_dist_partition', 'id')`)
     await (await connectPostgres(server.url(), { schema: 'sharded' })).close()
+    server.query(`INSERT INTO pg_dist_partition VALUES ('sharded.entries', NULL)`)
+    expect(await connectError(server.url(), { schema: 'sharded' })).toMatchObject({
+      code: 'invalid_argument',
+      message: expect.stringContaining("citus_schema_undistribute('sharded')"),
+    })
     server.query(`UPDATE pg_dist_partition SET partkey = 'key'`)
     expect(await connectError(server.url(), { schema: 'sharded' })).toMatchObject({
       code: 'invalid_argument',

@@ -16,14 +16,15 @@ export class Relay {
   /** Whether the server's responses are dropped. */
   isMuted = false
 
-  static async open(target: Target): Promise<Relay> {
-    const relay = new Relay(target)
+  /** `roundTripMs` delays everything that the server sends. */
+  static async open(target: Target, roundTripMs = 0): Promise<Relay> {
+    const relay = new Relay(target, roundTripMs)
     relay.#server.listen(0, '127.0.0.1')
     await once(relay.#server, 'listening')
     return relay
   }
 
-  private constructor(target: Target) {
+  private constructor(target: Target, roundTripMs: number) {
     this.#target = target
     this.#server = createServer((near) => {
       const far = connect(this.#target)
@@ -32,7 +33,7 @@ export class Relay {
         [near, far],
         [far, near],
       ] as const) {
-        this.#sockets.add(one)
+        this.#sockets.add(one.setNoDelay())
         one.on('error', () => undefined)
         one.on('close', () => {
           this.#sockets.delete(one)
@@ -40,7 +41,9 @@ export class Relay {
           other.destroy()
         })
         one.on('data', (bytes) => {
-          if (one === near || !this.isMuted) other.write(bytes)
+          if (one === far && this.isMuted) return
+          if (one === far && roundTripMs > 0) setTimeout(() => other.write(bytes), roundTripMs)
+          else other.write(bytes)
         })
       }
     })
